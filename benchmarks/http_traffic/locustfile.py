@@ -1,0 +1,72 @@
+"""An ordinary locustfile. The environment chooses the client class, the task and the pace (see tools.py)."""
+
+import importlib
+import os
+import random
+import time
+from typing import Any
+
+from locust import constant, constant_throughput
+
+_module, _, _name = os.environ["TRAFFIC_CLIENT"].partition(".")
+Client: Any = getattr(importlib.import_module(_module), _name)
+THINK_S = float(os.environ["TRAFFIC_THINK_S"])
+# Stock Locust has no open loop; pacing each user is the closest to it.
+USER_RATE = int(os.environ["TRAFFIC_RATE"]) / int(os.environ["TRAFFIC_USERS"]) if _module == "locust" else 0
+
+
+def get(user: "Shopper") -> None:
+    number = random.getrandbits(30)
+    with user.client.get(
+        f"/api/items/{number}?page={number % 97}",
+        headers={"Authorization": user.token},
+        name="/api/items/:id",
+        catch_response=True,
+    ) as response:
+        if response.status_code != 200 or response.json()["id"] != number:
+            response.failure("wrong item")
+
+
+def post(user: "Shopper") -> None:
+    number = random.getrandbits(30)
+    key = f"order-{number}"
+    with user.client.post(
+        f"/api/carts/{number}",
+        json={"cart": number, "lines": [{"sku": number % 9973, "quantity": 2}], "note": "x" * (number % 200)},
+        headers={"Authorization": user.token, "Idempotency-Key": key, "Accept-Encoding": "gzip"},
+        name="/api/carts/:id",
+        catch_response=True,
+    ) as response:
+        cart = response.json() if response.status_code == 200 else None
+        if cart is None or cart["id"] != number or cart["key"] != key or cart["session"] != user.cookie:
+            response.failure("wrong cart")
+        else:
+            user.cookie = cart["trace"]
+
+
+def download(user: "Shopper") -> None:
+    number = random.getrandbits(30)
+    with user.client.get(
+        f"/api/exports/{number}", headers={"Authorization": user.token}, name="/api/exports/:id", catch_response=True
+    ) as response:
+        if response.status_code != 200 or response.content[100_000:] != b"%d" % number:
+            response.failure("wrong export")
+
+
+def identical(user: "Shopper") -> None:
+    user.client.get("/health")
+
+
+class Shopper(Client):  # type: ignore[misc]
+    """One connection, one token, one cookie jar."""
+
+    tasks = [globals()[os.environ["TRAFFIC_TASK"]]]  # noqa: RUF012
+    wait_time = constant_throughput(USER_RATE) if USER_RATE else constant(THINK_S)
+
+    def on_start(self) -> None:
+        self.token = f"Bearer {os.urandom(60).hex()}"
+        self.cookie = ""
+        if _name == "HttpUser":
+            self.client.verify = False
+        # Users that start together would send in bursts, which is cheaper than real traffic.
+        time.sleep(random.random() * (1 / USER_RATE if USER_RATE else THINK_S))

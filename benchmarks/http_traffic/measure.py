@@ -1,0 +1,99 @@
+"""One run of one tool. CPU time comes from the kernel and the number of requests from nginx, for all tools alike."""
+
+import json
+import signal
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from typing import Final, NamedTuple
+
+from benchmarks.cores import FIRST
+from benchmarks.http_traffic.nginx import Counters, Nginx, child, serving
+from benchmarks.http_traffic.tools import Tool
+from benchmarks.http_traffic.traffic import InvalidRun, Traffic
+
+WARM_UP_S: Final = 0.4
+_TIMEOUT_S: Final = 180
+
+
+class Cost(NamedTuple):
+    """The steady part of a run."""
+
+    cpu_us: float
+    per_second: float
+
+
+class Run(NamedTuple):
+    """A tool that is sending requests."""
+
+    process: "subprocess.Popen[bytes]"
+    server: Nginx
+
+    def wait_until(self, reached: Callable[[Counters], bool]) -> None:
+        deadline = time.monotonic() + _TIMEOUT_S
+        while not reached(counters := self.server.counters()):
+            if self.process.poll() is not None or time.monotonic() > deadline:
+                raise InvalidRun(f"the load stopped at {counters}")
+            time.sleep(0.02)
+
+    def window(self, seconds: float) -> Cost:
+        """The cost of the requests of the next seconds."""
+        clock = ~self.process.pid << 3 | 2  # Linux's clock_getcpuclockid: all threads, user and system, in ns
+        before, cpu_s, start = self.server.counters().requests, time.clock_gettime(clock), time.monotonic()
+        time.sleep(seconds)
+        self.wait_until(lambda seen: seen.requests > before)
+        requests = self.server.counters().requests - before
+        return Cost((time.clock_gettime(clock) - cpu_s) / requests * 1e6, requests / (time.monotonic() - start))
+
+
+@contextmanager
+def running(tool: Tool, traffic: Traffic, server: Nginx) -> Iterator[Run]:
+    """Runs the tool on the first core during the block. Raises InvalidRun unless it did all its work correctly."""
+    log, summary = server.folder / "tool.log", server.folder / "summary.json"
+    command, environment = tool.command(traffic, server), tool.environment(traffic, server)
+    with (
+        log.open("wb") as output,
+        child(command, FIRST, cwd=server.folder, env=environment, stdout=output, stderr=output) as process,
+    ):
+        try:
+            yield Run(process, server)
+            process.send_signal(tool.stop_signal)
+            if process.wait(_TIMEOUT_S) not in tool.exit_codes or not summary.exists():
+                raise InvalidRun(f"exit code {process.returncode}")
+            entries = json.loads(summary.read_bytes())
+            requests, failures = (sum(entry[key] for entry in entries) for key in ("num_requests", "num_failures"))
+            check_counts(traffic, requests, failures, server.counters())
+        except (InvalidRun, subprocess.TimeoutExpired) as problem:
+            last_lines = log.read_text(encoding="utf-8", errors="replace")[-3_000:]
+            raise InvalidRun(f"{tool.name}, {traffic.title}: {problem}\n{last_lines}") from None
+
+
+def check_counts(traffic: Traffic, requests: int, failures: int, seen: Counters) -> None:
+    """Compares the tool's summary with nginx's counters. Each user may have had one request in flight at the end."""
+    if failures:
+        raise InvalidRun(f"{failures} failures")
+    if not 0 <= seen.requests - requests <= traffic.users:
+        raise InvalidRun(f"the tool counted {requests} requests, nginx {seen.requests}")
+    # wrk opens one more connection to test the address.
+    if seen.connections < requests if traffic.listener == "closing" else seen.connections > traffic.users + 1:
+        raise InvalidRun(f"{seen.connections} connections for {traffic.users} users and {requests} requests")
+
+
+def cost(tool: Tool, traffic: Traffic, seconds: float) -> Cost:
+    """Measures after all users have connected and warmed up."""
+    with serving(traffic.users) as server:
+        with running(tool, traffic, server) as run:
+            # An open loop may not need all its users.
+            connections = 1 if traffic.rate else traffic.users
+            run.wait_until(lambda seen: seen.connections >= connections and seen.requests >= 2 * traffic.users)
+            time.sleep(WARM_UP_S)
+            if tool.profile:
+                run.process.send_signal(signal.SIGUSR1)
+            measured = run.window(seconds)
+            if tool.profile:
+                run.process.send_signal(signal.SIGUSR2)
+        if tool.profile:
+            print((server.folder / "profile.txt").read_text(encoding="utf-8"), file=sys.stderr)
+        return measured

@@ -1,0 +1,40 @@
+"""The results as Markdown."""
+
+from collections.abc import Mapping, Sequence
+from statistics import median
+
+from benchmarks.http_traffic.measure import Cost
+from benchmarks.http_traffic.tools import TITLES
+from benchmarks.http_traffic.traffic import ROWS, Traffic
+
+
+def costs_table(results: Mapping[str, Mapping[str, Sequence[Cost]]]) -> str:
+    """`results[row][tool]` has one cost for each round."""
+    tools = [tool for tool in TITLES if any(tool in row for row in results.values())]
+    rivals = [tool for tool in ("k6", "wrk") if tool in tools and "swarmproof" in tools]
+    lines = [
+        [
+            ROWS[name].title,
+            *(_cpu(ROWS[name], row[tool]) if tool in row else "-" for tool in tools),
+            *(_ratio(row["swarmproof"], row[tool]) if tool in row else "-" for tool in rivals),
+        ]
+        for name, row in results.items()
+    ]
+    return _table(["CPU µs per request", *(TITLES[tool] for tool in tools), *(f"x {tool}" for tool in rivals)], lines)
+
+
+def _cpu(traffic: Traffic, costs: Sequence[Cost]) -> str:
+    cpu_us, rate = median(cost.cpu_us for cost in costs), median(cost.per_second for cost in costs)
+    shortfall = f" (only {rate:,.0f}/s)" if rate < 0.9 * traffic.intended_rate else ""
+    return f"{cpu_us:,.{1 if cpu_us < 100 else 0}f}{shortfall}"
+
+
+def _ratio(ours: Sequence[Cost], theirs: Sequence[Cost]) -> str:
+    """Runs are compared within their round, because a shared machine changes its speed."""
+    ratios = [our.cpu_us / their.cpu_us for our, their in zip(ours, theirs, strict=True)]
+    return f"{median(ratios):.2f}" + (f" ({min(ratios):.2f} to {max(ratios):.2f})" if len(ratios) > 1 else "")
+
+
+def _table(head: Sequence[str], lines: Sequence[Sequence[str]]) -> str:
+    first, *rest = (f"| {' | '.join(cells)} |" for cells in (head, *lines))
+    return "\n".join([first, "|---" * len(head) + "|", *rest])

@@ -1,0 +1,38 @@
+"""The rows of the benchmark."""
+
+from typing import Final, NamedTuple
+
+
+class InvalidRun(Exception):
+    """A run did not do the work that it was given, so its figures mean nothing."""
+
+
+class Traffic(NamedTuple):
+    """What every tool is asked to send."""
+
+    title: str
+    #: A function of this name is in locustfile.py, k6.js and wrk.lua.
+    task: str = "get"
+    #: One of nginx's listeners: plain, tls, or closing (TLS without keep-alive).
+    listener: str = "tls"
+    users: int = 20
+    think_s: float = 0.0
+    #: Requests a second in an open loop; 0 for a closed loop.
+    rate: int = 0
+
+    @property
+    def intended_rate(self) -> float:
+        """Requests a second if the tool keeps up; 0 at full throttle."""
+        return self.users / self.think_s if self.think_s else self.rate
+
+
+ROWS: Final = {
+    "get": Traffic("GET", listener="plain"),
+    "tls": Traffic("TLS GET"),
+    "post": Traffic("TLS POST, gzip, cookies", task="post"),
+    "think": Traffic("TLS GET, 500 users, 0.4 s think time", users=500, think_s=0.4),
+    "chunked": Traffic("TLS GET, 100 KB chunked", task="download"),
+    "connect": Traffic("TLS GET, new connection each", listener="closing"),
+    "rate": Traffic("TLS GET, 50 users, open loop at 2,000/s", users=50, rate=2_000),
+    "identical": Traffic("best case: identical GETs", task="identical", listener="plain"),
+}
