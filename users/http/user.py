@@ -8,6 +8,7 @@ class Visitor(FastHttpUser):
         self.client.get("/")
 """
 
+import os
 import ssl
 from collections.abc import Callable, Mapping
 from functools import lru_cache
@@ -170,8 +171,10 @@ def without_credentials(host: str) -> str:
 
 @lru_cache(maxsize=1)
 def _trusting() -> ssl.SSLContext:
-    """A context that takes any certificate."""
-    context = ssl.create_default_context()
+    """A context that takes any certificate. Without CAs: OpenSSL would search them in each handshake all the same."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    if key_log := os.environ.get("SSLKEYLOGFILE"):  # as the default context does
+        context.keylog_filename = key_log
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
     return context

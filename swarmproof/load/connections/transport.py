@@ -13,7 +13,7 @@ import socket
 import ssl
 from collections.abc import Callable
 from functools import lru_cache
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 import gevent.socket
 from gevent import Timeout
@@ -23,8 +23,8 @@ from swarmproof.load.recording.failures import ConnectFailed
 from swarmproof.protocols.host import format_address
 from swarmproof.protocols.websocket_events import MAX_MESSAGE_BYTES
 
-# Plaintext handed out per read of the TLS layer: one record carries at most 16 KiB.
-_TLS_READ_BYTES: Final = 65_536
+# The most plaintext that a TLS record carries: a read of this size leaves nothing behind in OpenSSL.
+_RECORD_BYTES: Final = 16_384
 
 _REFUSALS: Final = {
     errno.ECONNREFUSED: "connection refused: nothing listens at the host's port",
@@ -75,11 +75,15 @@ def client_context(ca_file: str) -> ssl.SSLContext:
 class TlsFilter:
     """One TLS client session without a socket. `ssl.SSLError` from any method means that the session is dead."""
 
+    __slots__ = ("_incoming", "_outgoing", "_records", "_tls")
+
     def __init__(self, server_name: str, context: ssl.SSLContext | None = None) -> None:
         self._incoming = ssl.MemoryBIO()
         self._outgoing = ssl.MemoryBIO()
         context = context or client_context("")
         self._tls = context.wrap_bio(self._incoming, self._outgoing, server_hostname=server_name)
+        # SSLObject's read and write only forward to this. The handshake does not bypass it: subclasses verify there.
+        self._records: Any = getattr(self._tls, "_sslobj", self._tls)
 
     def handshake(self, sock: socket.socket) -> None:
         """Shake hands over a blocking socket. Raises ssl.SSLError, OSError."""
@@ -89,7 +93,7 @@ class TlsFilter:
                 break
             except ssl.SSLWantReadError:
                 self._flush(sock)
-                data = sock.recv(_TLS_READ_BYTES)
+                data = sock.recv(_RECORD_BYTES)
                 if not data:
                     raise ssl.SSLError("closed during the TLS handshake") from None
                 self._incoming.write(data)
@@ -102,21 +106,22 @@ class TlsFilter:
 
     def send(self, data: bytes) -> bytes:
         """The encrypted bytes of `data`."""
-        view = memoryview(data)
-        while view:
-            view = view[self._tls.write(view) :]
+        written = self._records.write(data) if data else 0
+        while written < len(data):
+            written += self._records.write(memoryview(data)[written:])
         return self._outgoing.read()
 
     def receive(self, data: bytes) -> bytes:
         """The plain bytes that `data` completes, perhaps none."""
-        self._incoming.write(data)
+        incoming = self._incoming
+        incoming.write(data)
         pieces = []
         try:
-            while True:
-                piece = self._tls.read(_TLS_READ_BYTES)
-                if not piece:
-                    break
+            # OpenSSL takes one record at a time. Reading on until it raises would cost more than decrypting does.
+            while piece := self._records.read(_RECORD_BYTES):
                 pieces.append(piece)
+                if not incoming.pending:
+                    break
         except (ssl.SSLWantReadError, ssl.SSLZeroReturnError):
             pass
         return b"".join(pieces)
