@@ -27,6 +27,7 @@ from swarmproof.load import options
 from swarmproof.load.client import BaseClient
 from swarmproof.load.connections.transport import Endpoint
 from swarmproof.load.engine.connection import EngineConnection
+from swarmproof.load.engine.descriptors import raise_descriptor_limit
 from swarmproof.load.engine.loop import engine_of_this_thread
 from swarmproof.load.engine.turns import turns_of
 from swarmproof.load.options import OptionMistake
@@ -35,6 +36,7 @@ from swarmproof.load.recording.requests import Recording
 from swarmproof.load.tasks import Tasks
 from swarmproof.load.timing import open_load, sharing  # noqa: F401  (sharing: the master and its workers agree)
 from swarmproof.load.timing.pace import Pace
+from swarmproof.load.timing.ramp_up import RampUpFreezer
 from swarmproof.own_options import own_option
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.host import Host, parse_host
@@ -286,6 +288,22 @@ def import_client_libraries(environment: Any, **_: Any) -> None:
         if issubclass(user_class, ProtocolUser):
             with contextlib.suppress(LocalProtocolError, OptionMistake):
                 user_class.target(environment)
+
+
+@events.test_start.add_listener  # type: ignore[untyped-decorator]
+def prepare_for_many_users(environment: Any, **_: Any) -> None:
+    """Locust asks for 10,000 descriptors, which is too few for as many users."""
+    raise_descriptor_limit()
+    release_frozen_users(environment)
+    if environment.runner is not None:
+        environment.ramp_up_freezer = RampUpFreezer(environment.runner.user_greenlets.__len__)
+
+
+@events.test_stop.add_listener  # type: ignore[untyped-decorator]
+def release_frozen_users(environment: Any, **_: Any) -> None:
+    """The garbage collector may have the users of the test that has ended."""
+    if freezer := vars(environment).pop("ramp_up_freezer", None):
+        freezer.close()
 
 
 keep_released_names(__name__)

@@ -9,6 +9,7 @@ loop_watchers.py  watchers of gevent's event loop that not every loop has
 open_load.py      open load in a running process: arrivals (`swarmproof.load.timing.arrivals`) on the clock
 own_work.py       how long a task has computed, as opposed to how long its process was stopped
 pace.py           when a request was *meant* to be sent: the time that response times are counted from
+ramp_up.py        keeps the objects of new users out of full garbage collections
 rate_shape.py     A Locust LoadTestShape whose stages are rates: open load
 sharing.py        who issues which arrivals of an open load: agreed between the master and its workers
 """
