@@ -2,7 +2,7 @@
 
 Locust's own loop puts each task into a queue, takes it out again, and asks after nested task sets and the think time
 in methods of their own: a third of what a round trip costs when the task is one call. Here tasks that are plain
-functions of a user without think time follow each other directly. Everything else is left to Locust: its loop runs
+functions and the waits between them follow each other directly. Everything else is left to Locust: its loop runs
 around this one, and whatever a task raises goes to it. If a plugin has replaced one of the methods that would be
 skipped, as locust-plugins does for `--iterations`, nothing is skipped.
 """
@@ -11,7 +11,8 @@ import random
 from types import FunctionType
 from typing import Any, Final
 
-from locust.user.task import LOCUST_STATE_STOPPING, DefaultTaskSet
+from locust.exception import StopUser
+from locust.user.task import LOCUST_STATE_RUNNING, LOCUST_STATE_STOPPING, LOCUST_STATE_WAITING, DefaultTaskSet
 
 from swarmproof.load.timing.pace import Pace
 
@@ -32,11 +33,10 @@ class Tasks(DefaultTaskSet):
 
     def __init__(self, parent: Any) -> None:
         super().__init__(parent)
-        self._wait_s: float | None = None
         self._is_patched: bool | None = None  # known at the first task: on_start may still patch
 
     def execute_next_task(self) -> None:
-        """The next task, and those after it for which nothing has to be waited."""
+        """The next task, and those after it for as long as each one waits for a reply."""
         if self._is_patched is None:
             self._is_patched = _is_patched()
         if self._is_patched:
@@ -45,7 +45,8 @@ class Tasks(DefaultTaskSet):
         user: Any = self.user
         queue, pace = self._task_queue, user.pace
         # Whether there is a `wait_time` is asked once: finding it costs as much as calling it.
-        goes_on = type(pace) is Pace and user.wait_time is not None
+        goes_on = isinstance(pace, Pace) and user.wait_time is not None
+        is_open = type(pace) is not Pace
         task = queue.popleft()
         while True:
             if type(task) is FunctionType:
@@ -55,18 +56,18 @@ class Tasks(DefaultTaskSet):
             if not goes_on or not pace.has_yielded or queue or user._state == LOCUST_STATE_STOPPING:
                 return
             seconds = user.wait_time()
-            if seconds > 0:
-                self._wait_s = seconds
-                return
-            pace.has_yielded = (
-                False  # as `swarmproof.load.timing.pace` has it: waiting for the reply was everybody's turn
-            )
+            if seconds > 0 or is_open:  # as Locust's `wait`
+                user._state = LOCUST_STATE_WAITING
+                self._sleep(seconds)  # type: ignore[no-untyped-call]
+                if user._state == LOCUST_STATE_STOPPING:
+                    raise StopUser
+                user._state = LOCUST_STATE_RUNNING
+                if queue:
+                    task = queue.popleft()
+                    continue
+            else:
+                pace.has_yielded = False  # waiting for the reply has given the others their turn
             tasks = user.tasks
             if not tasks:
                 return
             task = tasks[0] if len(tasks) == 1 else _choose(tasks)
-
-    def wait_time(self) -> Any:
-        """Locust asks after each `execute_next_task`, and a wait that was asked for already is not asked for again."""
-        seconds, self._wait_s = self._wait_s, None
-        return super().wait_time() if seconds is None else seconds  # type: ignore[no-untyped-call]

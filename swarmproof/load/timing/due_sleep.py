@@ -11,12 +11,15 @@ from typing import Any, Final
 from weakref import WeakKeyDictionary
 
 from gevent import get_hub
-from gevent.hub import Waiter
+from greenlet import getcurrent, greenlet
 
 from swarmproof.load.timing.due_timer import DueTimer
 
 # Users that were stopped while they slept leave their entries in the heap; more than this and half of it are cleared.
 MAX_LEFT_BEHIND: Final = 1_000
+
+# The hub's own `switch` would report the sleep to the sleeper's pace, which has asked for it.
+_switch: Final = greenlet.switch
 
 
 class _Sleepers:
@@ -25,17 +28,17 @@ class _Sleepers:
     def __init__(self) -> None:
         self._timer = DueTimer(self._wake)
         self._numbers = count()
-        # [due_ns, number, waiter, or None: has gone]
+        # [due_ns, number, greenlet, or None: has gone]
         self._heap: list[list[Any]] = []
         self._left_behind = 0
 
     def sleep_until(self, due_ns: int) -> None:
-        entry = [due_ns, next(self._numbers), Waiter()]
+        entry: list[Any] = [due_ns, next(self._numbers), getcurrent()]
         heappush(self._heap, entry)
         if self._heap[0] is entry:
             self._timer.set(due_ns)
         try:
-            entry[2].get()
+            _switch(get_hub())
         finally:
             if entry[2] is not None:  # stopped before its time
                 entry[2] = None
@@ -56,7 +59,7 @@ class _Sleepers:
                 if waiter is None:
                     self._left_behind -= 1
                 else:
-                    waiter.switch(None)
+                    waiter.switch()
         finally:  # not before: they are due, and it takes a while
             if self._heap:
                 self._timer.set(self._heap[0][0])
@@ -72,3 +75,19 @@ def sleep_until(due_ns: int) -> None:
     if sleepers is None:
         sleepers = _sleepers_of[hub] = _Sleepers()
     sleepers.sleep_until(due_ns)
+
+
+def sleep_past(due_ns: int) -> int:
+    """As `sleep_until`, on the event loop's own timers: far cheaper, and up to a millisecond late. Returns how late."""
+    hub = get_hub()
+    left_ns = due_ns - monotonic_ns()
+    while True:
+        timer = hub.loop.timer(left_ns / 1e9 if left_ns > 0 else 0.0)
+        try:
+            timer.start(getcurrent().switch, update=True)
+            _switch(hub)
+        finally:
+            timer.close()
+        left_ns = due_ns - monotonic_ns()
+        if left_ns <= 0:  # libuv's timers may be early
+            return -left_ns

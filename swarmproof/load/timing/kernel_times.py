@@ -85,7 +85,7 @@ class _Clocks:
     def read(self) -> tuple[int, int]:
         """Monotonic, wall. The wall clock is read first: whoever is stopped between the two is late, never early."""
         wall_ns, now_ns = time_ns(), monotonic_ns()
-        if not self._agree(now_ns, wall_ns):
+        if not (-_READ_NS <= wall_ns - now_ns - self._ahead_ns <= _READ_NS or self._agree(now_ns, wall_ns)):
             wall_ns, now_ns = time_ns(), monotonic_ns()  # this process may have been stopped there
             if not self._agree(now_ns, wall_ns):
                 self.set_before_ns = now_ns

@@ -7,7 +7,8 @@ busy generator waits, as a real one would (shared with wrk2: no coordinated omis
     intended = previous return + the task's own computing + think time
 
 Think time is what Locust sleeps between tasks (`wait_time`, `self.wait()`). It begins with the reply, so it is slept
-until then, not for so long from whenever Locust came to it.
+until then, not for so long from whenever Locust came to it. A long one may last up to `TIMER_NS` longer than was asked
+for; any further delay is in the response time.
 
 A pause that a task makes itself (`gevent.sleep`, an event, a socket of its own) is think time too, however short. It is
 known by what only a pause does: the caller's greenlet goes to the event loop, and not to wait for one of our replies.
@@ -34,6 +35,8 @@ from swarmproof.records.recorder import recorder
 # gevent's timers count milliseconds: a task that sleeps is woken so late on an idle machine. What is more is the
 # generator's, and in the response time.
 TIMER_NS: Final = 2_000_000
+# From here on that is at most 1 % of a think time, which then needs no exact timer: it costs as much as a request.
+LONG_THINK_NS: Final = 100 * TIMER_NS
 # A pause whose end nobody knows beforehand.
 _OPEN_END: Final = -1
 # In place of the time at which a task was resumed, while it is not running: later than any other.
@@ -168,12 +171,21 @@ class Pace:
 
     def think(self, seconds: float) -> None:
         """Sleep as long as Locust wants this caller to think, and give the others their turn in any case."""
-        self._end_work()
+        if monotonic_ns() - self._resumed_ns > MIN_WORK_NS:
+            self._end_work()
+        self._resumed_ns = _NOT_RUNNING
         if not self.has_yielded or self._pause_end_ns:
             self._begin_anew()  # there is no reply that it could begin with
         think_ns = int(seconds * _NS_PER_S)
-        if think_ns > 0:
-            due_sleep.sleep_until(self.ready_ns + think_ns)
+        due_ns = self.ready_ns + think_ns
+        if think_ns > 0 and getcurrent() is not self._greenlet:
+            self._follow(getcurrent())  # the pace of another client must learn of this pause
+        self._pause_end_ns = _OPEN_END  # in case it is interrupted, or another greenlet sends meanwhile
+        if think_ns >= LONG_THINK_NS:
+            late_ns = due_sleep.sleep_past(due_ns)
+            think_ns += late_ns if late_ns < TIMER_NS else TIMER_NS
+        elif think_ns > 0:
+            due_sleep.sleep_until(due_ns)
         else:
             gevent.sleep(0)
         recorder.think_ns += think_ns

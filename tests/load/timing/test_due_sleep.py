@@ -96,6 +96,14 @@ def test_one_who_is_stopped_by_another_that_woke_at_the_same_time() -> None:
     assert all(user.dead for user in users)
 
 
+def test_an_interrupted_sleep_does_not_end_a_later_wait() -> None:
+    with gevent.Timeout(0.001, False):
+        due_sleep.sleep_past(monotonic_ns() + 20 * TICK_NS)
+    due_ns = monotonic_ns() + 50 * TICK_NS
+    due_sleep.sleep_until(due_ns)
+    assert monotonic_ns() >= due_ns - TICK_NS
+
+
 def test_places_of_those_who_are_gone_are_cleared() -> None:
     users = [gevent.spawn(sleep, 3600) for _ in range(3 * due_sleep.MAX_LEFT_BEHIND)]
     stays = gevent.spawn(sleep, 0.3)

@@ -63,6 +63,17 @@ def test_thinking_begins_with_the_reply() -> None:
     assert pace.intended() == replied_ns + 1 * MS
 
 
+@pytest.mark.parametrize("blocked_s", [0, 0.3])
+def test_a_long_think_time_absorbs_at_most_two_milliseconds_of_delay(blocked_s: float) -> None:
+    pace = Pace()
+    replied_ns = monotonic_ns()
+    pace.returned(replied_ns)
+    gevent.spawn(time.sleep, blocked_s)
+    thought = thought_ns(pace, 0.2)
+    assert (202 if blocked_s else 200) * MS <= thought <= 202 * MS
+    assert pace.ready_ns == replied_ns + thought <= monotonic_ns()
+
+
 def test_it_begins_after_a_pause_of_the_task_itself_which_was_thinking_too() -> None:
     pace = Pace()
     replied_ns = monotonic_ns()
