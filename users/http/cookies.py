@@ -1,72 +1,163 @@
-"""Cookies, by the standard library's jar; what goes with a URL is worked out anew only when the jar has changed."""
+"""A user's cookies: the standard library's jar, read and written directly while its default policy applies.
+
+The jar's own tables are the only state, so whatever a script does to the jar or to a cookie applies to the next
+request. Other policies and unusual cookies go through the standard library's methods, at ten times the cost.
+"""
 
 import time
 import urllib.request
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from email.message import Message
-from http.cookiejar import Cookie, CookieJar, CookiePolicy
+from http.cookiejar import Cookie, CookieJar, DefaultCookiePolicy
 from typing import Any, ClassVar, Final
 
-# Headers kept by one jar.
-_MAX_KNOWN: Final = 256
+from swarmproof.users.http.cookie_rules import Attributes, Site, matching_paths, parse_attributes, site_and_path
+
+# With more paths in a domain, the matching ones are looked up. A cookie without `Path` adds one for each directory.
+_MAX_SCANNED_PATHS: Final = 16
+
+_ByPath = dict[str, dict[str, Cookie]]
+
+
+class _WatchedPolicy(DefaultCookiePolicy):
+    """The default policy, which notices when a script changes it in place."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.has_default_rules = True
+
+    def __setattr__(self, name: str, value: Any) -> None:
+        if name != "_now":
+            super().__setattr__("has_default_rules", False)
+        super().__setattr__(name, value)
 
 
 class Cookies(CookieJar):
-    """A jar that tells quickly what to send."""
+    """A jar with fast equivalents of `add_cookie_header` (`line`) and `extract_cookies` (`take`)."""
 
     #: Whether any jar of this process has ever had a cookie. With thousands of users, looking into each one's jar takes
     #: longer than what is done with it.
     are_used: ClassVar[bool] = False
 
+    _cookies: dict[str, _ByPath]
+    _policy: Any
+
     def __init__(self) -> None:
-        super().__init__()
+        super().__init__(_WatchedPolicy())
+        #: If true, `line` need not be called.
         self.is_empty = True
-        self._known: dict[str, bytes] = {}
-        self._fresh_until_s = 0.0
+        self._swept_s = 0
 
     def set_cookie(self, cookie: Cookie) -> None:
         super().set_cookie(cookie)
-        self._changed()
-
-    def clear(self, domain: str | None = None, path: str | None = None, name: str | None = None) -> None:
-        super().clear(domain, path, name)
-        self._changed()
-
-    def set_policy(self, policy: CookiePolicy) -> None:
-        super().set_policy(policy)
-        self._known.clear()
-
-    def __iter__(self) -> Iterator[Cookie]:
-        self._fresh_until_s = 0.0  # a script may change the cookies that it is given
-        return super().__iter__()
-
-    def _changed(self) -> None:
-        self._known.clear()
         self.is_empty = False
-        Cookies.are_used = True
+        self._swept_s = 0
+        if not Cookies.are_used:  # each assignment to a class resets the interpreter's caches for it
+            Cookies.are_used = True
 
     def line(self, url: str) -> bytes:
         """The Cookie header for this URL, with its end; b"" for none, and for no URL."""
-        if time.time() >= self._fresh_until_s:
-            self._known.clear()
-        line = self._known.get(url)
-        if line is None:
-            if not url:
-                return b""
-            if len(self._known) >= _MAX_KNOWN:
-                self._known.clear()
-            request = urllib.request.Request(url)  # nothing is opened: the jar reads it
-            self.add_cookie_header(request)
-            value = request.get_header("Cookie")
-            line = self._known[url] = f"Cookie: {value}\r\n".encode("latin-1", "replace") if value else b""
-            cookies = list(self)
-            self.is_empty = not cookies
-            self._fresh_until_s = min((cookie.expires or 1e12 for cookie in cookies), default=1e12)
-        return line
+        site, target = site_and_path(url)
+        if site is None or not getattr(self._policy, "has_default_rules", False):
+            return self._standard_line(url) if url else b""
+        now_s = time.time()
+        groups = []
+        for domain, paths in self._cookies.items():
+            receives = site[domain][0]
+            scanned = paths if len(paths) <= _MAX_SCANNED_PATHS else self._matching(paths, target, int(now_s))
+            for path, cookies in scanned.items():
+                pairs = []
+                for one in cookies.values():
+                    if (
+                        (one.expires is not None and one.expires <= now_s)
+                        or one.version
+                        or one.port
+                        or one.path != path
+                        or one.domain != domain
+                    ):
+                        return self._standard_line(url)
+                    if site.is_secure or not one.secure:
+                        pairs.append(one.name if one.value is None else f"{one.name}={one.value}")
+                if pairs and receives and (path == "/" or _is_below(target, path)):
+                    groups.append((-len(path), len(groups), "; ".join(pairs)))
+        if not groups:
+            self.is_empty = not self._cookies
+            return b""
+        value = groups[0][2] if len(groups) == 1 else "; ".join([group[2] for group in sorted(groups)])
+        return f"Cookie: {value}\r\n".encode("latin-1", "replace") if value else b""
 
-    def take(self, url: str, fields: Iterable[tuple[str, str]]) -> None:
-        """Keep what the response from this URL sets."""
+    def _matching(self, paths: _ByPath, target: str, now_s: int) -> _ByPath:
+        if now_s != self._swept_s:  # cookies of the other paths expire too
+            self._swept_s = now_s
+            self.clear_expired_cookies()
+        return {path: paths[path] for path in matching_paths(target) if path in paths}
+
+    def _standard_line(self, url: str) -> bytes:
+        request = urllib.request.Request(url)  # nothing is opened: the jar reads it
+        self.add_cookie_header(request)
+        value = request.get_header("Cookie")
+        return f"Cookie: {value}\r\n".encode("latin-1", "replace") if value else b""
+
+    def take(self, url: str, fields: Sequence[tuple[str, str]]) -> None:
+        """Keep what the response from this URL sets. `fields`: its headers, or only those that set cookies."""
+        site, target = site_and_path(url)
+        if site is not None and getattr(self._policy, "has_default_rules", False):
+            received = []
+            for field, text in fields:
+                key = field.lower()
+                if key == "set-cookie":
+                    pair, _, tail = text.partition(";")
+                    attributes = parse_attributes(tail)
+                    if attributes is None:
+                        break
+                    received.append((pair, attributes))
+                elif key == "set-cookie2":
+                    break
+            else:
+                self._store(site, target, received)
+                return
         self.extract_cookies(_Response(fields), urllib.request.Request(url))  # type: ignore[arg-type]
+
+    def _store(self, site: Site, target: str, received: list[tuple[str, Attributes]]) -> None:
+        accepted = []  # as in the standard library, a response's deletions come first
+        for pair, attributes in received:
+            domain, has_initial_dot, path, is_secure, max_age_s, expires_s, is_rfc2109, comment, rest = attributes
+            name, equals, value = pair.partition("=")
+            cookie: Any = object.__new__(Cookie)  # the constructor's conversions would double the cost
+            cookie.version = 0
+            cookie.name = name = name.strip()
+            cookie.value = value.strip() if equals else None
+            cookie.port = None
+            cookie.port_specified = False
+            cookie.domain = domain or site.domain
+            cookie.domain_specified = domain != ""
+            cookie.domain_initial_dot = has_initial_dot
+            cookie.path = path or target[: target.rfind("/") + is_rfc2109] or "/"
+            cookie.path_specified = path != ""
+            cookie.secure = is_secure
+            cookie.expires = expires_s = expires_s if max_age_s is None else int(time.time()) + max_age_s
+            cookie.discard = expires_s is None
+            cookie.comment = comment
+            cookie.comment_url = None
+            cookie.rfc2109 = is_rfc2109
+            cookie._rest = rest.copy()
+            if not name:
+                continue
+            if expires_s is not None and expires_s <= time.time():
+                self._cookies.get(cookie.domain, {}).get(cookie.path, {}).pop(name, None)
+            elif not domain or site[domain][1]:
+                accepted.append(cookie)
+        for cookie in accepted:
+            paths = self._cookies.get(cookie.domain)
+            if paths is None:
+                self.set_cookie(cookie)
+            else:
+                paths.setdefault(cookie.path, {})[cookie.name] = cookie
+
+
+def _is_below(target: str, path: str) -> bool:
+    """RFC 6265's path-match."""
+    return target.startswith(path) and (target == path or target[len(path)] == "/" or path.endswith("/"))
 
 
 class _Response:
