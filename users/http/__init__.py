@@ -1,13 +1,15 @@
 """HTTP: `FastHttpUser`, with the face of Locust's.
 
+bodies.py       request bodies and query strings
 caches.py       cache hits, as opposed to crossed replies
 checks.py       whether a response is a success: its status, what was expected of it, and whose it is
 chunks.py       A body in chunks, cut by llhttp (`httptools`)
 connecting.py   from an address to a socket: through a proxy if there is one, with TLS as the user class wants it
 connection.py   the connection core for HTTP: who closes when, proxies, and bodies that are read while they come
+cookie_rules.py  what the default cookie policy makes of a URL and of a cookie's attributes
 cookies.py      cookies, by the standard library's jar
 decoding.py     compressed bodies: gzip, deflate, brotli, zstd; whole ones, and in pieces while they come
-encoder.py      requests as bytes. What stays the same from one request to the next is written once
+encoder.py      requests as bytes
 exchange.py     fixed HTTP requests in the engine (`FastHttpUser.engine_mix`)
 expect.py       `expect=`: what a response must be, beside arriving
 failures.py     why an HTTP request failed, where the connection core has no words for it
@@ -20,6 +22,7 @@ reader.py       responses out of the bytes of one connection
 recording.py    what is written down of an HTTP request: Locust's row is (method, name), as for its own users
 refusals.py     what those who come from HttpUser may write, and what to write here instead
 reports.py      what becomes of a request whose outcome its task decides (`catch_response=True`)
+request_headers.py  a request's header lines: laid out once by name, filled with each request's values
 response.py     what `self.client.get(...)` gives: Locust's FastResponse
 round_trips.py  from a request to its response: a connection, another one if the server has left the first
 session.py      `self.client`: Locust's FastHttpSession on the connection core

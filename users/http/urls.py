@@ -1,6 +1,7 @@
 """From a URL to where a connection goes and what its request line says."""
 
 import re
+from functools import lru_cache
 from typing import Final, NamedTuple
 from urllib.parse import SplitResult, unquote, urlsplit, urlunsplit
 
@@ -11,7 +12,14 @@ from swarmproof.users.http.failures import BadUrl
 
 DEFAULT_PORTS: Final = {"http": 80, "https": 443}
 # What needs no quoting; a URL with anything else is looked at more closely.
-_PLAIN: Final = re.compile(r"[A-Za-z0-9\-._~!$&'()*+,/:;=?@]*")
+# Escapes of unreserved characters are excluded, because `requote_uri` decodes them.
+_PLAIN: Final = re.compile(
+    r"(?:[A-Za-z0-9\-._~!$&'()*+,/:;=?@\[\]]++|%(?i:[0189A-F][0-9A-F]|2[0-9ABCF]|3[A-F]|[46]0|5[B-E]|7[BCDF]))*+",
+    re.ASCII,
+)
+_ORIGIN: Final = re.compile(r"https?://[\w.:\[\]-]++(?=/)", re.ASCII)
+#: Matches a path and query that go into the request line unchanged.
+is_plain_target: Final = re.compile(rf"/{_PLAIN.pattern}(?<!\?)", re.ASCII).fullmatch
 _ABSOLUTE: Final = re.compile(r"https?://", re.IGNORECASE)
 
 NO_SCHEME: Final = "the URL has no scheme: it must begin with http://, https:// or, after the host, with /"
@@ -58,7 +66,7 @@ class Base(NamedTuple):
 
     def below(self, path: str) -> Place | None:
         """Where a path behind the host leads, if that can be told at a glance."""
-        if not path.startswith("/") or path[-1] == "?" or not _PLAIN.fullmatch(path):
+        if not is_plain_target(path):
             return None
         above = self.place.target
         return Place(self.place.address, path if above == "/" else above + path) if "?" not in above else None
@@ -82,6 +90,21 @@ def parse_base(url: str) -> Base:
 
 def locate(url: str) -> Place:
     """Where an absolute URL leads. Raises BadUrl."""
+    if origin := _ORIGIN.match(url):
+        target = url[origin.end() :]
+        if is_plain_target(target):
+            return Place(_address(origin[0]), target)
+        if target.isprintable() and "#" not in target and target[-1] not in "? ":  # `_parse` would remove nothing
+            return Place(_address(origin[0]), requote_uri(target))
+    return _parse(url)
+
+
+@lru_cache(maxsize=1_024)
+def _address(origin: str) -> Address:
+    return _parse(origin).address
+
+
+def _parse(url: str) -> Place:
     if not is_absolute(url.strip()):
         raise BadUrl(NO_SCHEME)
     try:

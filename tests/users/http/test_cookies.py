@@ -21,7 +21,22 @@ ORIGINS = [
     *("http://shop.test", "https://shop.test", "https://a.shop.test:8443", "http://myshop.test", "https://SHOP.test"),
     *("http://localhost:81", "http://127.0.0.1:81", "http://[::1]:81", "HTTPS://shop.test", "http://u:p@shop.test"),
 ]
-PATHS = ["", "/", "/a", "/a/", "/ab", "/a/b", "/a/b/c", "/a//b", "/ü/x", "/%c3%bc", "/%C3%BC/x", "/a b/", "/a;b/c", "/a "]
+PATHS = [
+    "",
+    "/",
+    "/a",
+    "/a/",
+    "/ab",
+    "/a/b",
+    "/a/b/c",
+    "/a//b",
+    "/ü/x",
+    "/%c3%bc",
+    "/%C3%BC/x",
+    "/a b/",
+    "/a;b/c",
+    "/a ",
+]
 PAIRS = ["a={}", "b={}", "c={}", 'a="x {}"', " b = {}== ", "a=", "c", "={}", "", "$d=é{}", 'b="x;{}"']
 USUAL = [
     *("Path=/", "path=/", "PATH = /a", "Path=/a/", "Path=/a/b", "Path=/ü", "Path=", 'Path="/a"', "Secure", "HttpOnly"),
@@ -105,7 +120,9 @@ def test_any_history_matches_the_standard_jar(random, directories):
             held = list(zip(*jars.both, strict=True))
 
 
-@pytest.mark.parametrize("edit", [("value", "new"), ("expires", 0), ("name", "z"), ("path", "/ab"), ("domain", "x.test")])
+@pytest.mark.parametrize(
+    "edit", [("value", "new"), ("expires", 0), ("name", "z"), ("path", "/ab"), ("domain", "x.test")]
+)
 def test_changing_a_cookie_obtained_earlier_affects_the_next_request(edit):
     jars, url = Jars(), "http://shop.test/"
     jars.receive(url, [("Set-Cookie", "a=1"), ("Set-Cookie", "b=2")])
