@@ -14,7 +14,7 @@ Invalid UTF-8, lone surrogates, NaN in the text, a byte order mark: refused by o
 """
 
 import json
-from typing import Final
+from typing import Any, Final
 
 import orjson
 
@@ -25,10 +25,16 @@ MAX_DEPTH: Final = 128
 # Each level takes two brackets: a text this short cannot be too deep.
 _SHALLOW_BYTES = 2 * MAX_DEPTH
 _TOO_DEEP = f"nested deeper than {MAX_DEPTH} levels"
-# All digits look alike after this table, so that one substring search finds a long run of them.
-_DIGITS_ALIKE = bytes.maketrans(b"123456789", b"000000000")
-# The shortest decimal integer that may lie beyond 64 bits (-2**63 has 19 digits).
+# All digits look alike after this table, so that one substring search finds a long run of them. So do opening brackets.
+_ALIKE = bytes.maketrans(b"123456789{", b"000000000[")
+# The same for everything that can precede a number.
+_SEPARATORS_ALIKE = bytes.maketrans(b"[:,\t\r\n", b"      ")
+# The shortest decimal integer that may lie beyond 64 bits (-2**63 has 19 digits, 2**64 has 20).
 _LONG_NUMBER = b"0" * 19
+# The standard library reaches Python's recursion limit shortly before orjson's 1,024 levels. Wrapping a text in this
+# many arrays makes orjson give up first, which is far cheaper than measuring the depth.
+_MARGIN = 256
+_SAFE_DEPTH = 1_024 - _MARGIN
 
 
 class BadJson(ValueError):
@@ -44,9 +50,32 @@ def load_json(text: str | bytes) -> object:
         raise BadJson(str(error)) from None
     if len(data) > _SHALLOW_BYTES and _too_deep(value, data):
         raise BadJson(_TOO_DEEP)
-    if data.translate(_DIGITS_ALIKE).find(_LONG_NUMBER) >= 0:
+    shape = data.translate(_ALIKE)
+    if shape.find(_LONG_NUMBER) >= 0 and _has_long_integer(shape):
         value = json.loads(data)
     return value
+
+
+def load_as_stdlib(data: bytes) -> Any:
+    """What `json.loads` returns for this UTF-8 text, without MAX_DEPTH.
+
+    Raises ValueError if the text is invalid or needs the standard library (NaN, lone surrogates, extreme depth).
+    """
+    shape = data.translate(_ALIKE)
+    if shape.find(_LONG_NUMBER) >= 0 and _has_long_integer(shape):
+        return json.loads(data.decode())
+    if len(data) <= 2 * _SAFE_DEPTH or shape.count(b"[") <= _SAFE_DEPTH:
+        return orjson.loads(data)
+    value = orjson.loads(b"".join((b"[" * _MARGIN, data, b"]" * _MARGIN)))
+    for _ in range(_MARGIN):
+        (value,) = value  # fails for a text that only the wrapping made valid, such as `1,2`
+    return value
+
+
+def _has_long_integer(shape: bytes) -> bool:
+    """Whether an integer may exceed 64 bits. Nanosecond timestamps, quoted ids and long fractions do not."""
+    spaced = b" " + shape.translate(_SEPARATORS_ALIKE)
+    return spaced.find(b" 0" + _LONG_NUMBER) >= 0 or spaced.find(b" -" + _LONG_NUMBER) >= 0
 
 
 def dump_json(value: object, nulls: int = 0) -> bytes:

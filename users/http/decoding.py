@@ -17,6 +17,9 @@ else:
 
 # A few bytes may be compressed from gigabytes of zeros: so many are unpacked at a time.
 _STEP_BYTES: Final = 1_048_576
+# Up to this compressed size a gzip body is first tried in one call; beyond it the decoder's overhead does not matter.
+_SMALL_BYTES: Final = 16_384
+_GZIP_BITS: Final = 16 + zlib.MAX_WBITS
 
 
 class Decoder(Protocol):
@@ -131,7 +134,7 @@ def decoder_of(encoding: str) -> Decoder:
         return _Several(names)
     match names:
         case ["gzip" | "x-gzip"]:
-            return _Zlib(16 + zlib.MAX_WBITS)
+            return _Zlib(_GZIP_BITS)
         case ["deflate"]:
             return _Deflate()
         case ["br"]:
@@ -159,6 +162,14 @@ def pieces(decoder: Decoder, data: bytes) -> Iterator[bytes]:
 
 def decode(body: bytes, encoding: str, most_bytes: int) -> bytes:
     """The whole plain body. Raises Undecodable, TooLarge."""
+    if encoding == "gzip" and len(body) <= _SMALL_BYTES:
+        unpacker = zlib.decompressobj(_GZIP_BITS)
+        try:
+            plain = unpacker.decompress(body, _STEP_BYTES)
+            if unpacker.eof and not unpacker.unused_data and len(plain) <= most_bytes:
+                return plain
+        except zlib.error:
+            pass  # reported below
     found: list[bytes] = []
     size_bytes = 0
     if body:

@@ -1,9 +1,13 @@
-"""Heads of responses, parsed by llhttp (`httptools`), each one once.
+"""Response heads.
 
-A server's answers to the same question begin with the same bytes, but for the second in which they were sent. So a head
-that is the same to the byte as one before is not parsed again: it is looked up, for all connections of the process.
+One regular expression validates an ordinary HTTP/1.1 head, finds its end and captures the few fields that the client
+acts on. It accepts a subset of what llhttp (`httptools`) accepts. Every other head goes to llhttp, which therefore
+decides what is malformed. The remaining fields stay bytes until they are asked for.
 """
 
+import re
+from collections.abc import Callable
+from functools import lru_cache
 from typing import Any, Final
 
 from httptools import HttpParserError, HttpParserUpgrade, HttpResponseParser
@@ -14,20 +18,46 @@ from swarmproof.protocols.errors import RemoteProtocolError
 CHUNKED: Final = -1
 UNTIL_CLOSE: Final = -2
 
-# Heads that are remembered: some hundred URLs for some seconds. When it is full it begins anew.
-MAX_KNOWN: Final = 2_048
-# Larger ones are parsed each time: nobody writes so much but to fill our memory.
-MAX_KNOWN_BYTES: Final = 4_096
-
 REDIRECTS: Final = frozenset({301, 302, 303, 307, 308})
 # Servers that echo one of these tell which request they answer.
 ID_FIELDS: Final = ("x-request-id", "traceparent")
 
 Fields = tuple[tuple[str, str], ...]
 
+# The regular expression engine keeps state for each field, so longer heads are left to llhttp.
+_MAX_ORDINARY_BYTES: Final = 32_768
+
+# Each line matches at most one alternative, so matching takes linear time. `(?(n)(?!))` fails if group n is already
+# set: repeated and conflicting fields are not ordinary. No group is possessive, as those are broken before 3.11.5.
+_ORDINARY: Final = re.compile(
+    rb"""HTTP/1\.1\ ([2-5][0-9][0-9])(?:\ VALUE|)\r\n
+    (?:
+        [ABD-OQRU-WYZabd-oqru-wyz]TOKEN*+:VALUE\r\n  # most names are ruled out by their initial
+      | [Cc](?i:ontent-length:)\ *+(?(2)(?!))(?(3)(?!))([0-9]{1,18}+)\r\n
+      | [Tt](?i:ransfer-encoding:\ *+(?(2)(?!))(?(3)(?!))chunked)()\r\n
+      | [Cc](?i:onnection:\ *+(?(4)(?!))(keep-alive|close))\r\n
+      | [Cc](?i:ontent-type:)[\ \t]*+(?(5)(?!))(VALUE)\r\n
+      | [Cc](?i:ontent-encoding:)[\ \t]*+(?(6)(?!))(VALUE)\r\n
+      | [Ss](?i:et-cookie:)()VALUE\r\n
+      | [Xx](?i:-request-id:)[\ \t]*+(?(8)(?!))(VALUE)\r\n
+      | [Tt](?i:raceparent:)[\ \t]*+(?(9)(?!))(VALUE)\r\n
+      | [Xx](?!(?i:-request-id:))TOKEN*+:VALUE\r\n
+      | [Ss](?!(?i:et-cookie:))TOKEN*+:VALUE\r\n
+      | [Cc](?!(?i:on(?:tent-(?:length|type|encoding)|nection):))TOKEN*+:VALUE\r\n
+      | [Tt](?!(?i:ra(?:nsfer-encoding|ceparent):))TOKEN*+:VALUE\r\n
+      | [Pp](?!(?i:roxy-connection:))TOKEN*+:VALUE\r\n
+    )*\r\n""".replace(b"TOKEN", rb"[-.0-9A-Z_a-z]").replace(b"VALUE", rb"[\t\ -~\x80-\xff]*+"),
+    re.VERBOSE,
+).match
+_FIELDS: Final = re.compile(r"\n([^:]++):[ \t]*+([^\r]*+)").findall
+_STATUS: Final = {b"%d" % status: status for status in range(200, 600)}
+_REASON_AT: Final = len("HTTP/1.1 200 ")
+
 
 class Head:
-    """Status line and header fields. `size`: bytes of the body, CHUNKED or UNTIL_CLOSE.
+    """Status line and header fields, made by `head_at` or `head_of`. `raw`: its bytes; `end`: their number.
+
+    `size`: bytes of the body, CHUNKED or UNTIL_CLOSE.
 
     `closes`: the connection is over after this response; `says_close`: also if it has no body, as one to HEAD.
 
@@ -36,37 +66,97 @@ class Head:
     """
 
     __slots__ = (
+        "_parsed",
         "closes",
+        "content_type",
         "echoes",
         "encoding",
-        "fields",
+        "end",
         "is_plain",
         "location",
-        "reason",
+        "raw",
         "says_close",
         "sets_cookies",
         "size",
         "status",
-        "text_encoding",
     )
 
-    def __init__(self, status: int, reason: str, fields: Fields, size: int, *, closes: bool, is_old: bool) -> None:
-        self.status = status
-        self.reason = reason
-        self.fields = fields
-        self.size = size
-        self.closes = closes
-        values = {name.lower(): value for name, value in reversed(fields)}  # the first of a name counts
-        options = values.get("connection", "").lower()
-        self.says_close = "close" in options or (is_old and "keep-alive" not in options)
-        self.encoding = values.get("content-encoding", "").strip().lower()
-        if self.encoding == "identity":
-            self.encoding = ""
-        self.location = values.get("location", "") if status in REDIRECTS else ""
-        self.sets_cookies = "set-cookie" in values
-        self.echoes = tuple((name, values[name]) for name in ID_FIELDS if name in values)
-        self.text_encoding: str | None = None  # found when somebody asks for text
-        self.is_plain = status < 300 and not (closes or self.encoding or self.sets_cookies)
+    _parsed: tuple[str, Fields] | None  # llhttp's reason and fields, if the head is not ordinary
+    closes: bool
+    content_type: bytes
+    echoes: Fields
+    encoding: str
+    end: int
+    is_plain: bool
+    location: str
+    raw: bytes
+    says_close: bool
+    sets_cookies: bool
+    size: int
+    status: int
+
+    @property
+    def reason(self) -> str:
+        return self._parsed[0] if self._parsed else self.raw[_REASON_AT : self.raw.index(b"\r")].decode("latin-1")
+
+    @property
+    def fields(self) -> Fields:
+        return self._parsed[1] if self._parsed else tuple(_FIELDS(self.raw.decode("latin-1")))
+
+    def values(self, name: str) -> list[str]:
+        """The values of all fields with this lower-case name."""
+        if self._parsed:
+            return [value for field, value in self._parsed[1] if field.lower() == name]
+        return _finder(name)(self.raw.decode("latin-1"))
+
+
+@lru_cache(maxsize=64)
+def _finder(name: str) -> Callable[[str], list[str]]:
+    return re.compile(rf"\n(?ai:{re.escape(name)}):[ \t]*+([^\r]*+)").findall
+
+
+def head_at(data: bytes) -> Head | None:
+    """The head that `data` starts with, or None unless it is complete, ordinary and final (not 1xx)."""
+    match = _ORDINARY(data, 0, _MAX_ORDINARY_BYTES)
+    if match is None:
+        return None
+    code, length, chunked, connection, content_type, encoding, cookie, request_id, trace = match.groups()
+    head = Head()
+    head.status = status = _STATUS[code]
+    if status in {204, 304}:
+        head.size = 0
+    elif length:
+        head.size = int(length)
+    elif chunked is not None:
+        head.size = CHUNKED
+    else:
+        return None
+    head._parsed = None
+    head.raw = raw = match[0]
+    head.end = len(raw)
+    head.closes = head.says_close = closes = connection is not None and len(connection) == 5  # "close" in any case
+    head.content_type = content_type or b""
+    head.encoding = _content_coding(encoding.decode("latin-1")) if encoding else ""
+    head.sets_cookies = cookie is not None
+    head.echoes = () if request_id is None else (("x-request-id", request_id.decode("latin-1")),)
+    if trace is not None:
+        head.echoes += (("traceparent", trace.decode("latin-1")),)
+    head.location = next(iter(head.values("location")), "") if status in REDIRECTS else ""
+    head.is_plain = status < 300 and cookie is None and not (closes or head.encoding)
+    return head
+
+
+def head_of(raw: bytes) -> Head:
+    """The head that is these bytes, the empty line included. Raises RemoteProtocolError."""
+    return head_at(raw) or parse_with_llhttp(raw)
+
+
+known_head: Final = head_at
+
+
+def _content_coding(value: str) -> str:
+    coding = value.strip().lower()
+    return "" if coding == "identity" else coding
 
 
 class _Parse:
@@ -92,36 +182,35 @@ class _Parse:
         self.is_complete = True
 
 
-_known: dict[bytes, Head] = {}
-#: The head of these bytes if it has been parsed before, else None.
-known_head: Final = _known.get
-
-
-def head_of(raw: bytes) -> Head:
-    """The head that is these bytes, the empty line included. Raises RemoteProtocolError."""
-    head = _known.get(raw)
-    if head is None:
-        head = _parse(raw)
-        if len(raw) <= MAX_KNOWN_BYTES:
-            if len(_known) >= MAX_KNOWN:
-                _known.clear()
-            _known[raw] = head
-    return head
-
-
-def _parse(raw: bytes) -> Head:
+def parse_with_llhttp(raw: bytes) -> Head:
+    """As `head_of`, for any head, at the cost of a Python call per field."""
     parse: Any = _Parse()
+    parser = parse.parser
     try:
-        parse.parser.feed_data(raw)
+        parser.feed_data(raw)
     except HttpParserUpgrade:
         pass  # whoever did not ask for another protocol goes on as if there were none
     except HttpParserError as error:
         raise RemoteProtocolError("it is no HTTP response", str(error)) from None
+    finally:
+        del parse.parser  # a reference cycle
     fields = tuple(parse.fields)
-    size = 0 if parse.is_complete else _size(fields)
-    status = parse.parser.get_status_code()
-    is_old = parse.parser.get_http_version() < "1.1"
-    return Head(status, parse.status.decode("latin-1"), fields, size, closes=not parse.keeps_alive, is_old=is_old)
+    values = {name.lower(): value for name, value in reversed(fields)}  # the first of a name counts
+    options = values.get("connection", "").lower()
+    head = Head()
+    head._parsed = parse.status.decode("latin-1"), fields
+    head.raw, head.end = raw, len(raw)
+    head.status = parser.get_status_code()
+    head.size = 0 if parse.is_complete else _size(fields)
+    head.closes = not parse.keeps_alive
+    head.says_close = "close" in options or (parser.get_http_version() < "1.1" and "keep-alive" not in options)
+    head.content_type = values.get("content-type", "").encode("latin-1")
+    head.encoding = _content_coding(values.get("content-encoding", ""))
+    head.sets_cookies = "set-cookie" in values
+    head.echoes = tuple((name, values[name]) for name in ID_FIELDS if name in values)
+    head.location = values.get("location", "") if head.status in REDIRECTS else ""
+    head.is_plain = head.status < 300 and not (head.closes or head.encoding or head.sets_cookies)
+    return head
 
 
 def _size(fields: Fields) -> int:

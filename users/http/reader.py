@@ -1,6 +1,6 @@
 """Responses out of the bytes of one connection.
 
-Heads are llhttp's (`users.http.heads`), and so are bodies in chunks (`users.http.chunks`); what is left to do here is
+Heads are parsed by `users.http.heads` and chunked bodies by `users.http.chunks`; what is left to do here is
 to count bytes. Responses come in the order of their requests, and name none: what the oldest request under way wants
 (no body, as HEAD; or a body in pieces) is asked of the pending map.
 """
@@ -14,9 +14,9 @@ from swarmproof.load.connections.session import Session
 from swarmproof.load.recording.failures import RequestFailure
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.frames import TRUNCATED
-from swarmproof.users.http.chunks import Chunks
+from swarmproof.users.http.chunks import Chunks, Piece, only_chunk
 from swarmproof.users.http.decoding import too_large
-from swarmproof.users.http.heads import CHUNKED, UNTIL_CLOSE, Head, head_of, known_head
+from swarmproof.users.http.heads import CHUNKED, UNTIL_CLOSE, Head, head_at, parse_with_llhttp
 from swarmproof.users.http.ids import echo_in
 from swarmproof.users.http.streams import Stream
 
@@ -25,6 +25,7 @@ MAX_HEAD_BYTES: Final = 262_144
 
 _END: Final = b"\r\n\r\n"
 _START: Final = b"HTTP/"
+_new: Final = object.__new__
 #: Stands for a request's id in heads that are remembered. No digits: others may stand beside it.
 ID_PLACE: Final = b"~" * 16
 
@@ -68,35 +69,58 @@ class HttpReader(Session):
         self.is_between = True
         #: Why no more is read, if it is not the protocol that was broken.
         self.failure: RequestFailure | None = None
-        #: What came last, for the records.
+        #: What came last, for the records, if it was malformed or left a response incomplete.
         self.latest = b""
         self._most_bytes = most_bytes
         self._rest = b""  # of a head that is not complete
         self._head: Head | None = None  # whose body is being read
+        self._previous: Head | None = None  # saves parsing it again after `whole`, or if the server repeats it
         self._echoed = ""
         self._is_head = False
         self._missing = 0
-        self._pieces: list[bytes] = []
+        self._pieces: list[Piece] = []
         self._taken = 0
         self._chunks: Chunks | None = None
         self.stream: Stream | None = None
         self._answers: list[Answer] = []
 
+    def whole(self, data: bytes, request_id: Any) -> Answer | None:
+        """The response if `data` is exactly one ordinary response; otherwise None, and `receive_data` must read it.
+
+        Only between responses, and not for HEAD or streamed requests.
+        """
+        head = self._previous
+        if head is None or not data.startswith(head.raw):
+            head = self._previous = head_at(data)
+            if head is None:
+                return None
+        body: bytes | None = None
+        if head.size == len(data) - head.end:
+            body = data[head.end :]
+        elif head.size == CHUNKED:
+            body = only_chunk(data, head.end)
+        if body is None or len(body) > self._most_bytes:
+            return None
+        answer = _new(Answer)  # half the cost of calling `__init__`
+        answer.head = head
+        answer.closes = head.closes
+        answer.body = body
+        answer.echoed = _echo(head, request_id) if head.echoes else ""
+        answer.stream = None
+        return answer
+
     def receive_data(self, data: bytes) -> Sequence[Answer]:
-        self.latest = data
-        if self.is_between and type(next(iter(self.pending.values()), None)) is not HttpCall:
-            end = data.find(_END) + 4
-            head = known_head(data[:end])
-            if head is not None and head.size == len(data) - end and head.status >= 200:
-                return (Answer(head, data[end:]),)  # whole, alone and seen before
-        answers: list[Answer] = []
-        self._answers = answers
+        answers = self._answers
+        rest = data
         try:
-            while data and self.failure is None:
-                data = self._take_head(data) if self._head is None else self._take_body(data)
+            while rest and self.failure is None:
+                rest = self._take_head(rest) if self._head is None else self._take_body(rest)
         except RemoteProtocolError as error:
             self.error = error
         self.is_between = self._head is None and not self._rest
+        # An idle connection keeps no body alive.
+        self.latest = b"" if self.is_between and self.error is None else data
+        self._answers = []
         return answers
 
     def receive_eof(self) -> None:
@@ -107,10 +131,9 @@ class HttpReader(Session):
         """The server has closed: the response whose body ends with that, if it is one."""
         if self._head is None or self._head.size != UNTIL_CLOSE:
             return None
-        self._answers = []
         self._complete()
         self.is_between = True
-        return self._answers[0] if self._answers else None
+        return self._answers.pop() if self._answers else None
 
     def example(self, reply: Any) -> bytes:
         return reply if isinstance(reply, bytes) else example(reply)
@@ -123,40 +146,37 @@ class HttpReader(Session):
 
     def _take_head(self, data: bytes) -> bytes:
         """Read as much of a head as there is; what stands behind it."""
-        data = (self._rest + data).lstrip(b"\r\n")
-        self._rest = b""
-        end = data.find(_END) + len(_END)
-        if end < len(_END):
-            if not data.startswith(_START[: len(data)]):
-                raise RemoteProtocolError("it is no HTTP response", repr(data[:60]))
-            if len(data) > MAX_HEAD_BYTES:
-                raise RemoteProtocolError("its head does not end")
-            self._rest = data
-            return b""
+        head = self._previous
+        if self._rest:
+            head = None
+        elif head is None or not data.startswith(head.raw):
+            head = self._previous = head_at(data)
+        if head is None:
+            data = (self._rest + data).lstrip(b"\r\n")
+            self._rest = b""
+            end = data.find(_END) + len(_END)
+            if end < len(_END):
+                if not data.startswith(_START[: len(data)]):
+                    raise RemoteProtocolError("it is no HTTP response", repr(data[:60]))
+                if len(data) > MAX_HEAD_BYTES:
+                    raise RemoteProtocolError("its head does not end")
+                self._rest = data
+                return b""
+            head = parse_with_llhttp(data[:end])
+            if 100 <= head.status < 200 and head.status != 101:
+                return data[end:]  # the response is still to come
+        self._begin(head)
+        return data[head.end :]
+
+    def _begin(self, head: Head) -> None:
+        calls = iter(self.pending.values())
         # Those that were answered by the same bytes are still in the map.
-        call = next(islice(self.pending.values(), len(self._answers), None), None)
-        head, self._echoed = self._look_up(data[:end], call)
-        if 100 <= head.status < 200 and head.status != 101:
-            return data[end:]  # the response is still to come
-        self._begin(head, call)
-        return data[end:]
-
-    def _look_up(self, raw: bytes, call: Call | None) -> tuple[Head, str]:
-        """The head, and the request's id if it is in there: with another one it would be the same."""
-        head = known_head(raw)
-        if head is not None:
-            return head, ""
-        if call is not None and isinstance(call.request_id, int):
-            digits = echo_in(raw, call.request_id)
-            if digits:
-                return head_of(raw.replace(digits, ID_PLACE)), digits.decode("latin-1")
-        return head_of(raw), ""
-
-    def _begin(self, head: Head, call: Call | None) -> None:
-        self._is_head = isinstance(call, HttpCall) and call.is_head
+        call = next(islice(calls, len(self._answers), None) if self._answers else calls, None)
+        self._echoed = _echo(head, call.request_id) if head.echoes and call is not None else ""
+        self._is_head, streams = (call.is_head, call.streams) if isinstance(call, HttpCall) else (False, False)
         size = 0 if self._is_head else head.size
         self._head = head
-        if isinstance(call, HttpCall) and call.streams:
+        if streams:
             self.stream = Stream(head.encoding)
             self._answers.append(Answer(head, b"", self._echoed, self.stream))
         elif size > self._most_bytes:
@@ -165,30 +185,30 @@ class HttpReader(Session):
         if size == 0:
             self._complete()
         elif size == CHUNKED:
-            if self._chunks is None:
-                self._chunks = Chunks()
-            self._chunks.begin()
+            self._chunks = Chunks()
 
     # -- bodies --------------------------------------------------------------------------------------------------
 
     def _take_body(self, data: bytes) -> bytes:
         """Read as much of a body as there is; what stands behind it."""
-        piece, rest, is_complete = data, b"", False
-        if self._missing > 0:
-            piece, rest = data[: self._missing], data[self._missing :]
-            self._missing -= len(piece)
-            is_complete = not self._missing
-        elif self._missing == CHUNKED:
-            assert self._chunks is not None
-            piece, rest = self._chunks.feed(data)
-            is_complete = self._chunks.is_complete
-        if self.stream is not None:
-            self.stream.feed(piece)
+        missing, pieces, chunks = self._missing, self._pieces, self._chunks
+        if chunks is not None:
+            rest = chunks.feed(data, pieces)
+            self._taken, is_complete = chunks.size_bytes, chunks.is_complete
+        elif missing == UNTIL_CLOSE:
+            pieces.append(data)
+            self._taken += len(data)
+            rest, is_complete = b"", False
         else:
-            self._pieces.append(piece)
-            self._taken += len(piece)
-            if self._taken > self._most_bytes:
-                self.failure = too_large(self._most_bytes)
+            pieces.append(data[:missing])
+            self._missing -= len(data)
+            rest, is_complete = data[missing:], self._missing <= 0
+        if self.stream is not None:
+            self._pieces = []
+            self.stream.feed(b"".join(pieces))
+        elif self._taken > self._most_bytes:
+            self.failure = too_large(self._most_bytes)
+            return b""
         if is_complete:
             self._complete()
         return rest
@@ -199,14 +219,17 @@ class HttpReader(Session):
             self.stream.end()
             self.stream = None
         else:
-            body = self._pieces[0] if len(self._pieces) == 1 else b"".join(self._pieces)
-            answer = Answer(self._head, body, self._echoed)
+            answer = Answer(self._head, b"".join(self._pieces), self._echoed)
             if self._is_head:
                 answer.closes = self._head.says_close
             self._answers.append(answer)
             self._pieces = []
-            self._taken = 0
-        self._head = None
+        self._taken = 0
+        self._head = self._chunks = None
+
+
+def _echo(head: Head, request_id: Any) -> str:
+    return echo_in(head.raw, request_id).decode("latin-1") if isinstance(request_id, int) else ""
 
 
 def example(answer: Answer) -> bytes:

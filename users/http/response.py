@@ -5,7 +5,7 @@ import json as jsonlib
 from collections.abc import Iterator
 from datetime import timedelta
 from email.message import Message
-from functools import cached_property
+from functools import cached_property, lru_cache
 from typing import TYPE_CHECKING, Any, Self
 
 from charset_normalizer import detect
@@ -16,6 +16,7 @@ from requests.cookies import RequestsCookieJar
 from requests.utils import get_encoding_from_headers
 
 from swarmproof.load.recording.failures import RequestFailure
+from swarmproof.protocols.json_text import load_as_stdlib
 from swarmproof.users.http.cookies import cookies_of
 from swarmproof.users.http.encoder import NO_BODY, Body, Template
 from swarmproof.users.http.heads import Head
@@ -33,6 +34,24 @@ _WITHOUT_BLOCK = (
     "Tried to set status on a request that has not yet been made. Make sure you use a with-block, like this:\n\n"
     "with self.client.request(..., catch_response=True) as response:\n    response.{}"
 )
+
+_UTF_8 = frozenset({"utf-8", "UTF-8", "utf8", "UTF8"})
+_ASCII_SUPERSETS = frozenset({"ISO-8859-1", "iso-8859-1", "ascii", "us-ascii"})
+_PRINTABLE = bytes(range(32, 127)) + b"\t\r\n"
+
+
+@lru_cache(maxsize=64)
+def _charset(content_type: bytes) -> str | None:
+    """The charset that a Content-Type declares or implies."""
+    headers: Any = {"content-type": content_type.decode("latin-1")}
+    return get_encoding_from_headers(headers) or None
+
+
+def _guess_charset(content: bytes) -> str | None:
+    if content and not content.translate(None, _PRINTABLE):
+        return "ascii"  # detection costs more than a whole request
+    found: str | None = detect(content)["encoding"]
+    return found
 
 
 class Request:
@@ -57,6 +76,8 @@ class Response:
 
     encoding: str | None = None
     error: Exception | None = None
+    _start = 0
+    _headers: Any = None
     _body = NO_BODY  # that was sent
     _echoed = ""  # the id of the request, if the head has it
 
@@ -64,7 +85,6 @@ class Response:
     _template: Template
     _head: Head | None
     _data: bytes | None
-    _start: int
     _elapsed_ns: int
 
     @classmethod
@@ -130,35 +150,39 @@ class Response:
     @property
     def headers(self) -> Any:
         """Like a dict, whatever the case of the names."""
-        if self._head is None:
-            return None
-        headers = Headers()
-        place, echoed = ID_PLACE.decode(), self._echoed
-        for name, value in self._head.fields:
-            headers.add(name, value.replace(place, echoed) if echoed else value)
-        return headers
+        if self._headers is None and self._head is not None:
+            fields = self._head.fields
+            if self._echoed:
+                fields = tuple((name, value.replace(ID_PLACE.decode(), self._echoed)) for name, value in fields)
+            # Headers stores each field under its lower-case name. Filling it directly saves a call per field.
+            stored = {field[0].lower(): field for field in fields}
+            if len(stored) == len(fields):
+                self._headers = dict.__new__(Headers)
+                dict.update(self._headers, stored)
+            else:
+                self._headers = Headers(fields)
+        return self._headers
 
     @property
     def text(self) -> str | None:
         content = self.content
         if content is None:
             return None
-        if self.encoding is None:
-            self.encoding = self._found_encoding()
+        if self.encoding is None and self._head is not None:
+            self.encoding = _charset(self._head.content_type) or _guess_charset(content)
         return None if self.encoding is None else str(content, self.encoding, "replace")
 
-    def _found_encoding(self) -> str | None:
-        head = self._head
-        if head is None:
-            return None
-        if head.text_encoding is None:
-            head.text_encoding = get_encoding_from_headers(self.headers) or ""
-        if head.text_encoding:
-            return head.text_encoding
-        found: str | None = detect(self.content or b"")["encoding"]
-        return found
-
     def json(self, **options: Any) -> Any:
+        """`json.loads` of the text. Without a declared charset UTF-8 is tried first (RFC 8259)."""
+        content, encoding = self.content, self.encoding
+        if content and not options:
+            if encoding is None and self._head is not None:
+                encoding = self.encoding = _charset(self._head.content_type)
+            if encoding in _UTF_8 or encoding is None or (encoding in _ASCII_SUPERSETS and content.isascii()):
+                try:
+                    return load_as_stdlib(content)
+                except ValueError:
+                    pass  # the standard library accepts more, and scripts expect its errors
         return jsonlib.loads(self.text, **options)  # type: ignore[arg-type]  # without text: a TypeError, as Locust has it
 
     @property
