@@ -15,10 +15,8 @@ it; in the engine other listeners hear of failures only.
 """
 
 import time
-from bisect import bisect_right
 from collections import deque
 from collections.abc import Generator, Iterator
-from itertools import accumulate, repeat
 from time import monotonic_ns
 from typing import Any, Final
 
@@ -102,30 +100,17 @@ class Tally:
 
     def record_few(self, most: int) -> int:
         """Record those that were added first one by one, at most so many; how many they were."""
-        columns = (self.intended, self.call, self.returned, self.counts)
-        counts = list(accumulate(self.counts[:most])) if self.counts else range(1, min(most, len(self.returned)) + 1)
-        rows = bisect_right(counts, most)
-        if not rows:
-            return 0
-        times = [
-            (intended_ns, call_ns, return_ns)
-            for intended_ns, call_ns, return_ns, count in zip(
-                *(column[:rows] for column in columns[:3]), self.counts[:rows] or repeat(1), strict=False
-            )
-            for _ in range(count)
-        ]
-        for column in columns:
-            del column[:rows]
-        lengths_sum, self.lengths_sum = self.lengths_sum, 0
-        for three in times:
-            recorder.latency.record(self._operation, *three)
-        statistics = self._environment.stats
-        for intended_ns, _, return_ns in times:
-            response_ms = (return_ns - intended_ns) / _NS_PER_MS
-            statistics.log_request(self.request_type, self.name, response_ms, self.length)
-        for entry in (statistics.total, statistics.entries[(self.name, self.request_type)]):
-            entry.total_content_length += lengths_sum
-        return len(times)
+        counts = self.counts
+        responses_ns: list[int] = []
+        while self.returned and len(responses_ns) + (counts[0] if counts else 1) <= most:
+            intended_ns, call_ns, return_ns = self.intended.pop(0), self.call.pop(0), self.returned.pop(0)
+            for _ in range(counts.pop(0) if counts else 1):
+                recorder.latency.record(self._operation, intended_ns, call_ns, return_ns)
+                responses_ns.append(return_ns - intended_ns)
+        for response_ns in responses_ns:  # last, because a plugin's code may raise here
+            length, self.lengths_sum = self.length + self.lengths_sum, 0  # Locust keeps only their sum
+            self._environment.stats.log_request(self.request_type, self.name, response_ns / _NS_PER_MS, length)
+        return len(responses_ns)
 
     def parts(self) -> Iterator[None]:
         """Hand on all that was added. The lists stay the same objects, and take what is added between the parts."""
