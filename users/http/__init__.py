@@ -16,7 +16,6 @@ failures.py     why an HTTP request failed, where the connection core has no wor
 fixed.py        requests that are the same each time, for engine mode (`--engine`)
 heads.py        heads of responses, parsed by llhttp (`httptools`), each one once
 ids.py          whose response is this? Told by servers that send a request's id back
-plans.py        what is asked again and again, prepared: requests that are the same but for their id, and responses
 pool.py         the connections of a user, by server: taken for a request, given back with its response
 reader.py       responses out of the bytes of one connection
 recording.py    what is written down of an HTTP request: Locust's row is (method, name), as for its own users

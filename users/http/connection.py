@@ -2,7 +2,7 @@
 
 import ssl
 from time import monotonic_ns
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any
 
 from gevent import getcurrent
 
@@ -18,15 +18,11 @@ from swarmproof.load.timing.departures import MOST_TOGETHER, departures_of_this_
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.users.http.connecting import Terms, connect
 from swarmproof.users.http.failures import Malformed
-from swarmproof.users.http.heads import known_head
-from swarmproof.users.http.plans import Plan
-from swarmproof.users.http.reader import Answer, HttpCall, HttpReader
+from swarmproof.users.http.reader import HttpCall, HttpReader
 from swarmproof.users.http.streams import Stream
 
 if TYPE_CHECKING:
     import _socket
-
-_END: Final = b"\r\n\r\n"
 
 
 class NotTaken(ConnectionLost):
@@ -39,7 +35,7 @@ class NotTaken(ConnectionLost):
 class HttpConnection(Connection):
     """One connection to one server; its owner knows whether it may be used for another request."""
 
-    __slots__ = ("_departures", "_heard_ns", "_is_amid", "call", "plan", "terms")
+    __slots__ = ("_departures", "_heard_ns", "call", "terms")
 
     session: HttpReader
 
@@ -54,7 +50,6 @@ class HttpConnection(Connection):
         self.terms = terms
         self._heard_ns = 0
         self.call = Call()
-        self.plan: Plan | None = None
         self._departures = departures_of_this_thread() if terms.hurries else None
 
     def _new_reader(self) -> Session:
@@ -73,78 +68,41 @@ class HttpConnection(Connection):
 
     def _start(self, raw: "_socket.socket", tls: TlsFilter | None, session: Session) -> None:
         super()._start(raw, tls, session)
-        self._is_amid = False  # some of a response has come, and not all: as the reader says
         self.session.pending = self._pending
 
     # -- requests and responses ------------------------------------------------------------------------------------
 
-    def ask(self, plan: Plan, cookies: bytes, body: bytes, intended_ns: int, greenlet: Any) -> bytes | Answer:
-        """Send the next request of this plan, and wait. The response's bytes if it is what the plan foretells.
-
-        Only while open and with nothing under way. `greenlet` is the current one. `call` has the times. Raises as
-        `exchange`.
-        """
-        call = self.call
-        call.greenlet = greenlet
-        self._id = call.request_id = request_id = (self._id + self._id_step) & self._id_mask
-        call.error = None
-        self.plan = plan
-        call.call_ns = intended_ns  # until it is sent
-        if not self._timer_runs:
-            self._start_timer(self._timeout_ns)
-        if plan.request and not (cookies or body):
-            data = plan.request % request_id
-        else:
-            data = plan.form.write(cookies, request_id, body)
-        departures = self._departures
-        try:
-            if departures is None:
-                call.call_ns = monotonic_ns()
-                self.send(data)
-                self._wait()
-            else:
-                if not departures.is_due:
-                    departures.soon()
-                departures.waiting.append((self, data, call))
-                woken = departures.woken
-                if woken:
-                    woken.popleft().switch()
-                else:
-                    self._wait()
-        except BaseException:
-            call.greenlet = None
-            if departures is not None and greenlet in departures.woken:  # killed when its response had come
-                departures.woken.remove(greenlet)
-            self._enter()
-            self._cancel(request_id, call)
-            raise
-        if call.error is not None:
-            raise call.error
-        reply: bytes | Answer = call.reply
-        return reply
-
     def exchange(self, request_id: Any, data: bytes, call: Call) -> Any:
-        """As the core has it; at full throttle the request leaves with those of the other connections."""
+        """As the core has it; at full throttle the request leaves with those of the other connections.
+
+        `self.call` may be passed for a request that has the connection to itself and is neither HEAD nor streamed.
+        """
         departures = self._departures
         if departures is None:
-            return super().exchange(request_id, data, call)
+            return Connection.exchange(self, request_id, data, call)
         if not self.is_open:
             raise ConnectionLost(CLOSED_BY_SERVER)
-        call.greenlet = getcurrent()
+        call.greenlet = greenlet = getcurrent()
         call.request_id = request_id
         call.error = None
         self._pending[request_id] = call
-        call.call_ns = monotonic_ns()
+        call.call_ns = monotonic_ns()  # until it is sent
         if not self._timer_runs:
             self._start_timer(self._timeout_ns)
         if not departures.is_due:
             departures.soon()
         departures.waiting.append((self, data, call))
+        woken = departures.woken
         try:
-            self._wait()
+            if woken:
+                woken.popleft().switch()
+            else:
+                self._wait()
         except BaseException:
             call.greenlet = None
             call.return_ns = monotonic_ns()
+            if greenlet in woken:  # killed after its response had arrived
+                woken.remove(greenlet)
             self._cancel(request_id, call)
             raise
         if call.error is not None:
@@ -158,20 +116,10 @@ class HttpConnection(Connection):
             place.request_id, place.call_ns = request_id, call.call_ns
             self._pending[request_id] = place
 
-    def _enter(self) -> Plan | None:
-        """A plan's request is in no map while all goes as foretold. Now something else has happened: put it there."""
-        plan = self.plan
-        if plan is not None:
-            self.plan = None
-            self._pending[self.call.request_id] = self.call
-            plan.recv_bytes = RECV_BYTES  # until it is known what comes now
-        return plan
-
     def _on_readable(self) -> None:
-        plan, recv = self.plan, self._recv  # not called through `self`: Python finds methods of the class faster only
+        recv = self._recv  # not called through `self`: Python finds methods of the class faster only
         try:
-            # If there is more, it is not what was due, and is read in the next round.
-            data = recv(RECV_BYTES if plan is None or self._tls is not None else plan.recv_bytes)
+            data = recv(RECV_BYTES)
             if self._tls is not None and data:
                 data = self._tls.receive(data)
                 if not data:
@@ -184,49 +132,40 @@ class HttpConnection(Connection):
         except OSError as error:
             self._break(ConnectionLost(loss(error)))
             return
-        if (
-            plan is not None
-            and len(data) == plan.whole_bytes
-            and (
-                data == plan.whole
-                or (data.startswith(plan.raw) and (not plan.after_id or plan.foretells(data, self.call.request_id)))
-            )
-            and not self._is_amid
-        ):
-            self.plan = None
-            call, now = self.call, self._now
-            call.return_ns = now_ns = now()
-            if self._timed is not None:
-                call.return_ns = max(now_ns, call.call_ns)
-            self._answered_call_ns = call.call_ns
-            call.reply = data
-            caller = call.greenlet
-            if caller is not None:
-                call.greenlet = None
-                departures = self._departures
-                if departures is None:
-                    caller.switch()
-                else:
-                    woken = departures.woken
-                    woken.append(caller)
-                    if not departures.is_due:
-                        departures.soon()
-                    elif len(woken) >= MOST_TOGETHER:
-                        departures.go_on()
-        elif data:
-            self._take(data)
-        else:
-            self._on_eof()
+        call, reader = self.call, self.session
+        caller = call.greenlet
+        answer = reader.whole(data, call.request_id) if caller is not None and reader.is_between else None
+        if answer is None:
+            if data:
+                self._take(data)
+            else:
+                self._on_eof()
+            return
+        # The only request in flight has its whole response: there is nothing to match.
+        self._pending.clear()
+        call.return_ns = monotonic_ns() if self._timed is None else max(self._now(), call.call_ns)
+        self._answered_call_ns = call.call_ns
+        call.reply = answer
+        call.greenlet = None
+        if answer.closes:
+            self._break(NotTaken())
+        departures = self._departures
+        if departures is None:
+            caller.switch()
+            return
+        woken = departures.woken
+        woken.append(caller)
+        if not departures.is_due:
+            departures.soon()
+        elif len(woken) >= MOST_TOGETHER:
+            departures.go_on()
 
     def _take(self, data: bytes) -> None:
         """Whatever has come."""
-        plan, reader = self._enter(), self.session
+        reader = self.session
         answers = reader.receive_data(data)
-        self._is_amid = not reader.is_between
         self._heard_ns = monotonic_ns()
         calls = self._match(answers) if answers else None
-        if plan is not None and len(answers) == 1:
-            self._learn(plan, data, answers[0])
         # Before the callers go on: what they ask next belongs on another connection if this one is over.
         if reader.error is not None:
             self._break_malformed(reader.error)
@@ -236,15 +175,6 @@ class HttpConnection(Connection):
             self._break(NotTaken())
         if calls:
             self._wake(calls)
-
-    @staticmethod
-    def _learn(plan: Plan, data: bytes, answer: Answer) -> None:
-        """This response came in one piece: the next one will be like it."""
-        raw = data[: data.find(_END) + 4]
-        if answer.head.size == len(data) - len(raw):
-            echoed = answer.echoed
-            if raw.count(echoed.encode()) == 1 if echoed else known_head(raw) is answer.head:
-                plan.learn(raw, answer.head, echoed, data)
 
     def hold(self, stream: Stream) -> None:
         """This body is read as fast as its task wants it."""
@@ -262,7 +192,6 @@ class HttpConnection(Connection):
     def _on_timer(self) -> None:
         # Whoever sends a large body slowly is not silent.
         self._timer_runs = False
-        self._enter()
         if self._pending and not self.session.is_between:
             wait_ns = self._heard_ns + self._timeout_ns - monotonic_ns()
             if wait_ns > 0:
@@ -272,12 +201,7 @@ class HttpConnection(Connection):
 
     # -- the end -------------------------------------------------------------------------------------------------
 
-    def _say_goodbye(self) -> None:
-        self._enter()
-        super()._say_goodbye()
-
     def _on_eof(self) -> None:
-        self._enter()
         answer = self.session.last_answer()
         if answer is None or not self._pending:
             super()._on_eof()
@@ -303,7 +227,6 @@ class HttpConnection(Connection):
         self._break(ConnectionLost(AFTER_MALFORMED), oldest=failure)
 
     def _break(self, failure: RequestFailure, oldest: RequestFailure | None = None) -> None:
-        self._enter()
         stream = self.session.stream if self.is_open else None
         super()._break(failure, oldest)
         if stream is not None:

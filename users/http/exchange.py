@@ -24,7 +24,7 @@ from swarmproof.users.http.cookies import Cookies
 from swarmproof.users.http.fixed import Mix
 from swarmproof.users.http.heads import head_of
 from swarmproof.users.http.ids import owner
-from swarmproof.users.http.reader import ID_PLACE, Answer, HttpReader
+from swarmproof.users.http.reader import Answer, HttpReader
 from swarmproof.users.http.round_trips import REPEATABLE
 
 if TYPE_CHECKING:
@@ -220,7 +220,7 @@ class HttpEngineConnection(StreamConnection):
         digits = b"%016x" % request_id
         echoed = digits.decode() if digits in raw else ""
         try:
-            head = head_of(raw.replace(digits, ID_PLACE) if echoed else raw)
+            head = head_of(raw)
         except RemoteProtocolError:
             return 0
         if head.closes or head.size < 0 or head.status < 200 or len(data) < end + head.size:
@@ -229,7 +229,7 @@ class HttpEngineConnection(StreamConnection):
         shot = self._fast_path.shots[place]
         if self.client.judge(shot, answer, request_id) is not None:
             return 0
-        other, _ = owner(head.echoes, shot.template.fields.own_ids, shot.template.tag)
+        other = "" if echoed else owner(head.echoes, shot.template.fields.own_ids, shot.template.tag)[0]
         if not other or shot.recording.caches.is_repeated(other):  # else the next response must be judged too
             self._fast_path.learn(place, data[start : end + head.size], request_id, head.size)
         self.told_breaker(1)

@@ -37,6 +37,19 @@ class HttpRecording(Recording):
         self._environment.events.test_stop._handlers.insert(0, watch.settle)  # before the last records are written
         return watch
 
+    def count(self, name: str, intended_ns: int, call_ns: int, return_ns: int, length: int) -> bool:
+        """Add a success to its batch. False, with nothing recorded, if a listener needs Locust's event for it."""
+        if self._listeners != self._locust_alone:
+            return False
+        if self.breaker is not None:
+            self.breaker.succeeded()
+        tally = (self._tallies.get(name) or self.tally_of(name))[0]
+        tally.lengths_sum += length
+        tally.intended.append(intended_ns)
+        tally.call.append(call_ns)
+        tally.returned.append(return_ns)
+        return True
+
     def ended(
         self,
         name: str,
@@ -92,7 +105,7 @@ class HttpRecording(Recording):
 def recording_of(environment: Any, method: str, host: str) -> HttpRecording:
     """The one of this environment."""
     known: dict[tuple[str, str], HttpRecording] | None = getattr(environment, "http_recordings", None)
-    if known is None or environment.http_recordings_names is not recorder.names:  # plans hold the rows of one test
+    if known is None or environment.http_recordings_names is not recorder.names:  # they hold the rows of one test
         known = environment.http_recordings = {}
         environment.http_recordings_names = recorder.names
     recording = known.get((method, host))

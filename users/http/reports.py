@@ -3,6 +3,8 @@
 from collections.abc import Callable
 from typing import Any
 
+from locust.exception import CatchResponseError, LocustError, ResponseError
+
 from swarmproof.users.http.recording import HttpRecording, epoch_s
 
 _NS_PER_MS = 1_000_000
@@ -18,6 +20,10 @@ _STANDARD = {
     "start_time",
     "url",
 }
+_WITHOUT_BLOCK = (
+    "Tried to set status on a request that has not yet been made. Make sure you use a with-block, like this:\n\n"
+    "with self.client.request(..., catch_response=True) as response:\n    response.{}"
+)
 
 
 class Report:
@@ -85,3 +91,69 @@ class Report:
         recording, self._recording = self._recording, None
         if recording is not None:
             recording.raised(self._name, self._times, error)
+
+
+class CaughtResponse:
+    """Mixed into a response with `catch_response=True`: the task says in a with-block whether it is a success."""
+
+    _manual_result: Exception | bool | None = None
+    _entered = False
+    #: Made only when needed: most blocks just count a success. Until then `_unreported` has its arguments.
+    _report: Report | None = None
+    _unreported: tuple[HttpRecording, str, int, int, int, int, Any]  # name, three times, length, user
+    _is_counted = False
+    error: Exception | None
+
+    def _full_report(self) -> Report:
+        if self._report is None:
+            recording, name, intended_ns, call_ns, return_ns, _, user = self._unreported
+            times = intended_ns, call_ns, return_ns
+            self._report = Report(None if self._is_counted else recording, name, times, self, user.context)
+        return self._report
+
+    @property
+    def request_meta(self) -> dict[str, Any]:
+        """What Locust is told of the request; may be changed until the end of the block."""
+        return self._full_report().meta()
+
+    def __enter__(self) -> Any:
+        self._entered = True
+        return self
+
+    def __exit__(self, exc: Any, value: Any, traceback: Any) -> bool:
+        result = self._manual_result
+        if exc is None and self._report is None and (result is True or (result is None and self.error is None)):
+            recording, name, intended_ns, call_ns, return_ns, length, _ = self._unreported
+            if self._is_counted or recording.count(name, intended_ns, call_ns, return_ns, length):
+                self._is_counted = True
+                return True
+        report = self._full_report()
+        if result is not None:
+            report.send(result if isinstance(result, Exception) else None)
+            return exc is None
+        if exc is None:
+            report.send(self.error or report.exception)
+            return True
+        if isinstance(value, ResponseError):
+            report.send(value)
+            return True
+        report.raised(value)
+        return False
+
+    def success(self) -> None:
+        """Count the request as a success, whatever the server said."""
+        if not self._entered:
+            raise LocustError(_WITHOUT_BLOCK.format("success()"))
+        self._manual_result = True
+
+    def failure(self, exc: Any) -> None:
+        """Count the request as a failure, for this reason."""
+        if not self._entered:
+            raise LocustError(_WITHOUT_BLOCK.format("failure(...)"))
+        self._manual_result = exc if isinstance(exc, Exception) else CatchResponseError(exc)
+
+    def raise_for_status(self) -> None:
+        if isinstance(self._manual_result, Exception):
+            raise self._manual_result
+        if self._manual_result is None and self.error is not None:
+            raise self.error

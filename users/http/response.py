@@ -6,12 +6,12 @@ from collections.abc import Iterator
 from datetime import timedelta
 from email.message import Message
 from functools import cached_property, lru_cache
-from typing import TYPE_CHECKING, Any, Self
+from typing import Any, Self
 
 from charset_normalizer import detect
 from geventhttpclient.header import Headers
 from geventhttpclient.url import URL
-from locust.exception import CatchResponseError, LocustError, ResponseError
+from locust.exception import LocustError
 from requests.cookies import RequestsCookieJar
 from requests.utils import get_encoding_from_headers
 
@@ -21,18 +21,12 @@ from swarmproof.users.http.cookies import cookies_of
 from swarmproof.users.http.encoder import NO_BODY, Body, Template
 from swarmproof.users.http.heads import Head
 from swarmproof.users.http.reader import ID_PLACE
+from swarmproof.users.http.reports import CaughtResponse
 from swarmproof.users.http.streams import MAX_UNREAD_BYTES, Stream, split_lines
-
-if TYPE_CHECKING:
-    from swarmproof.users.http.reports import Report
 
 _WITHOUT_CATCH = (
     "If you want to change the state of the request, you must pass catch_response=True. "
     "See http://docs.locust.io/en/stable/writing-a-locustfile.html#validating-responses"
-)
-_WITHOUT_BLOCK = (
-    "Tried to set status on a request that has not yet been made. Make sure you use a with-block, like this:\n\n"
-    "with self.client.request(..., catch_response=True) as response:\n    response.{}"
 )
 
 _UTF_8 = frozenset({"utf-8", "UTF-8", "utf8", "UTF8"})
@@ -332,56 +326,6 @@ class StreamedResponse(Response):
 
     def __del__(self) -> None:
         self._stream.close()
-
-
-class CaughtResponse:
-    """Mixed into a response with `catch_response=True`: the task says in a with-block whether it is a success."""
-
-    _manual_result: Exception | bool | None = None
-    _entered = False
-    _report: "Report"
-    error: Exception | None
-
-    @property
-    def request_meta(self) -> dict[str, Any]:
-        """What Locust is told of the request; may be changed until the end of the block."""
-        return self._report.meta()
-
-    def __enter__(self) -> Any:
-        self._entered = True
-        return self
-
-    def __exit__(self, exc: Any, value: Any, traceback: Any) -> bool:
-        result = self._manual_result
-        if result is not None:
-            self._report.send(result if isinstance(result, Exception) else None)
-            return exc is None
-        if exc is None:
-            self._report.send(self.error or self._report.exception)
-            return True
-        if isinstance(value, ResponseError):
-            self._report.send(value)
-            return True
-        self._report.raised(value)
-        return False
-
-    def success(self) -> None:
-        """Count the request as a success, whatever the server said."""
-        if not self._entered:
-            raise LocustError(_WITHOUT_BLOCK.format("success()"))
-        self._manual_result = True
-
-    def failure(self, exc: Any) -> None:
-        """Count the request as a failure, for this reason."""
-        if not self._entered:
-            raise LocustError(_WITHOUT_BLOCK.format("failure(...)"))
-        self._manual_result = exc if isinstance(exc, Exception) else CatchResponseError(exc)
-
-    def raise_for_status(self) -> None:
-        if isinstance(self._manual_result, Exception):
-            raise self._manual_result
-        if self._manual_result is None and self.error is not None:
-            raise self.error
 
 
 class ResponseContextManager(CaughtResponse, Response):

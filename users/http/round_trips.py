@@ -13,9 +13,8 @@ from swarmproof.load.connections.call import Call
 from swarmproof.load.recording.failures import ConnectionLost, ReplyTimeout, RequestFailure
 from swarmproof.users.http.connection import HttpConnection, NotTaken
 from swarmproof.users.http.cookies import Cookies
-from swarmproof.users.http.encoder import NO_BODY, Body, Encoder, Template, header_text, in_chunks
+from swarmproof.users.http.encoder import NO_BODY, Body, Encoder, Template, header_text
 from swarmproof.users.http.failures import BadUrl, TooManyRedirects
-from swarmproof.users.http.ids import remember
 from swarmproof.users.http.pool import Connections, Pool
 from swarmproof.users.http.reader import Answer, HttpCall
 from swarmproof.users.http.urls import is_absolute, locate
@@ -83,19 +82,22 @@ class RoundTrips:
         self._encoder = encoder
         self._cookies = cookies
 
-    def make(self, trip: Trip, begun: Answer | None = None) -> Answer:
+    def make(self, trip: Trip, begun: Answer | RequestFailure | None = None) -> Answer:
         """Send it, and bring the response. Raises RequestFailure; `trip` has the times in any case.
 
-        `begun`: the response to the first request if it is here already.
+        `begun`: the outcome of the first request if that has been sent already.
         """
         template, body = trip.template, trip.body
         while True:
             try:
+                if isinstance(begun, RequestFailure):
+                    raise begun
                 answer = begun or self._hop(trip, template, body)
             except (ReplyTimeout, ConnectionLost):
                 if trip.retries <= 0 or template.method not in REPEATABLE:
                     raise
                 trip.retries -= 1
+                begun = None
                 continue
             trip.answer, head, begun = answer, answer.head, None
             if head.sets_cookies:
@@ -146,7 +148,9 @@ class RoundTrips:
                 if not connection.is_open:
                     connection.open(0.0, connection.terms.connection_timeout_s)
                 was_used = connection.was_used
-                answer = self._exchange(connection, template, body, call)
+                request_id = connection.next_id()
+                data = self._encoder.write(template, body.data, self._cookies, request_id)
+                answer: Answer = connection.exchange(request_id, data, call)
                 if answer.stream is not None:
                     gives_back = not self._hold(connections, connection, answer)
                 return answer
@@ -166,25 +170,6 @@ class RoundTrips:
                 trip.note(connection, call)
                 if gives_back:
                     connections.give(connection)
-
-    def _exchange(self, connection: HttpConnection, template: Template, body: Body, call: Call) -> Answer:
-        request_id = connection.next_id()
-        data, fields, payload = template.lines, template.fields, body.data
-        if fields.is_chunked:
-            payload = in_chunks(payload)
-        elif payload or template.tells_length:
-            data += b"Content-Length: %d\r\n" % len(payload)
-        if not self._cookies.is_empty:
-            data += self._cookies.line(template.cookie_url)
-        end = self._encoder.end
-        if fields.own_ids:
-            remember(fields.own_ids, template.tag)
-            end = b""
-        data += end % (template.tag, request_id) if end else b"\r\n"
-        if payload:
-            data += payload
-        answer: Answer = connection.exchange(request_id, data, call)
-        return answer
 
     def _hold(self, connections: Connections, connection: HttpConnection, answer: Answer) -> bool:
         """Keep the connection until the stream has ended; False if it has already."""

@@ -1,21 +1,21 @@
-"""`self.client`: Locust's FastHttpSession on the connection core."""
+"""`self.client`: Locust's FastHttpSession on the connection core.
+
+`request` itself handles the common case, a successful exchange on an idle connection, with few calls and objects.
+Connecting, pipelining, redirects, retries, streams and failures branch off it into a `Trip`.
+"""
 
 from collections.abc import Callable, Mapping
 from functools import partial
 from time import monotonic_ns
 from typing import Any, Final, NamedTuple
 
-from gevent import getcurrent
 from geventhttpclient.header import Headers
 
 from swarmproof.load.recording.failures import ConnectFailed, ConnectionLost, RequestFailure
 from swarmproof.users.http.checks import judge
-from swarmproof.users.http.cookies import Cookies
 from swarmproof.users.http.decoding import decode
 from swarmproof.users.http.encoder import (
-    MAX_TEMPLATES,
     NO_BODY,
-    Body,
     Fields,
     Template,
     basic_auth,
@@ -24,7 +24,7 @@ from swarmproof.users.http.encoder import (
 )
 from swarmproof.users.http.expect import check_form
 from swarmproof.users.http.failures import BadUrl, Malformed
-from swarmproof.users.http.plans import Plan, plan_for
+from swarmproof.users.http.ids import owner
 from swarmproof.users.http.reader import Answer
 from swarmproof.users.http.recording import HttpRecording
 from swarmproof.users.http.refusals import refuse
@@ -49,95 +49,21 @@ class Manner(NamedTuple):
 class FastHttpSession(SessionState):
     """Sends requests, checks what comes back, and tells Locust. One for each user; its cookies are the user's."""
 
-    def get(self, url: str, name: str | None = None, catch_response: bool = False, **arguments: Any) -> Any:
-        """As `request`."""
-        plan = self._plans.get((url, name))
-        if (
-            plan is None
-            or arguments
-            or self.headers
-            or self.request_name is not None
-            or getattr(self.request, "__func__", None) is not _REQUEST  # scripts wrap it, to add a header for example
-        ):
-            if name is not None:
-                arguments["name"] = name
-            if catch_response:
-                arguments["catch_response"] = True
-            return self.request("GET", url, **arguments)
-        return self._ask(plan, NO_BODY, catch_response)
-
-    def _ask(
-        self,
-        plan: Plan,
-        body: Body,
-        is_caught: bool,
-        context: Mapping[str, Any] | None = None,
-        expect: Any = None,
+    def get(
+        self, url: str, name: str | None = None, catch_response: bool = False, *, headers: Any = None, **arguments: Any
     ) -> Any:
-        """The short way, for what is asked again and again and answered alike (`swarmproof.users.http.plans`)."""
-        free, recording = self._quick, plan.recording
-        if not free or not free[-1].is_open:
-            trip = Trip(plan.template, body, self._max_redirects)
-            manner = Manner(recording, plan.name, is_caught, context, expect)
-            return self._conclude(manner, self.pace.intended(), trip, None)
-        cookies = (
-            self._cookies.line(plan.template.cookie_url) if Cookies.are_used and not self._cookies.is_empty else b""
-        )
-        pace, home, greenlet = self.pace, self._home, getcurrent()
-        intended_ns = pace.intended()
-        connection = free.pop()
-        call = connection.call
-        failure: RequestFailure | None = None
-        reply: Any = None
-        try:
-            reply = connection.ask(plan, cookies, body.data, intended_ns, greenlet)
-        except RequestFailure as caught:
-            failure = caught
-        except BaseException as error:
-            connection.drop()  # its user is stopped, or has a timeout of its own: what comes next is nobody's
-            recording.interrupted(plan.name, intended_ns, call, error)
-            raise
-        finally:
-            if home.waiting:
-                home.give(connection)
-            else:
-                free.append(connection)
-        if type(reply) is not bytes:
-            trip = Trip(plan.template, body, self._max_redirects)
-            if type(failure) is ConnectionLost and connection.was_used and may_repeat(connection, plan.template):
-                failure = None  # once more
-            else:
-                trip.note(connection, call)
-            manner = Manner(recording, plan.name, is_caught, context, expect)
-            return self._conclude(manner, intended_ns, trip, failure, reply)
-        return_ns = call.return_ns
-        pace.returned(return_ns, greenlet)
-        response = Response()
-        response._template = plan.template
-        response._head = plan.head
-        response._data = reply
-        response._start = plan.head_bytes
-        response._elapsed_ns = return_ns - call.call_ns
-        if plan.after_id:
-            response._echoed = f"{plan.id_prefix}{call.request_id:016x}"
-        if body is not NO_BODY:
-            response._body = body
-        if expect is not None and type(expect) is int and expect == response.status_code:
-            expect = None  # the most usual thing to expect
-        if is_caught or expect is not None or recording._listeners != recording._locust_alone:
-            manner = Manner(recording, plan.name, is_caught, context, expect)
-            if expect is not None and plan.head is not None:
-                trip = Trip(plan.template, body)
-                trip.note(connection, call)
-                trip.answer = Answer(plan.head, response.content or b"")
-                response.error = judge(recording, plan.name, response, trip, expect)
-            return self._tell(manner, (intended_ns, call.call_ns, return_ns), response)
-        tally, add_intended, add_call, add_returned = plan.tally
-        tally.lengths_sum += plan.body_bytes
-        add_intended(intended_ns)
-        add_call(call.call_ns)
-        add_returned(return_ns)
-        return response
+        """As `request`."""
+        request = self.request
+        if not arguments and getattr(request, "__func__", None) is _REQUEST:
+            return request("GET", url, name, None, catch_response, False, headers)
+        # Scripts wrap `request`, to add a header for example: they see only the arguments that were given.
+        if name is not None:
+            arguments["name"] = name
+        if catch_response:
+            arguments["catch_response"] = True
+        if headers is not None:
+            arguments["headers"] = headers
+        return request("GET", url, **arguments)
 
     def request(  # noqa: PLR0917  # Locust's signature
         self,
@@ -166,74 +92,116 @@ class FastHttpSession(SessionState):
         """
         if others:
             refuse(others)
-        if expect is not None:
+        if expect is not None and type(expect) is not int:
             check_form(expect)
         if self.headers:
             headers = {**self.headers, **(headers or {})}
         if isinstance(url, bytes):
             url = url.decode()
         body = NO_BODY if data is None and json is None and files is None else body_of(data, json, files)
-        recording = self._recording(method)
-        shown = name or self.request_name or url
-        failure: RequestFailure | None = None
+        recording = self._recordings.get(method) or self._recording(method)
+        name = name or self.request_name or url
+        encoder, pace = self.encoder, self.pace
+        outcome: Answer | RequestFailure | None = None
         try:
             whole_url = url if params is None else with_params(url, params)
             authorization = basic_auth(*auth) if auth else self._auth_header
-            template = self.encoder.template(method, whole_url, headers, body.defaults, authorization)
-        except BadUrl as caught:
-            template, failure = self._nowhere(method, url), caught
-        if (
-            self._quick
-            and not stream
-            and allow_redirects
-            and max_redirects is None
-            and max_retries is None
-            and template.address == self._home_address
-            and not template.fields.own_ids
-            and template.method != "HEAD"
-            and template.was_used  # a URL that is asked for once needs no plan
-        ):
-            plan = plan_for(self.encoder, recording, template, shown)
-            is_bare = headers is None and body is NO_BODY and params is None and auth is None and method == "GET"
-            if is_bare and self.request_name is None:
-                if len(self._plans) >= MAX_TEMPLATES:
-                    self._plans.clear()
-                self._plans[url, name] = plan
-            return self._ask(plan, body, catch_response, context, expect)
-        template.was_used = True
-        trip = Trip(template, body)
-        manner = Manner(recording, shown, catch_response, context, expect)
-        intended_ns = self.pace.intended()
+            template = encoder.template(method, whole_url, headers, body.defaults, authorization)
+        except BadUrl as failure:
+            template, outcome = self._nowhere(method, url), failure
+        intended_ns = pace.intended()
         if recording.breaker is not None and recording.refuses():
-            self.pace.refused()
-            response = self._without_answer(trip, RequestFailure(_BREAKER_OPEN))
-            return self._tell(manner._replace(recording=None), (0, 0, 0), response)
+            pace.refused()
+            refused = self._without_answer(Trip(template, body), RequestFailure(_BREAKER_OPEN))
+            return self._tell(Manner(None, name, catch_response, context), (0, 0, 0), refused)
+
+        address = template.address
+        server = self._home if address is self._home_address or address is None else self._pool.to(address)
+        free, connection = server.free, None
+        if free and free[-1].is_open and self._pool.depth == 1 and not (stream or outcome or template.method == "HEAD"):
+            connection = free.pop()
+            call = connection.call
+            try:
+                request_id = connection.next_id()
+                sent = encoder.write(template, body.data, self._cookies, request_id)
+                outcome = connection.exchange(request_id, sent, call)
+            except RequestFailure as failure:
+                was_stale = isinstance(failure, ConnectionLost) and connection.was_used
+                outcome = None if was_stale and may_repeat(connection, template) else failure
+            except BaseException as error:
+                connection.drop()  # its user is stopped, or has a timeout of its own: what comes next is nobody's
+                recording.interrupted(name, intended_ns, call, error)
+                raise
+            finally:
+                call.reply = None  # an idle connection must not keep a body alive
+                if server.waiting:
+                    server.give(connection)
+                else:
+                    free.append(connection)
+
+            if type(outcome) is Answer:
+                head = outcome.head
+                content: bytes | None = outcome.body
+                if expect is not None and (type(expect) is not int or expect != head.status):
+                    content = None
+                elif not head.is_plain or (head.echoes and not outcome.echoed):
+                    content = self._accept(template, outcome)
+                if content is not None:
+                    call_ns, return_ns = call.call_ns, call.return_ns
+                    pace.returned(return_ns)
+                    response: Any = ResponseContextManager() if catch_response else Response()
+                    response._template = template
+                    response._head = head
+                    response._data = content
+                    response._elapsed_ns = return_ns - call_ns
+                    response._body = body
+                    if not catch_response:
+                        if recording.count(name, intended_ns, call_ns, return_ns, len(content)):
+                            return response
+                    elif not context and recording._listeners == recording._locust_alone:
+                        response._unreported = recording, name, intended_ns, call_ns, return_ns, len(content), self.user
+                        return response
+                    manner = Manner(recording, name, catch_response, context)
+                    return self._tell(manner, (intended_ns, call_ns, return_ns), response)
+
+        trip = Trip(template, body)
+        if connection is not None:
+            trip.note(connection, connection.call)
         trip.streams = stream
         if allow_redirects:
             trip.redirects = self._max_redirects if max_redirects is None else max_redirects
         trip.retries = self._max_retries if max_retries is None else max_retries
-        return self._conclude(manner, intended_ns, trip, failure)
+        return self._conclude(Manner(recording, name, catch_response, context, expect), intended_ns, trip, outcome)
 
-    def _conclude(
-        self,
-        manner: Manner,
-        intended_ns: int,
-        trip: Trip,
-        failure: RequestFailure | None,
-        begun: Answer | None = None,
-    ) -> Any:
-        """Make the trip, or what is left of it when its first response is here (`begun`), and tell of it."""
+    def _accept(self, template: Template, answer: Answer) -> bytes | None:
+        """Store the cookies of a successful response and return its decoded body. None: it needs `_conclude`."""
+        head, content = answer.head, answer.body
+        if head.status >= 400 or head.location:
+            return None
+        if head.echoes and not answer.echoed and owner(head.echoes, template.fields.own_ids, template.tag)[0]:
+            return None
+        if head.encoding:
+            try:
+                content = decode(content, head.encoding, self._pool.terms.most_body_bytes)
+            except RequestFailure:
+                return None
+        if head.sets_cookies:
+            self._cookies.take(template.url, head.fields)
+        return content
+
+    def _conclude(self, manner: Manner, intended_ns: int, trip: Trip, begun: Answer | RequestFailure | None) -> Any:
+        """Make the trip, or the rest of it after the outcome `begun` of its first request, and record it."""
         recording = manner.recording
         assert recording is not None
         response: Response | None = None
-        if failure is None:
-            try:
-                response = self._response(trip, self._trips.make(trip, begun))
-            except RequestFailure as caught:
-                failure = caught
-            except BaseException as error:
-                recording.raised(manner.name, (intended_ns, trip.call_ns, trip.return_ns), error)
-                raise
+        failure: RequestFailure | None = None
+        try:
+            response = self._response(trip, self._trips.make(trip, begun))
+        except RequestFailure as caught:
+            failure = caught
+        except BaseException as error:
+            recording.raised(manner.name, (intended_ns, trip.call_ns, trip.return_ns), error)
+            raise
         return_ns = trip.return_ns or monotonic_ns()
         self.pace.returned(return_ns)
         if response is None:
@@ -283,7 +251,7 @@ class FastHttpSession(SessionState):
             most_bytes = self._pool.terms.most_body_bytes
             body = decode(answer.body, head.encoding, most_bytes) if head.encoding else answer.body
             response = Response.of(template, head, body, 0, elapsed_ns)
-        response._body, response._echoed = sent_body, answer.echoed
+        response._body = sent_body
         if trip.history:
             response.history = [Response.of(one, sent.head, sent.body, 0, 0) for one, sent in trip.history]
         return response

@@ -7,10 +7,8 @@ from typing import Any, Self
 
 from swarmproof.load.recording.failures import ConnectFailed
 from swarmproof.load.timing import open_load
-from swarmproof.users.http.connection import HttpConnection
 from swarmproof.users.http.cookies import Cookies
 from swarmproof.users.http.encoder import Encoder, basic_auth
-from swarmproof.users.http.plans import Plan, plans_of
 from swarmproof.users.http.pool import Pool
 from swarmproof.users.http.recording import HttpRecording, recording_of
 from swarmproof.users.http.refusals import Refused
@@ -62,11 +60,6 @@ class SessionState(Verbs):
         self._trips = RoundTrips(pool, encoder, self._cookies)
         self._home = pool.to(encoder.base.place.address)
         self._home_address = encoder.base.place.address
-        # What was got by URL and name alone: the shortest way of all.
-        self._plans: dict[tuple[str, str | None], Plan] = {} if self._auth_header else plans_of(self.recording, encoder)
-        # Connections that the short way may take; it is for the plain case only.
-        is_plain = pool.depth == 1 and not self._max_retries and self._max_redirects and self.recording.breaker is None
-        self._quick: list[HttpConnection] = self._home.free if is_plain else []
 
     @property
     def base_url(self) -> str:

@@ -1,4 +1,4 @@
-"""What is answered alike takes a short way; whatever comes in between, both ways give the same."""
+"""The common case, which `request` handles itself, gives the same results as a `Trip`."""
 
 import random
 from typing import Any
@@ -33,10 +33,9 @@ def test_both_ways_give_the_same_whatever_comes_in_between() -> None:
     draw = random.Random(7)
     answers = [ANSWERS[draw.choice(list(ANSWERS))] if draw.random() < 0.3 else FINE for _ in range(400)]
     found = []
-    for is_short in (True, False):
-        with Scripted(*answers, FINE) as server, in_process(FastHttpUser, server.url) as (user, heard):
-            if not is_short:
-                user.client._quick = []
+    for depth in (1, 2):  # with pipelining every request is a trip
+        with Scripted(*answers, FINE) as server, in_process(FastHttpUser, server.url, depth=depth) as (user, heard):
+            assert user.client._pool.depth == depth
             found.append([outcome(user.client.get("/")) for _ in range(300)])
             found.append([sum(heard.good.values()), sum(heard.bad.values())])
     assert found[:2] == found[2:]
