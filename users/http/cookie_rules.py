@@ -14,9 +14,10 @@ from urllib.request import Request
 _MAX_CACHED: Final = 1_024
 
 _stdlib: Final[Any] = http.cookiejar  # its parsing functions have no type stubs
+_SAFE: Final = r"[A-Za-z0-9_/.~;:@&=+$,!*'()-]*+"
 # The second group is missing if the standard library would escape or strip part of the path.
 _URL: Final = re.compile(
-    r"(https?://[\w.:@\[\]-]++)(?![^/?#])(?:((?:[\w/.~;:@&=+$,!*'()-]++|%[0-9A-F]{2})++)(?![^?#]))?", re.ASCII
+    rf"(https?://[A-Za-z0-9_.:@\[\]-]++)(?:(/{_SAFE}(?:%[0-9A-F][0-9A-F]{_SAFE})*)(?![^?#])|(?![^/?#]))"
 )
 _WITH_VALUE: Final = frozenset({"path", "domain", "expires", "max-age", "version", "comment"})
 _RARE: Final = frozenset({"port", "discard", "commenturl"})

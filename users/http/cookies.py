@@ -1,7 +1,7 @@
 """A user's cookies: the standard library's jar, read and written directly while its default policy applies.
 
 The jar's own tables are the only state, so whatever a script does to the jar or to a cookie applies to the next
-request. Other policies and unusual cookies go through the standard library's methods, at ten times the cost.
+request. Other policies and unusual cookies go through the standard library's methods, which are far slower.
 """
 
 import time
@@ -12,6 +12,7 @@ from http.cookiejar import Cookie, CookieJar, DefaultCookiePolicy
 from typing import Any, ClassVar, Final
 
 from swarmproof.users.http.cookie_rules import Attributes, Site, matching_paths, parse_attributes, site_and_path
+from swarmproof.users.http.heads import Head
 
 # With more paths in a domain, the matching ones are looked up. A cookie without `Path` adds one for each directory.
 _MAX_SCANNED_PATHS: Final = 16
@@ -33,7 +34,7 @@ class _WatchedPolicy(DefaultCookiePolicy):
 
 
 class Cookies(CookieJar):
-    """A jar with fast equivalents of `add_cookie_header` (`line`) and `extract_cookies` (`take`)."""
+    """A jar with fast equivalents of `add_cookie_header` (`line`) and `extract_cookies` (`receive`)."""
 
     #: Whether any jar of this process has ever had a cookie. With thousands of users, looking into each one's jar takes
     #: longer than what is done with it.
@@ -61,7 +62,7 @@ class Cookies(CookieJar):
         if site is None or not getattr(self._policy, "has_default_rules", False):
             return self._standard_line(url) if url else b""
         now_s = time.time()
-        groups = []
+        groups: list[tuple[int, int, str]] = []  # these sort by longest path, then as in the jar
         for domain, paths in self._cookies.items():
             receives = site[domain][0]
             scanned = paths if len(paths) <= _MAX_SCANNED_PATHS else self._matching(paths, target, int(now_s))
@@ -98,24 +99,24 @@ class Cookies(CookieJar):
         value = request.get_header("Cookie")
         return f"Cookie: {value}\r\n".encode("latin-1", "replace") if value else b""
 
-    def take(self, url: str, fields: Sequence[tuple[str, str]]) -> None:
-        """Keep what the response from this URL sets. `fields`: its headers, or only those that set cookies."""
+    def receive(self, url: str, head: Head) -> None:
+        """Keep what the response from this URL sets."""
         site, target = site_and_path(url)
-        if site is not None and getattr(self._policy, "has_default_rules", False):
-            received = []
-            for field, text in fields:
-                key = field.lower()
-                if key == "set-cookie":
-                    pair, _, tail = text.partition(";")
-                    attributes = parse_attributes(tail)
-                    if attributes is None:
-                        break
-                    received.append((pair, attributes))
-                elif key == "set-cookie2":
-                    break
-            else:
-                self._store(site, target, received)
+        if site is None or not getattr(self._policy, "has_default_rules", False) or b"-cookie2:" in head.raw.lower():
+            self.take(url, head.fields)
+            return
+        received = []
+        for text in head.values("set-cookie"):
+            pair, _, tail = text.partition(";")
+            attributes = parse_attributes(tail)
+            if attributes is None:
+                self.take(url, head.fields)
                 return
+            received.append((pair, attributes))
+        self._store(site, target, received)
+
+    def take(self, url: str, fields: Iterable[tuple[str, str]]) -> None:
+        """As `receive`, by the standard library."""
         self.extract_cookies(_Response(fields), urllib.request.Request(url))  # type: ignore[arg-type]
 
     def _store(self, site: Site, target: str, received: list[tuple[str, Attributes]]) -> None:

@@ -12,11 +12,10 @@ from swarmproof.users.http.failures import BadUrl
 
 DEFAULT_PORTS: Final = {"http": 80, "https": 443}
 # What needs no quoting; a URL with anything else is looked at more closely.
+_SAFE: Final = r"[A-Za-z0-9\-._~!$&'()*+,/:;=?@\[\]]*+"
 # Escapes of unreserved characters are excluded, because `requote_uri` decodes them.
-_PLAIN: Final = re.compile(
-    r"(?:[A-Za-z0-9\-._~!$&'()*+,/:;=?@\[\]]++|%(?i:[0189A-F][0-9A-F]|2[0-9ABCF]|3[A-F]|[46]0|5[B-E]|7[BCDF]))*+",
-    re.ASCII,
-)
+_ESCAPE: Final = r"%(?i:[0189A-F][0-9A-F]|2[0-9ABCF]|3[A-F]|[46]0|5[B-E]|7[BCDF])"
+_PLAIN: Final = re.compile(rf"{_SAFE}(?:{_ESCAPE}{_SAFE})*", re.ASCII)
 _ORIGIN: Final = re.compile(r"https?://[\w.:\[\]-]++(?=/)", re.ASCII)
 #: Matches a path and query that go into the request line unchanged.
 is_plain_target: Final = re.compile(rf"/{_PLAIN.pattern}(?<!\?)", re.ASCII).fullmatch

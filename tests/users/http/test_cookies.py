@@ -14,6 +14,7 @@ from hypothesis import strategies as st
 from requests.cookies import create_cookie
 
 from swarmproof.users.http.cookies import Cookies
+from swarmproof.users.http.heads import head_of
 
 START_S = 1_800_000_000
 # Nothing connects to these.
@@ -52,6 +53,11 @@ RARE = [
 EDITS = [("value", "new"), ("value", None), ("secure", True), ("version", 1), ("port", "81")]
 
 
+def head_with(fields):
+    lines = "".join(f"{name}: {value}\r\n" for name, value in fields)
+    return head_of(f"HTTP/1.1 204 No Content\r\n{lines}\r\n".encode("latin-1"))
+
+
 class Jars:
     """Ours and the standard library's, given the same input."""
 
@@ -63,7 +69,7 @@ class Jars:
         for name, value in fields:
             message[name] = value
         self.standard.extract_cookies(SimpleNamespace(info=lambda: message), Request(url))
-        self.ours.take(url, fields)
+        self.ours.receive(url, head_with(fields))
         assert list(map(repr, self.ours)) == list(map(repr, self.standard)), (url, fields)
 
     def send(self, url):
@@ -136,7 +142,7 @@ def test_changing_a_cookie_obtained_earlier_affects_the_next_request(edit):
 def test_users_share_no_cookie_attributes():
     one, other = Cookies(), Cookies()
     for jar in (one, other):
-        jar.take("http://shop.test/", [("Set-Cookie", "a=1; SameSite=Lax")])
+        jar.receive("http://shop.test/", head_with([("Set-Cookie", "a=1; SameSite=Lax")]))
     next(iter(one)).set_nonstandard_attr("SameSite", "None")
     assert next(iter(other)).get_nonstandard_attr("SameSite") == "Lax"
 
