@@ -9,7 +9,7 @@ import urllib.request
 from collections.abc import Iterable, Sequence
 from email.message import Message
 from http.cookiejar import Cookie, CookieJar, DefaultCookiePolicy
-from typing import Any, ClassVar, Final
+from typing import Any, Final
 
 from swarmproof.users.http.cookie_rules import Attributes, Site, matching_paths, parse_attributes, site_and_path
 from swarmproof.users.http.heads import Head
@@ -36,10 +36,6 @@ class _WatchedPolicy(DefaultCookiePolicy):
 class Cookies(CookieJar):
     """A jar with fast equivalents of `add_cookie_header` (`line`) and `extract_cookies` (`receive`)."""
 
-    #: Whether any jar of this process has ever had a cookie. With thousands of users, looking into each one's jar takes
-    #: longer than what is done with it.
-    are_used: ClassVar[bool] = False
-
     _cookies: dict[str, _ByPath]
     _policy: Any
 
@@ -53,8 +49,6 @@ class Cookies(CookieJar):
         super().set_cookie(cookie)
         self.is_empty = False
         self._swept_s = 0
-        if not Cookies.are_used:  # each assignment to a class resets the interpreter's caches for it
-            Cookies.are_used = True
 
     def line(self, url: str) -> bytes:
         """The Cookie header for this URL, with its end; b"" for none, and for no URL."""

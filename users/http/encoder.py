@@ -62,18 +62,7 @@ _USUAL_METHODS: Final = _WITH_BODY | {"GET", "DELETE"}
 class Template:
     """`lines`: the head, each line with its end; without the length, the cookies and the id."""
 
-    __slots__ = (
-        "address",
-        "cookie_url",
-        "fields",
-        "lines",
-        "method",
-        "plans",
-        "tag",
-        "tells_length",
-        "url",
-        "was_used",
-    )
+    __slots__ = ("address", "cookie_url", "fields", "lines", "method", "tag", "tells_length", "url")
 
     def __init__(self, method: str, url: str, address: Address | None, lines: bytes, fields: Fields) -> None:
         self.method = method if method in _USUAL_METHODS else method.upper()
@@ -87,9 +76,6 @@ class Template:
         self.cookie_url = "" if fields.has_cookie else url
         #: Whether its length is told also when it has no body.
         self.tells_length = self.method in _WITH_BODY
-        #: What is known of its responses, by who records them under which name (`swarmproof.users.http.plans`).
-        self.plans: dict[Any, Any] = {}
-        self.was_used = False
 
 
 class Form(NamedTuple):

@@ -101,7 +101,7 @@ class RoundTrips:
                 continue
             trip.answer, head, begun = answer, answer.head, None
             if head.sets_cookies:
-                self._cookies.take(template.url, head.fields)
+                self._cookies.receive(template.url, head)
             if not (head.location and trip.redirects > 0):
                 return answer
             if len(trip.history) == trip.redirects:

@@ -186,7 +186,7 @@ class FastHttpSession(SessionState):
             except RequestFailure:
                 return None
         if head.sets_cookies:
-            self._cookies.take(template.url, head.fields)
+            self._cookies.receive(template.url, head)
         return content
 
     def _conclude(self, manner: Manner, intended_ns: int, trip: Trip, begun: Answer | RequestFailure | None) -> Any:

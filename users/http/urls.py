@@ -63,13 +63,6 @@ class Base(NamedTuple):
     def as_given(self) -> str:
         return self.url + self.slash
 
-    def below(self, path: str) -> Place | None:
-        """Where a path behind the host leads, if that can be told at a glance."""
-        if not is_plain_target(path):
-            return None
-        above = self.place.target
-        return Place(self.place.address, path if above == "/" else above + path) if "?" not in above else None
-
 
 def is_absolute(url: str) -> bool:
     return _ABSOLUTE.match(url) is not None
