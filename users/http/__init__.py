@@ -3,7 +3,7 @@
 bodies.py       request bodies and query strings
 caches.py       cache hits, as opposed to crossed replies
 checks.py       whether a response is a success: its status, what was expected of it, and whose it is
-chunks.py       A body in chunks, cut by llhttp (`httptools`)
+chunks.py       chunked bodies
 connecting.py   from an address to a socket: through a proxy if there is one, with TLS as the user class wants it
 connection.py   the connection core for HTTP: who closes when, proxies, and bodies that are read while they come
 cookie_rules.py  what the default cookie policy makes of a URL and of a cookie's attributes
@@ -14,7 +14,7 @@ exchange.py     fixed HTTP requests in the engine (`FastHttpUser.engine_mix`)
 expect.py       `expect=`: what a response must be, beside arriving
 failures.py     why an HTTP request failed, where the connection core has no words for it
 fixed.py        requests that are the same each time, for engine mode (`--engine`)
-heads.py        heads of responses, parsed by llhttp (`httptools`), each one once
+heads.py        response heads: ordinary ones by a regular expression, the others by llhttp (`httptools`)
 ids.py          whose response is this? Told by servers that send a request's id back
 pool.py         the connections of a user, by server: taken for a request, given back with its response
 reader.py       responses out of the bytes of one connection

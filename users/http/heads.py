@@ -146,12 +146,10 @@ def head_at(data: bytes) -> Head | None:
     return head
 
 
+@lru_cache(maxsize=256)  # the engine repeats a few fixed requests
 def head_of(raw: bytes) -> Head:
     """The head that is these bytes, the empty line included. Raises RemoteProtocolError."""
     return head_at(raw) or parse_with_llhttp(raw)
-
-
-known_head: Final = head_at
 
 
 def _content_coding(value: str) -> str:

@@ -26,8 +26,6 @@ MAX_HEAD_BYTES: Final = 262_144
 _END: Final = b"\r\n\r\n"
 _START: Final = b"HTTP/"
 _new: Final = object.__new__
-#: Stands for a request's id in heads that are remembered. No digits: others may stand beside it.
-ID_PLACE: Final = b"~" * 16
 
 
 class HttpCall(Call):
@@ -110,6 +108,10 @@ class HttpReader(Session):
         return answer
 
     def receive_data(self, data: bytes) -> Sequence[Answer]:
+        if self.is_between:
+            call = next(iter(self.pending.values()), None)
+            if type(call) is not HttpCall and (answer := self.whole(data, call and call.request_id)):
+                return (answer,)
         answers = self._answers
         rest = data
         try:

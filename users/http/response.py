@@ -20,7 +20,6 @@ from swarmproof.protocols.json_text import load_as_stdlib
 from swarmproof.users.http.cookies import cookies_of
 from swarmproof.users.http.encoder import NO_BODY, Body, Template
 from swarmproof.users.http.heads import Head
-from swarmproof.users.http.reader import ID_PLACE
 from swarmproof.users.http.reports import CaughtResponse
 from swarmproof.users.http.streams import MAX_UNREAD_BYTES, Stream, split_lines
 
@@ -70,10 +69,8 @@ class Response:
 
     encoding: str | None = None
     error: Exception | None = None
-    _start = 0
     _headers: Any = None
     _body = NO_BODY  # that was sent
-    _echoed = ""  # the id of the request, if the head has it
 
     # Filled by `of`, or where every call counts (`FastHttpSession`): Python makes objects faster without `__init__`.
     _template: Template
@@ -82,13 +79,11 @@ class Response:
     _elapsed_ns: int
 
     @classmethod
-    def of(cls, template: Template, head: Head | None, data: bytes | None, start: int, elapsed_ns: int) -> Self:
-        """The body is what `data` has from `start` on."""
+    def of(cls, template: Template, head: Head | None, data: bytes | None, elapsed_ns: int) -> Self:
         response = cls()
         response._template = template
         response._head = head
         response._data = data
-        response._start = start
         response._elapsed_ns = elapsed_ns
         return response
 
@@ -96,8 +91,6 @@ class Response:
 
     @property
     def content(self) -> bytes | None:
-        if self._start and self._data is not None:
-            self._data, self._start = self._data[self._start :], 0
         return self._data
 
     @property
@@ -146,8 +139,6 @@ class Response:
         """Like a dict, whatever the case of the names."""
         if self._headers is None and self._head is not None:
             fields = self._head.fields
-            if self._echoed:
-                fields = tuple((name, value.replace(ID_PLACE.decode(), self._echoed)) for name, value in fields)
             # Headers stores each field under its lower-case name. Filling it directly saves a call per field.
             stored = {field[0].lower(): field for field in fields}
             if len(stored) == len(fields):
