@@ -3,6 +3,7 @@
     python -m benchmarks.accuracy                      all cases, a quarter of an hour
     python -m benchmarks.accuracy --short              the same cases shorter, about eight minutes
     python -m benchmarks.accuracy --only frozen
+    python -m benchmarks.accuracy --http               with FastHttpUser in place of the envelope protocol
     python -m benchmarks.accuracy --output table.md    the table also into a file
 
 *Truth* is computed: from the delays that the server was told to make, the freeze that it was told to have, the
@@ -76,6 +77,7 @@ class Case(NamedTuple):
     freeze_s: float = 0.0
     think_s: float = 0.0
     depth: int = 1
+    http: bool = False
 
 
 class Outcome(NamedTuple):
@@ -106,6 +108,13 @@ def cases(*, short: bool) -> Iterator[Case]:
         ):
             yield Case(name, delays, True, short_s, workers, depth=20)
             yield Case(name, delays, False, short_s, workers, think_s=think_s)
+
+
+def http_cases(*, short: bool) -> Iterator[Case]:
+    """Open load pipelines its requests, and HTTP answers them in order: only a constant delay is the truth there."""
+    for case in cases(short=short):
+        if not case.is_open or case.delays.startswith("constant"):
+            yield case._replace(http=True)
 
 
 def apart_s(case: Case) -> float:
@@ -199,13 +208,15 @@ def delay_server(case: Case, log: Path) -> Iterator[str]:
     command = [sys.executable, "-m", "benchmarks.targets.delays", "--delays", case.delays, "--log", str(log)]
     if case.freeze_s:
         command += ["--freeze", f"{case.seconds / 3}:{case.freeze_s}"]
+    if case.http:
+        command += ["--http"]
     if are_several():
         command += ["--awake"]
     with on_cores(LAST):
         server = subprocess.Popen(command, cwd=ROOT, stdout=subprocess.PIPE, text=True)
     try:
         assert server.stdout is not None
-        yield "tcp://" + server.stdout.readline().split()[-1]
+        yield ("http://" if case.http else "tcp://") + server.stdout.readline().split()[-1]
     finally:
         server.send_signal(signal.SIGTERM)
         server.wait(RUN_DEADLINE_S)
@@ -239,12 +250,13 @@ def measure(case: Case, directory: Path, transport: float, *options: str, with_s
     log = directory / "delays.npy"
     options += ("--run-dir", str(directory / "run"))
     if case.is_open:
-        options += ("--rate", str(RATE_PER_S), "--depth", str(case.depth), "--timeout", "60")
+        options += ("--rate", str(RATE_PER_S), "--depth", str(case.depth))
+        options += () if case.http else ("--timeout", "60")
     with delay_server(case, log) as host:
-        locust(case, host, *options)
+        locust(case, host, *options, ACCURACY_USER="http" if case.http else "envelope")
     run = RunDirectory.open(directory / "run")
     store = LatencyStore.load(run)
-    name = "envelope echo"
+    name = "GET item" if case.http else "envelope echo"
     rows = np.load(log)
     count = store.summary(name).count
     server_us = (rows[:, 2] - rows[:, 0]) * US_PER_NS + transport
@@ -255,7 +267,7 @@ def measure(case: Case, directory: Path, transport: float, *options: str, with_s
         percentiles(server_us),
         dict(zip(PERCENTS, response.percentiles_us(PERCENTS), strict=True)),
         dict(zip(PERCENTS, service.percentiles_us(PERCENTS), strict=True)),
-        stock(case, directory) if with_stock else {},
+        stock(case, directory) if with_stock and not case.http else {},
         count,
         run.read_json(RUN_JSON)["load"],
         "" if case.is_open else little(case, store, name),
@@ -366,13 +378,16 @@ def main() -> None:
     parser.add_argument("--kind", choices=["open", "closed"], help="only open or only closed load")
     parser.add_argument("--workers", type=int, help="only with so many workers")
     parser.add_argument("--without-stock", action="store_true", help="leave stock Locust out: half the time")
-    parser.add_argument("--engine", action="store_true", help="our users in the engine")
+    users = parser.add_mutually_exclusive_group()
+    users.add_argument("--http", action="store_true", help="our HTTP users, without stock Locust")
+    users.add_argument("--engine", action="store_true", help="our users in the engine")
     parser.add_argument("--busy-poll", action="store_true", help="our processes never sleep")
     parser.add_argument("--receive-times", default="auto", choices=["auto", "kernel", "process"], help="as Locust's")
     arguments = parser.parse_args()
     machine = f"{platform.platform()}, {os.cpu_count()} CPUs, Python {platform.python_version()}"
     machine += f", load average {os.getloadavg()[0]:.1f} at the start"
     machine += "; users in the engine" if arguments.engine else ""
+    machine += "; HTTP" if arguments.http else ""
     machine += "; --busy-poll" if arguments.busy_poll else ""
     machine += f"; --receive-times {arguments.receive_times}" if arguments.receive_times != "auto" else ""
     chosen = ["--engine"] * arguments.engine + ["--busy-poll"] * arguments.busy_poll
@@ -391,7 +406,7 @@ def main() -> None:
     print(bare)
     print("all times in ms; right is within 1 % or 50 us of the truth")
     results: list[tuple[Case, Outcome]] = []
-    for case in cases(short=arguments.short):
+    for case in (http_cases if arguments.http else cases)(short=arguments.short):
         if arguments.only not in case.name or arguments.workers not in (None, case.workers):
             continue
         if arguments.kind not in (None, "open" if case.is_open else "closed"):

@@ -34,6 +34,25 @@ if os.environ.get("ACCURACY_USER") == "stock":
         def on_start(self) -> None:
             wait_for_ones_place()
             super().on_start()
+elif os.environ.get("ACCURACY_USER") == "http":
+    from swarmproof.fleet import extension
+    from swarmproof.users.http import FastHttpUser
+
+    _item = count()
+
+    class OursHttp(FastHttpUser):
+        wait_time = think_time
+
+        def on_start(self) -> None:
+            wait_for_ones_place()
+            super().on_start()
+
+        @task
+        def get(self) -> None:
+            url = f"/items/{next(_item)}"
+            with self.client.get(url, name="item", catch_response=True) as response:
+                if response.text != url:
+                    response.failure("wrong item")
 else:
     from swarmproof.fleet import extension  # noqa: F401
     from swarmproof.users.envelope.user import EnvelopeUser

@@ -1,4 +1,4 @@
-"""An envelope server whose delays are known: each answer after a chosen time, and now and then a freeze.
+"""An envelope or HTTP server whose delays are known: each answer after a chosen time, and now and then a freeze.
 
     python -m benchmarks.targets.delays --delays uniform:10:30 --freeze 20:2 --log delays.npy
 
@@ -7,6 +7,8 @@ Delays are in milliseconds: `constant:1`, `uniform:LOW:HIGH`, `exponential:MEAN`
 garbage collector. At SIGTERM the log is written, one row per request: received, chosen delay, answered (ns).
 Received is when the kernel had it, if that can be known (`load.timing.kernel_times`): a machine that keeps this
 process from reading it does not add to the delay, as long as it is read before it is due.
+
+With `--http` it answers requests without a body. Pipelined requests need a constant delay, to stay in order.
 
 It answers all requests side by side. It sleeps until shortly before the next answer is due, and looks at the clock
 from then on; with `--awake` it never sleeps, which wants a processor of its own (a virtual machine's is woken up to
@@ -61,10 +63,34 @@ def draw_ns(text: str, seed: int = 1) -> "np.ndarray[Any, np.dtype[np.int64]]":
     return delays
 
 
+def _envelope_answer(received: bytearray, place: int) -> tuple[int, bytes] | None:
+    """Where the request at `place` ends, and its answer; None while it is incomplete."""
+    if len(received) - place < _LENGTH.size:
+        return None
+    end = place + _LENGTH.size + _LENGTH.unpack_from(received, place)[0]
+    return (end, bytes(received[place:end])) if end <= len(received) else None
+
+
+def _http_answer(received: bytearray, place: int) -> tuple[int, bytes] | None:
+    """The same for HTTP. A header and the body repeat the URL, so that no two responses are equal."""
+    end = received.find(b"\r\n\r\n", place)
+    if end < 0:
+        return None
+    url = received[place:end].split(b" ", 2)[1]
+    return end + 4, b"HTTP/1.1 200 OK\r\nContent-Location: %b\r\nContent-Length: %d\r\n\r\n%b" % (url, len(url), url)
+
+
 class DelayServer:
     def __init__(
-        self, delays_ns: list[int], freeze: tuple[float, float] | None, log: str, *, is_awake: bool = False
+        self,
+        delays_ns: list[int],
+        freeze: tuple[float, float] | None,
+        log: str,
+        *,
+        is_awake: bool = False,
+        http: bool = False,
     ) -> None:
+        self._next_answer = _http_answer if http else _envelope_answer
         self._delays_ns = delays_ns
         self._longest_sleep_s = 0.0 if is_awake else 0.1
         self._freeze = freeze
@@ -140,14 +166,11 @@ class DelayServer:
         came_ns = time.monotonic_ns() if timed is None else max(timed.came_ns, self._thawed_ns)
         self._first_ns = self._first_ns or came_ns
         place = 0
-        while len(received) - place >= _LENGTH.size:
-            end = place + _LENGTH.size + _LENGTH.unpack_from(received, place)[0]
-            if end > len(received):
-                break
+        while found := self._next_answer(received, place):
+            place, answer = found
             self._number += 1
             delay_ns = self._delays_ns[self._number % DRAWN]
-            heapq.heappush(self._due, (came_ns + delay_ns, self._number, fd, bytes(received[place:end])))
-            place = end
+            heapq.heappush(self._due, (came_ns + delay_ns, self._number, fd, answer))
         del received[:place]
 
     def _answer(self) -> None:
@@ -182,13 +205,16 @@ def main() -> None:
     parser.add_argument("--freeze", default="", metavar="AT:LENGTH")
     parser.add_argument("--log", default="delays.npy")
     parser.add_argument("--awake", action="store_true")
+    parser.add_argument("--http", action="store_true")
     arguments = parser.parse_args()
     freeze = None
     if arguments.freeze:
         at, length = arguments.freeze.split(":")
         freeze = (float(at), float(length))
     exact_timers()
-    server = DelayServer(draw_ns(arguments.delays).tolist(), freeze, arguments.log, is_awake=arguments.awake)
+    server = DelayServer(
+        draw_ns(arguments.delays).tolist(), freeze, arguments.log, is_awake=arguments.awake, http=arguments.http
+    )
     gc.disable()  # going through the delays takes two milliseconds, once a second; nothing here is in a cycle
     server.serve()
 
