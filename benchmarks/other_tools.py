@@ -40,7 +40,7 @@ class Place(NamedTuple):
     users: int = USERS
 
 
-#: Runs a tool for so many round trips of each user (wrk: so many seconds).
+#: Runs a tool for so many round trips of each user (stock Locust: so many seconds).
 Run = Callable[[Place, int], Ran]
 
 
@@ -92,23 +92,6 @@ def _last_number(pattern: str, text: str) -> int:
     return int(found[-1]) if found else 0
 
 
-def wrk(place: Place, rounds: int) -> Ran:
-    """`rounds` is seconds: it has no other measure."""
-    url = f"http://127.0.0.1:{place.port}/"
-    cpu_s, text = _timed(["wrk", "-t1", f"-c{place.users}", f"-d{rounds}s", url], place.folder)
-    failures = _last_number(r"Non-2xx or 3xx responses: (\d+)", text) + ("Socket errors" in text)
-    return Ran(cpu_s, _last_number(r"(\d+) requests in", text), failures)
-
-
-def hey(place: Place, rounds: int) -> Ran:
-    """`rounds` is seconds."""
-    url = f"http://127.0.0.1:{place.port}/"
-    cpu_s, text = _timed(["hey", "-z", f"{rounds}s", "-c", str(place.users), url], place.folder)
-    answers = {int(status): int(number) for status, number in re.findall(r"\[(\d+)\]\s+(\d+) responses", text)}
-    good = answers.pop(200, 0)
-    return Ran(cpu_s, good, sum(answers.values()) + ("Error distribution" in text))
-
-
 def jmeter(place: Place, rounds: int) -> Ran:
     jars = [_JMETER / "bin" / "ApacheJMeter.jar", *sorted((_JMETER / "lib" / "ext").glob("*.jar")), _BEANSHELL]
     settings = {
@@ -146,16 +129,16 @@ def tsung(plan: str) -> Run:
     return run
 
 
-def artillery(folder: Path, plan: str = "artillery.yml", counter: str = "websocket.messages_received") -> Run:
+def artillery(folder: Path) -> Run:
     def run(place: Place, rounds: int) -> Ran:
         rounds = max(1, rounds * USERS // place.users)  # more users make them in the same time
         program = str(folder / "node_modules" / ".bin" / "artillery")
         report = place.folder / "report.json"
-        command = [program, "run", "--quiet", "--output", str(report), str(_plan(place, plan, rounds))]
+        command = [program, "run", "--quiet", "--output", str(report), str(_plan(place, "artillery.yml", rounds))]
         cpu_s, _ = _timed(command, place.folder, ARTILLERY_DISABLE_TELEMETRY="true")
         counters = json.loads(report.read_text(encoding="utf-8"))["aggregate"]["counters"]
         failures = sum(number for name, number in counters.items() if name == "vusers.failed" or "error" in name)
-        return Ran(cpu_s, counters.get(counter, 0), failures)
+        return Ran(cpu_s, counters.get("websocket.messages_received", 0), failures)
 
     return run
 
@@ -244,29 +227,6 @@ def peers(artillery_in: Path, artillery_lacks: str = "") -> list[Peer]:
             artillery(artillery_in),
             100,
             600.0,
-            missing=lambda: artillery_lacks,
-        ),
-        Peer(
-            "wrk, HTTP (reference)",
-            "http",
-            "status",
-            wrk,
-            1,
-            1.0,
-            is_checked=False,
-            missing=_lacks("wrk", "wrk"),
-        ),
-        Peer("hey, HTTP", "http", "status", hey, 1, 1.0, is_checked=False, missing=_lacks("hey", "hey")),
-        Peer("Locust FastHttpUser, HTTP", "http", "status", stock("stock_fast_http"), 0, 1.0, is_checked=False),
-        Peer("Locust HttpUser, HTTP", "http", "status", stock("stock_http"), 0, 1.0, is_checked=False),
-        Peer(
-            "Artillery, HTTP",
-            "http",
-            "status",
-            artillery(artillery_in, "artillery_http.yml", "http.codes.200"),
-            100,
-            300.0,
-            is_checked=False,
             missing=lambda: artillery_lacks,
         ),
     ]

@@ -3,7 +3,6 @@
     python -m benchmarks.peers                    all of them beside the engine, about ten minutes
     python -m benchmarks.peers --short            shorter, about four minutes
     python -m benchmarks.peers --only tsung
-    python -m benchmarks.peers --only http --users 1000       HTTP tools, and our own users beside wrk
     python -m benchmarks.peers --lie              targets that answer wrongly now and then: who notices
     python -m benchmarks.peers --artillery DIR    an npm folder with Artillery in it (else it is installed)
 
@@ -33,11 +32,10 @@ from benchmarks.other_tools import ROOT, USERS, Peer, Place, Ran, artillery_fold
 TARGETS: Final[Mapping[str, tuple[str, ...]]] = {
     "echo": ("benchmarks.targets.fast", "echo"),
     "websocket_echo": ("benchmarks.targets.fast", "websocket_echo"),
-    "http": ("benchmarks.targets.http",),
     "lying echo": ("benchmarks.targets.fast", "echo", "lying"),
     "lying websocket_echo": ("benchmarks.targets.fast", "websocket_echo", "lying"),
 }
-HONEST: Final = ("echo", "websocket_echo", "http")
+HONEST: Final = ("echo", "websocket_echo")
 
 
 class Row(NamedTuple):
@@ -93,7 +91,7 @@ def rows(
     found = []
     with ExitStack() as stack:
         folder, lacks = Path(), ""
-        if only.lower() in "artillery, websocket artillery, http":
+        if only.lower() in "artillery, websocket":
             folder, lacks = stack.enter_context(artillery_folder(artillery))
         for peer in peers(folder, lacks):
             if only.lower() in peer.name.lower() and peer.target in ports:
@@ -137,43 +135,25 @@ ENGINE: Final = (
     ("f00d", "f00d", "msg_id of the acknowledgement"),
     ("websocket_echo", "websocket_echo", "id, type, payload"),
     ("websocket_rpc", "websocket_rpc", "id, shape, result"),
-    ("http", "http", "every byte"),
 )
 AT_LEAST: Final = 2.0
 
 
 def engine_rows(seconds: float, repetitions: int = 1, *, only: str = "", users: int = USERS) -> list[Row]:
     return [
-        _median([_own_row("engine", row, seconds, users) for _ in range(repetitions)])
+        _median([_engine_row(row, seconds, users) for _ in range(repetitions)])
         for row in ENGINE
         if only.lower() in row[0]
     ]
 
 
-def _own_row(way: str, row: tuple[str, str, str], seconds: float, users: int) -> Row:
-    """`way`: engine, or tasks; `row` as in ENGINE."""
+def _engine_row(row: tuple[str, str, str], seconds: float, users: int) -> Row:
+    """`row` as in ENGINE."""
     client, kind, checks = row
-    print(f"  {way}, {client}", file=sys.stderr, flush=True)
-    options = ("--engine",) if way == "engine" else ()
+    print(f"  engine, {client}", file=sys.stderr, flush=True)
     with targets((kind,)) as ports:
-        figures = locust(client, ports[kind], seconds, "--users", str(users), *options)
-    return Row(f"swarmproof {way}, {client}", checks, True, figures["cpu_us"], floor_us=floor_us())
-
-
-#: What an HTTP request may cost, as a multiple of what it costs wrk, in the same run.
-BESIDE_WRK: Final = {"swarmproof engine, http": 1.3, "swarmproof tasks, http": 2.0}
-
-
-def beside_wrk(ours: Sequence[Row], theirs: Sequence[Row]) -> Iterator[str]:
-    """What we cost beside wrk, and beside Locust's own faster client."""
-    costs = {row.name: row.cpu_us for row in (*ours, *theirs) if row.cpu_us}
-    wrk_us, locust_us = costs.get("wrk, HTTP (reference)"), costs.get("Locust FastHttpUser, HTTP")
-    for name, most in BESIDE_WRK.items():
-        if wrk_us and name in costs:
-            ratio = costs[name] / wrk_us
-            yield f"{name}: {ratio:.2f} times wrk, at most {most:g} is wanted: {'ok' if ratio <= most else 'MISSED'}"
-    if locust_us and "swarmproof tasks, http" in costs:
-        yield f"Locust's FastHttpUser costs {locust_us / costs['swarmproof tasks, http']:.1f} times what our tasks do"
+        figures = locust(client, ports[kind], seconds, "--users", str(users), "--engine")
+    return Row(f"swarmproof engine, {client}", checks, True, figures["cpu_us"], floor_us=floor_us())
 
 
 def table(found: Sequence[Row]) -> str:
@@ -225,14 +205,9 @@ def main() -> None:
             users=arguments.users,
         )
     ours = engine_rows(seconds, repetitions, only=arguments.only, users=arguments.users)
-    if arguments.only.lower() in "http":
-        tasks = [_own_row("tasks", ("http", "http", "status"), seconds, arguments.users) for _ in range(repetitions)]
-        ours.append(_median(tasks))
     print(f"load average {os.getloadavg()[0]:.1f} at the end\n")
     print(table([*ours, *theirs]))
     print(f"\n{claim(ours, theirs)}")
-    for line in beside_wrk(ours, theirs):
-        print(line)
 
 
 def notice(artillery: str, only: str) -> None:

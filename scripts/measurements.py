@@ -36,6 +36,8 @@ def run(command: str) -> str:
     done = subprocess.run(words, cwd=ROOT, stdout=subprocess.PIPE, text=True, check=False)
     if done.returncode not in (0, 1):  # 1: a bar was missed, which the table says
         sys.exit(f"it ended with exit code {done.returncode}; the page stays as it is")
+    if not done.stdout.strip():  # an uncaught exception also exits with 1
+        sys.exit("it printed nothing; the page stays as it is")
     return done.stdout
 
 

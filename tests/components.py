@@ -26,6 +26,7 @@ PACKAGES = {
     "promtool": "prometheus",
     "prometheus": "prometheus",
     "docker-compose": "docker-compose",
+    "nginx": "nginx",
     "curl": "curl",
     "openssl": "openssl",
     "node": "nodejs",

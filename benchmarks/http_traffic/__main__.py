@@ -2,6 +2,7 @@
 
     python -m benchmarks.http_traffic
     python -m benchmarks.http_traffic --rows get,post --tools swarmproof --rounds 1 --profile
+    python -m benchmarks.http_traffic --many-users 10000 --seconds 10 --rounds 1
 
 A failed check, or a request count that differs from nginx's, ends the benchmark with exit code 2.
 """
@@ -10,46 +11,76 @@ import argparse
 import json
 import resource
 import shutil
+import signal
 import sys
 from collections.abc import Callable, Collection, Sequence
 from pathlib import Path
 
-from benchmarks.http_traffic import nginx
+from benchmarks.http_traffic import many_users, nginx
 from benchmarks.http_traffic.measure import Cost, cost
-from benchmarks.http_traffic.tables import costs_table
-from benchmarks.http_traffic.tools import TITLES, Tool
+from benchmarks.http_traffic.tables import costs_table, footprints_table
+from benchmarks.http_traffic.tools import LIMIT_S, TITLES, Tool
 from benchmarks.http_traffic.traffic import ROWS, InvalidRun
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--rows", type=_some_of(ROWS), default=list(ROWS), help=",".join(ROWS))
-    parser.add_argument("--tools", type=_some_of(TITLES), default=list(TITLES), help=",".join(TITLES))
-    parser.add_argument("--seconds", type=float, default=2, help="length of the measured window (default: 2)")
-    parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--profile", action="store_true", help="print where swarmproof spends its CPU time")
-    parser.add_argument("--python", default=sys.executable, help="measure the swarmproof of another interpreter")
-    parser.add_argument("--json", type=Path, metavar="FILE", help="also write the figures of every run")
-    arguments = parser.parse_args()
-    if arguments.rounds < 1 or not 0 < arguments.seconds <= 300:
-        parser.error("--rounds must be at least 1, and --seconds above 0 and at most 300")
     most_files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
+    arguments = _arguments(most_files)
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the temporary folder is removed
     try:
         _find(nginx.PROGRAM)
         tools = [
             Tool(
                 name,
                 _find(name if name in ("k6", "wrk") else arguments.python),
-                arguments.profile and name == "swarmproof",
+                profile=arguments.profile and name == "swarmproof",
+                pinned=not arguments.all_cores,
             )
-            for name in arguments.tools
+            for name in arguments.tools or (many_users.TOOLS if arguments.many_users else TITLES)
         ]
-        runs = _compare_costs(tools, arguments)
+        runs = (_compare_footprints if arguments.many_users else _compare_costs)(tools, arguments)
     except InvalidRun as problem:
-        parser.exit(2, f"{problem}\n")
+        print(problem, file=sys.stderr)
+        sys.exit(2)
     if arguments.json:
         arguments.json.write_text(json.dumps(runs, indent=1) + "\n", encoding="utf-8")
+
+
+def _arguments(most_files: int) -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    mode = parser.add_mutually_exclusive_group()
+    mode.add_argument("--rows", type=_some_of(ROWS), default=list(ROWS), help=",".join(ROWS))
+    mode.add_argument("--many-users", type=int, metavar="N", help="memory, ramp-up and added latency of N TLS users")
+    parser.add_argument("--tools", type=_some_of(TITLES), help=",".join(TITLES))
+    parser.add_argument("--seconds", type=float, default=2, help="length of the measured window (default: 2)")
+    parser.add_argument("--rounds", type=int, default=3, help="runs of each tool on each row (default: 3)")
+    parser.add_argument("--all-cores", action="store_true", help="do not confine the tools to one core")
+    parser.add_argument("--profile", action="store_true", help="print where swarmproof spends its CPU time")
+    parser.add_argument("--python", default=sys.executable, help="measure the swarmproof of another interpreter")
+    parser.add_argument("--json", type=Path, metavar="FILE", help="also write the figures of every run")
+    arguments = parser.parse_args()
+    if arguments.rounds < 1 or not 0 < arguments.seconds <= LIMIT_S / 2:
+        parser.error(f"--rounds must be at least 1, and --seconds above 0 and at most {LIMIT_S // 2}")
+    if arguments.many_users is not None:
+        if not 1 < arguments.many_users <= most_files * 0.8:
+            parser.error(f"--many-users must be at least 2, and at most 80 % of `ulimit -Hn` ({most_files})")
+        if arguments.profile or not set(arguments.tools or ()) <= set(many_users.TOOLS):
+            parser.error("--many-users measures only swarmproof and k6, without --profile")
+    return arguments
+
+
+def _compare_footprints(tools: Sequence[Tool], arguments: argparse.Namespace) -> list[dict[str, object]]:
+    results: dict[str, list[many_users.Footprint]] = {tool.name: [] for tool in tools}
+    runs = []
+    for number in range(1, arguments.rounds + 1):
+        for tool in tools:
+            measured = many_users.footprint(tool, arguments.many_users, arguments.seconds)
+            results[tool.name].append(measured)
+            runs.append({"round": number, "tool": tool.name, **measured._asdict()})
+            print(f"round {number}, {tool.name}: {measured.peak_mib:,.0f} MiB", file=sys.stderr)
+    print(footprints_table(arguments.many_users, results))
+    return runs
 
 
 def _compare_costs(tools: Sequence[Tool], arguments: argparse.Namespace) -> list[dict[str, object]]:

@@ -1,14 +1,17 @@
 // The traffic of locustfile.py for k6. One check a request, since k6 records a sample for each check.
 import http from "k6/http";
 import { check, sleep } from "k6";
+import { Trend } from "k6/metrics";
 
 const host = __ENV.TRAFFIC_HOST;
 const users = Number(__ENV.TRAFFIC_USERS);
 const rate = Number(__ENV.TRAFFIC_RATE);
 const think = Number(__ENV.TRAFFIC_THINK_S);
 const duration = `${__ENV.TRAFFIC_LIMIT_S}s`;
+const steady = __ENV.TRAFFIC_TIMED === "True" ? new Trend("steady") : null;
 
 export const options = {
+  summaryTrendStats: ["med", "p(99)"],
   insecureSkipTLSVerify: true,
   noCookiesReset: true,
   discardResponseBodies: __ENV.TRAFFIC_TASK === "identical",
@@ -31,6 +34,7 @@ const task = {
       tags: { name: "/api/items/:id" },
     });
     check(response, { item: response.status === 200 && response.json().id === number });
+    if (steady && response.headers["X-Measuring"] === "yes") steady.add(response.timings.duration);
   },
   post() {
     const number = draw();
@@ -65,9 +69,8 @@ const task = {
 }[__ENV.TRAFFIC_TASK];
 
 export default function () {
-  if (think && __ITER === 0) sleep(Math.random() * think);
   task();
-  if (think) sleep(think);
+  if (think) sleep(__ITER === 0 ? (1 + Math.random()) * think : think);
 }
 
 export function handleSummary({ metrics }) {
@@ -75,5 +78,6 @@ export function handleSummary({ metrics }) {
   // A request whose task raised an exception has no check.
   const requests = __ENV.TRAFFIC_TASK === "identical" ? value("http_reqs", "count") : value("checks", "passes");
   const failures = value("checks", "fails") + value("http_req_failed", "passes");
-  return { "summary.json": JSON.stringify([{ num_requests: requests, num_failures: failures }]) };
+  const times = { p50_ms: value("steady", "med"), p99_ms: value("steady", "p(99)") };
+  return { "summary.json": JSON.stringify([{ num_requests: requests, num_failures: failures, ...times }]) };
 }

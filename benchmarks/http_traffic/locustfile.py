@@ -10,6 +10,8 @@ from locust import constant, constant_throughput
 
 _module, _, _name = os.environ["TRAFFIC_CLIENT"].partition(".")
 Client: Any = getattr(importlib.import_module(_module), _name)
+if os.environ["TRAFFIC_TIMED"] == "True":
+    from swarmproof.fleet import extension  # noqa: F401  (adds --run-dir, which stores the histograms)
 THINK_S = float(os.environ["TRAFFIC_THINK_S"])
 # Stock Locust has no open loop; pacing each user is the closest to it.
 USER_RATE = int(os.environ["TRAFFIC_RATE"]) / int(os.environ["TRAFFIC_USERS"]) if _module == "locust" else 0
@@ -68,5 +70,9 @@ class Shopper(Client):  # type: ignore[misc]
         self.cookie = ""
         if _name == "HttpUser":
             self.client.verify = False
-        # Users that start together would send in bursts, which is cheaper than real traffic.
-        time.sleep(random.random() * (1 / USER_RATE if USER_RATE else THINK_S))
+        # Users that stay in step would send in bursts, which is cheaper than real traffic.
+        if THINK_S:
+            get(self)
+            time.sleep((1 + random.random()) * THINK_S)
+        elif USER_RATE:
+            time.sleep(random.random() / USER_RATE)

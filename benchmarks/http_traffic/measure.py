@@ -7,6 +7,7 @@ import sys
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from pathlib import Path
 from typing import Final, NamedTuple
 
 from benchmarks.cores import FIRST
@@ -38,6 +39,17 @@ class Run(NamedTuple):
                 raise InvalidRun(f"the load stopped at {counters}")
             time.sleep(0.02)
 
+    def warm_up(self, traffic: Traffic) -> None:
+        """Waits until all users have connected, and are past their first pause of up to two think times."""
+        connections = 1 if traffic.rate else traffic.users  # an open loop may not need all its users
+        self.wait_until(lambda seen: seen.connections >= connections and seen.requests >= traffic.users)
+        time.sleep(WARM_UP_S + 2 * traffic.think_s)
+
+    def peak_kib(self) -> int:
+        """The largest resident size so far."""
+        status = Path(f"/proc/{self.process.pid}/status").read_text(encoding="utf-8")
+        return int(status.partition("VmHWM:")[2].split()[0])
+
     def window(self, seconds: float) -> Cost:
         """The cost of the requests of the next seconds."""
         clock = ~self.process.pid << 3 | 2  # Linux's clock_getcpuclockid: all threads, user and system, in ns
@@ -50,12 +62,13 @@ class Run(NamedTuple):
 
 @contextmanager
 def running(tool: Tool, traffic: Traffic, server: Nginx) -> Iterator[Run]:
-    """Runs the tool on the first core during the block. Raises InvalidRun unless it did all its work correctly."""
+    """Runs the tool during the block. Raises InvalidRun unless it did all its work correctly."""
     log, summary = server.folder / "tool.log", server.folder / "summary.json"
     command, environment = tool.command(traffic, server), tool.environment(traffic, server)
+    cores = FIRST if tool.pinned else slice(None)
     with (
         log.open("wb") as output,
-        child(command, FIRST, cwd=server.folder, env=environment, stdout=output, stderr=output) as process,
+        child(command, cores, cwd=server.folder, env=environment, stdout=output, stderr=output) as process,
     ):
         try:
             yield Run(process, server)
@@ -83,12 +96,9 @@ def check_counts(traffic: Traffic, requests: int, failures: int, seen: Counters)
 
 def cost(tool: Tool, traffic: Traffic, seconds: float) -> Cost:
     """Measures after all users have connected and warmed up."""
-    with serving(traffic.users) as server:
+    with serving(traffic) as server:
         with running(tool, traffic, server) as run:
-            # An open loop may not need all its users.
-            connections = 1 if traffic.rate else traffic.users
-            run.wait_until(lambda seen: seen.connections >= connections and seen.requests >= 2 * traffic.users)
-            time.sleep(WARM_UP_S)
+            run.warm_up(traffic)
             if tool.profile:
                 run.process.send_signal(signal.SIGUSR1)
             measured = run.window(seconds)

@@ -18,17 +18,22 @@ from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 from benchmarks.cores import LAST, on_cores
-from benchmarks.http_traffic.traffic import InvalidRun
+from benchmarks.http_traffic.traffic import InvalidRun, Traffic
 
 PROGRAM: Final = shutil.which("nginx") or "/usr/sbin/nginx"
 _WORDS: Final = ("steel", "oak", "lamp", "table", "adjustable", "blue", "compact", "café", "outdoor", "set", "of")
+# While the file "measuring" exists, responses and log lines are marked as part of the measured window.
+_TIMING: Final = """
+    access_log requests.log times;
+    if (-f $document_root/measuring) { set $measuring yes; }
+    add_header X-Measuring $measuring;
+"""
 _PR_SET_PDEATHSIG: Final = 1
 
 
 class Counters(NamedTuple):
     """What nginx has seen, without our own status requests."""
 
-    open_connections: int
     connections: int
     requests: int
 
@@ -47,9 +52,9 @@ class Nginx:
 
     def counters(self) -> Counters:
         self._status.request("GET", "/status")
-        active, accepted, _, requests, *_ = map(int, re.findall(rb"\d+", self._status.getresponse().read()))
+        _, accepted, _, requests, *_ = map(int, re.findall(rb"\d+", self._status.getresponse().read()))
         self._own_requests += 1
-        return Counters(active - 1, accepted - 1, requests - self._own_requests)
+        return Counters(accepted - 1, requests - self._own_requests)
 
     def disconnect(self) -> None:
         self._status.close()
@@ -74,12 +79,13 @@ def child(command: Sequence[str], cores: slice, **options: Any) -> Iterator["sub
 
 
 @contextmanager
-def serving(users: int) -> Iterator[Nginx]:
+def serving(traffic: Traffic) -> Iterator[Nginx]:
     """A fresh nginx on the last core, in a temporary folder that the tool may use too."""
     with tempfile.TemporaryDirectory(prefix="http-traffic-") as name:
         folder, ports = Path(name), _free_ports("plain", "tls", "closing")
         # nginx closes idle connections when fewer than a sixteenth of its slots are free.
-        _write_files(folder, {**ports, "connections": users * 9 // 8 + 256, "details": _details()})
+        slots, timing = traffic.users * 9 // 8 + 256, _TIMING if traffic.timed else ""
+        _write_files(folder, {**ports, "connections": slots, "details": _details(), "timing": timing})
         with child([PROGRAM, "-p", name, "-c", "nginx.conf", "-e", "stderr"], LAST) as process:
             deadline = time.monotonic() + 30
             while not (folder / "nginx.pid").exists():  # written once it listens
@@ -102,7 +108,7 @@ def _write_files(folder: Path, settings: dict[str, object]) -> None:
     template = Path(__file__).with_name("nginx.conf").read_text(encoding="utf-8")
     configuration = re.sub(r"@(\w+)@", lambda word: str(settings[word[1]]), template)
     (folder / "nginx.conf").write_text(configuration, encoding="utf-8")
-    (folder / "export").write_text(os.urandom(50_000).hex() + "THE-NUMBER-OF-THIS-EXPORT", encoding="utf-8")
+    (folder / "export").write_text(os.urandom(50_000).hex(), encoding="utf-8")
     command = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"]
     command += ["-subj", "/CN=benchmark", "-keyout", "key.pem", "-out", "cert.pem"]
     subprocess.run(command, cwd=folder, check=True, capture_output=True, timeout=60)

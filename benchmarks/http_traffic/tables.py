@@ -3,9 +3,23 @@
 from collections.abc import Mapping, Sequence
 from statistics import median
 
+from benchmarks.http_traffic.many_users import Footprint
 from benchmarks.http_traffic.measure import Cost
 from benchmarks.http_traffic.tools import TITLES
 from benchmarks.http_traffic.traffic import ROWS, Traffic
+
+#: Field of Footprint -> its title and its decimals.
+_FOOTPRINT = {
+    "peak_mib": ("peak memory, MiB", 0),
+    "kib_per_user": ("memory per user, KiB", 0),
+    "ramp_up_s": ("ramp-up, s", 1),
+    "per_second": ("requests a second", 0),
+    "cpu_us": ("CPU per request, µs", 0),
+    "reported_p50_ms": ("reported response time, p50, ms", 2),
+    "reported_p99_ms": ("reported response time, p99, ms", 2),
+    "delay_p50_ms": ("delay seen by nginx, p50, ms", 0),
+    "delay_p99_ms": ("delay seen by nginx, p99, ms", 0),
+}
 
 
 def costs_table(results: Mapping[str, Mapping[str, Sequence[Cost]]]) -> str:
@@ -21,6 +35,18 @@ def costs_table(results: Mapping[str, Mapping[str, Sequence[Cost]]]) -> str:
         for name, row in results.items()
     ]
     return _table(["CPU µs per request", *(TITLES[tool] for tool in tools), *(f"x {tool}" for tool in rivals)], lines)
+
+
+def footprints_table(users: int, results: Mapping[str, Sequence[Footprint]]) -> str:
+    """`results[tool]` has one footprint for each round."""
+    lines = []
+    for field, (title, decimals) in _FOOTPRINT.items():
+        values = {tool: median(getattr(run, field) for run in runs) for tool, runs in results.items()}
+        # The log's whole milliseconds are too coarse for a ratio.
+        comparable = "swarmproof" in values and values.get("k6") and not field.startswith("delay")
+        ratio = f"{values['swarmproof'] / values['k6']:.2f}" if comparable else "-"
+        lines.append([title, *(f"{value:z,.{decimals}f}" for value in values.values()), ratio])
+    return _table([f"{users:,} users", *results, "x k6"], lines)
 
 
 def _cpu(traffic: Traffic, costs: Sequence[Cost]) -> str:

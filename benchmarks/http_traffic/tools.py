@@ -32,6 +32,8 @@ class Tool(NamedTuple):
     name: str
     program: str = sys.executable
     profile: bool = False
+    #: Whether it is confined to the first core.
+    pinned: bool = True
 
     def can_send(self, traffic: Traffic) -> bool:
         return self.name != "wrk" or not traffic.intended_rate
@@ -57,6 +59,8 @@ class Tool(NamedTuple):
         command += ["--host", url, "-u", users, "-r", users, "-t", str(LIMIT_S)]
         if traffic.rate and self.name == "swarmproof":
             command += ["--rate", str(traffic.rate)]
+        if traffic.timed:
+            command += ["--run-dir", "run"]
         return command
 
     def environment(self, traffic: Traffic, server: Nginx) -> dict[str, str]:

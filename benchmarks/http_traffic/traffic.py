@@ -19,6 +19,8 @@ class Traffic(NamedTuple):
     think_s: float = 0.0
     #: Requests a second in an open loop; 0 for a closed loop.
     rate: int = 0
+    #: Whether nginx logs each request, and the tool keeps the response times of the measured window.
+    timed: bool = False
 
     @property
     def intended_rate(self) -> float:

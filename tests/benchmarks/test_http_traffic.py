@@ -1,0 +1,80 @@
+"""The HTTP benchmark runs against a real nginx, and gives no figure for a run that did not do its work."""
+
+import json
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from benchmarks.http_traffic.many_users import read_log
+from benchmarks.http_traffic.measure import Cost, check_counts
+from benchmarks.http_traffic.nginx import Counters
+from benchmarks.http_traffic.tables import costs_table
+from benchmarks.http_traffic.traffic import ROWS, InvalidRun
+from tests.components import require
+
+#: The benchmark against an nginx whose bodies end with a second, wrong id.
+WRONG_IDS = """
+from benchmarks.http_traffic import __main__, nginx
+nginx._details = lambda: '''* '"id":-1';'''
+__main__.main()
+"""
+
+
+def benchmark(output: Path, *arguments: str) -> "subprocess.CompletedProcess[str]":
+    require("nginx")
+    command = [sys.executable, *arguments, "--tools", "swarmproof", "--rounds", "1", "--json", str(output)]
+    return subprocess.run(
+        command, cwd=Path(__file__).parents[2], capture_output=True, text=True, timeout=240, check=False
+    )
+
+
+def test_a_row_is_measured(tmp_path: Path) -> None:
+    done = benchmark(tmp_path / "runs.json", "-m", "benchmarks.http_traffic", "--rows", "post", "--seconds", "0.3")
+    assert done.returncode == 0, done.stderr
+    (run,) = json.loads((tmp_path / "runs.json").read_text())
+    assert (run["row"], run["tool"]) == ("post", "swarmproof")
+    assert 0 < run["cpu_us"] * run["per_second"] < 1.1e6  # one core
+
+
+def test_wrong_responses_give_no_figure(tmp_path: Path) -> None:
+    done = benchmark(tmp_path / "runs.json", "-c", WRONG_IDS, "--rows", "get", "--seconds", "0.1")
+    assert (done.returncode, done.stdout) == (2, "")
+    assert "wrong item" in done.stderr
+    assert not (tmp_path / "runs.json").exists()
+
+
+@pytest.mark.soak
+def test_many_users_are_measured(tmp_path: Path) -> None:
+    done = benchmark(tmp_path / "runs.json", "-m", "benchmarks.http_traffic", "--many-users", "200", "--seconds", "5")
+    assert done.returncode == 0, done.stderr
+    (run,) = json.loads((tmp_path / "runs.json").read_text())
+    assert run["per_second"] == pytest.approx(200 / 5, rel=0.3)
+    assert 0 < run["kib_per_user"] * 200 < run["peak_mib"] * 1024
+    assert 0 < run["reported_p50_ms"] <= run["reported_p99_ms"]
+
+
+def test_each_user_may_have_a_request_in_flight_at_the_end() -> None:
+    check_counts(ROWS["get"], 980, 0, Counters(connections=20, requests=1_000))
+    check_counts(ROWS["connect"], 980, 0, Counters(connections=1_000, requests=1_000))
+
+
+@pytest.mark.parametrize(
+    ("row", "requests", "failures", "connections"),
+    [("get", 979, 0, 20), ("get", 1_001, 0, 20), ("get", 1_000, 1, 20), ("get", 1_000, 0, 99), ("connect", 990, 0, 20)],
+)
+def test_other_counts_are_refused(row: str, requests: int, failures: int, connections: int) -> None:
+    with pytest.raises(InvalidRun):
+        check_counts(ROWS[row], requests, failures, Counters(connections=connections, requests=1_000))
+
+
+def test_ratios_are_taken_within_rounds_and_a_missed_rate_is_shown() -> None:
+    ours, k6 = [Cost(us, 2_000) for us in (100, 200, 300)], [Cost(us, 900) for us in (400, 200, 500)]
+    line = costs_table({"rate": {"swarmproof": ours, "k6": k6}}).splitlines()[-1]
+    assert line.endswith("| 200 | 400 (only 900/s) | 0.60 (0.25 to 1.00) |")
+
+
+def test_the_log_gives_the_end_of_the_ramp_up_and_the_delays_within_the_window() -> None:
+    log = ["7 1 10.0 no", "8 1 13.0 no", "7 2 15.5 no", "7 3 20.6 no", "8 2 22.0 yes", "7 4 25.603 yes"]
+    assert read_log(log, think_s=5) == (13.0, [pytest.approx(3)])
