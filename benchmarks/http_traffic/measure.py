@@ -73,11 +73,14 @@ def running(tool: Tool, traffic: Traffic, server: Nginx) -> Iterator[Run]:
         try:
             yield Run(process, server)
             process.send_signal(tool.stop_signal)
-            if process.wait(_TIMEOUT_S) not in tool.exit_codes or not summary.exists():
-                raise InvalidRun(f"exit code {process.returncode}")
+            exit_code = process.wait(_TIMEOUT_S)
+            if not summary.exists():
+                raise InvalidRun(f"no summary, exit code {exit_code}")
             entries = json.loads(summary.read_bytes())
             requests, failures = (sum(entry[key] for entry in entries) for key in ("num_requests", "num_failures"))
             check_counts(traffic, requests, failures, server.counters())
+            if exit_code != tool.exit_code:
+                raise InvalidRun(f"exit code {exit_code}")
         except (InvalidRun, subprocess.TimeoutExpired) as problem:
             last_lines = log.read_text(encoding="utf-8", errors="replace")[-3_000:]
             raise InvalidRun(f"{tool.name}, {traffic.title}: {problem}\n{last_lines}") from None

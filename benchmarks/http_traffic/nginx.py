@@ -126,7 +126,7 @@ def _details() -> str:
             {"sku": chance.randrange(10**7), "name": words(2, 4), "price": chance.randrange(10**5) / 100, "new": True}
             for _ in range(chance.randint(4, 8))
         ]
-        document = {"title": words(3, 6), "text": words(15, 40), "tags": words(2, 6).split(), "offers": offers}
+        document = {"title": words(3, 6), "text": words(20, 47), "tags": words(2, 6).split(), "offers": offers}
         return json.dumps(document, separators=(",", ":"), ensure_ascii=False)[1:-1]
 
     return "\n".join(f"{share} '{members()}';" for share in [*["0.5%"] * 199, "*"])

@@ -44,9 +44,9 @@ class Tool(NamedTuple):
         return signal.SIGINT if self.name == "wrk" else signal.SIGTERM
 
     @property
-    def exit_codes(self) -> tuple[int, ...]:
+    def exit_code(self) -> int:
         """After the signal, when nothing failed."""
-        return (105,) if self.name == "k6" else (0,)
+        return 105 if self.name == "k6" else 0
 
     def command(self, traffic: Traffic, server: Nginx) -> list[str]:
         url, users = server.url(traffic.listener), str(traffic.users)
@@ -69,6 +69,8 @@ class Tool(NamedTuple):
             **{name: os.environ[name] for name in ("PATH", "LD_LIBRARY_PATH") if name in os.environ},
             "HOME": str(server.folder),
             "PYTHONWARNINGS": "ignore",
+            # OpenSSL's defaults. A system that prefers another curve costs all tools but k6 a second ClientHello.
+            "OPENSSL_CONF": os.devnull,
             # HttpUser would load the system's CA certificates for each connection, though it verifies nothing.
             "SSL_CERT_FILE": str(server.folder / "cert.pem"),
             "TRAFFIC_CLIENT": _CLIENTS.get(self.name, ""),

@@ -1,6 +1,7 @@
 """The HTTP benchmark runs against a real nginx, and gives no figure for a run that did not do its work."""
 
 import json
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -41,7 +42,7 @@ def test_a_row_is_measured(tmp_path: Path) -> None:
 def test_wrong_responses_give_no_figure(tmp_path: Path) -> None:
     done = benchmark(tmp_path / "runs.json", "-c", WRONG_IDS, "--rows", "get", "--seconds", "0.1")
     assert (done.returncode, done.stdout) == (2, "")
-    assert "wrong item" in done.stderr
+    assert re.search(r"[1-9]\d* failures", done.stderr)
     assert not (tmp_path / "runs.json").exists()
 
 
