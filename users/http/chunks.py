@@ -27,8 +27,7 @@ _MAX_SMALL: Final = 8
 
 def only_chunk(data: bytes, start: int) -> bytes | None:
     """The body if `data`, from `start` on, is exactly one chunk and the end of the body."""
-    line = _SIZE(data, start)
-    if line and line[1] and data.endswith(_LAST):
+    if data.endswith(_LAST) and (line := _SIZE(data, start)) and line[1]:
         start, end = line.end(), len(data) - len(_LAST)
         if int(line[1], 16) == end - start:
             return data[start:end]
