@@ -18,6 +18,7 @@ import time
 from collections.abc import Callable
 
 import orjson
+from websockets.speedups import apply_mask
 
 # Below malloc's 128 KiB: a larger buffer is mapped, shrunk and unmapped again for every message.
 RECV_BYTES = 65_536
@@ -99,9 +100,7 @@ def _messages(peer: Peer, data: bytes) -> list[tuple[int, bytes]]:
         end = body + length
         if end > size:
             break
-        mask = data[body - 4 : body] * (length // 4 + 1)
-        plain = int.from_bytes(data[body:end], "big") ^ int.from_bytes(mask[:length], "big")
-        found.append((data[start], plain.to_bytes(length, "big")))
+        found.append((data[start], apply_mask(data[body:end], data[body - 4 : body])))
         start = end
     peer.rest = data[start:]
     return found
