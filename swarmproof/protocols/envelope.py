@@ -67,6 +67,7 @@ class Envelope(NamedTuple):
 
 
 _ECHO = int(MsgType.ECHO)
+_UINT_64 = 0xCF  # msgpack's type byte
 _HEADER = struct.Struct(">BBQQI")
 _pack_header = _HEADER.pack
 _unpack_header = _HEADER.unpack_from
@@ -163,8 +164,8 @@ class EnvelopeCodec:
         """One framed envelope, ready to send. Raises LocalProtocolError when something does not fit."""
         payload_len = len(payload)
         if not self._binary:
-            envelope = Envelope(version, msg_type, request_id, timestamp_ms, payload)
-            return encode_frame(encode_envelope(envelope, "msgpack"), self.max_frame_bytes)
+            _check_payload(payload)
+            return encode_frame(_pack_array(version, msg_type, request_id, timestamp_ms, payload), self.max_frame_bytes)
         length = HEADER_BYTES + payload_len
         if length > self.max_frame_bytes:
             raise LocalProtocolError(f"an envelope of {length} bytes exceeds the frame limit of {self.max_frame_bytes}")
@@ -236,9 +237,9 @@ class EnvelopeCodec:
 
 
 @lru_cache(maxsize=8)
-def echo_writer(payload_bytes: int) -> "EchoWriter":
+def echo_writer(payload_bytes: int, codec: Codec = "binary") -> "EchoWriter | MsgpackEchoWriter":
     """The one of this size: thousands of connections that share it find it in the processor's cache."""
-    return EchoWriter(payload_bytes)
+    return EchoWriter(payload_bytes) if codec == "binary" else MsgpackEchoWriter(payload_bytes)
 
 
 class EchoWriter:
@@ -275,6 +276,37 @@ class EchoWriter:
         )
 
 
+class MsgpackEchoWriter:
+    """As `EchoWriter`, in the msgpack codec. The caller checks that `unit_bytes` fits a frame.
+
+    Id and timestamp are always written as uint 64, so that all envelopes have one size. From 2**32 on that is also the
+    shortest form, which `EnvelopeCodec.encode` writes.
+    """
+
+    __slots__ = ("_bin_head", "_head", "_pack", "unit_bytes")
+
+    def __init__(self, payload_bytes: int) -> None:
+        self._bin_head = _pack(bytes(payload_bytes))[: -payload_bytes or None]
+        layout = struct.Struct(f">8sQBQ{len(self._bin_head)}s{payload_bytes}s")
+        self.unit_bytes = layout.size
+        self._head = struct.pack(">IBBBB", layout.size - LENGTH_BYTES, MSGPACK_FIRST_BYTE, VERSION, _ECHO, _UINT_64)
+        self._pack = layout.pack
+
+    def encode(self, request_id: int, timestamp_ms: int, payload: bytes) -> bytes:
+        """One framed envelope; `payload` has the writer's size."""
+        return self._pack(self._head, request_id, _UINT_64, timestamp_ms, self._bin_head, payload)
+
+    def encode_many(self, request_ids: Sequence[int], timestamp_ms: int, payloads: Sequence[bytes]) -> bytes:
+        """One after the other."""
+        pack, head, bin_head = self._pack, self._head, self._bin_head
+        return b"".join(
+            [
+                pack(head, request_id, _UINT_64, timestamp_ms, bin_head, payload)
+                for request_id, payload in zip(request_ids, payloads, strict=True)
+            ]
+        )
+
+
 def _check_payload(payload: bytes) -> None:
     if len(payload) > MAX_PAYLOAD_BYTES:
         raise LocalProtocolError(
@@ -288,7 +320,7 @@ def _pack_array(version: int, msg_type: int, request_id: int, timestamp_ms: int,
         _pack_header(version, msg_type, request_id, timestamp_ms, len(payload))
     except struct.error as error:
         raise LocalProtocolError(f"envelope field out of range: {error}") from None
-    if not isinstance(payload, bytes | bytearray | memoryview):  # a text would travel as another msgpack type
+    if not isinstance(payload, (bytes, bytearray, memoryview)):  # a text would travel as another msgpack type
         raise LocalProtocolError(f"an envelope payload is bytes, not {type(payload).__name__}")
     packed: bytes = _pack((version, int(msg_type), request_id, timestamp_ms, payload))
     return packed
@@ -321,4 +353,4 @@ def _decode_msgpack(data: bytes) -> Envelope:
         and type(payload) is bytes
     ):
         raise RemoteProtocolError(BAD_MSGPACK, "the array is not [u8, u8, u64, u64, bin]")
-    return Envelope(version, msg_type, request_id, timestamp_ms, payload)
+    return _new_envelope(Envelope, fields)

@@ -11,13 +11,16 @@ Every decoding fault has one of five reasons (`DecodeReason`), because the devic
 """
 
 import struct
+from collections.abc import Iterable
 from enum import StrEnum
 from random import Random
 from typing import Final, Generic, NamedTuple, TypeVar
 
+import orjson
+
 from swarmproof.protocols.errors import LocalProtocolError, RemoteProtocolError
 from swarmproof.protocols.frames import truncated
-from swarmproof.protocols.json_text import BadJson, dump_json, load_json
+from swarmproof.protocols.json_text import MAX_DEPTH, BadJson, dump_json, load_json
 
 MAGIC = 0xF00D
 VERSION = 1
@@ -40,6 +43,8 @@ BAD_ACK = "wrong acknowledgement"
 _HEADER = struct.Struct(">HBI")
 _MAGIC_BYTES = MAGIC.to_bytes(2, "big")
 _PREFIX = _MAGIC_BYTES + bytes([VERSION])
+# Each level of JSON takes two brackets: a text this short cannot be nested too deeply.
+_SHALLOW_BYTES = 2 * MAX_DEPTH
 _HEX_DIGITS = frozenset("0123456789abcdefABCDEF")
 
 
@@ -193,6 +198,30 @@ class FramedAckDecoder(_Decoder[str]):
         if not _is_msg_id(msg_id):
             raise RemoteProtocolError(DecodeReason.BAD_FIELDS, "msg_id is not hex digits")
         return str(msg_id)
+
+
+def match_acks(data: bytes, start: int, msg_ids: Iterable[str]) -> tuple[int, int]:
+    """How many of `msg_ids` are acknowledged in order from `start` on, and where the last acknowledgement ends.
+
+    Accepts only what `FramedAckDecoder` accepts, and leaves it to that to say what is wrong with the rest.
+    """
+    count, available = 0, len(data)
+    unpack, loads = _HEADER.unpack_from, orjson.loads
+    try:
+        for msg_id in msg_ids:
+            magic, version, length = unpack(data, start)
+            body = start + HEADER_BYTES
+            end = body + length
+            if magic != MAGIC or version != VERSION or end > available or length > MAX_PAYLOAD_BYTES:
+                break
+            fields = loads(data[body:end]) if length <= _SHALLOW_BYTES else _load_object(data[body:end])
+            if fields["msg_id"] != msg_id or fields["opcode"] != ACK:
+                break
+            count += 1
+            start = end
+    except (struct.error, ValueError, KeyError, TypeError, RemoteProtocolError):
+        pass
+    return count, start
 
 
 class RawAckDecoder:

@@ -1,6 +1,6 @@
 """Envelope echoes in the engine: the reply to an echo is the request, byte for byte.
 
-Same version, type, request id, timestamp and payload in the binary codec are the same bytes, and the codec is the
+Same version, type, request id, timestamp and payload in the same codec are the same bytes, and the codec is the
 judge of every reply that is not.
 """
 
@@ -13,7 +13,8 @@ from swarmproof.load.engine.state import Columns, Request
 from swarmproof.load.engine.stream import StreamConnection
 from swarmproof.load.payloads import POOL_BYTES, STRIDE, random_pool, shared_cursor
 from swarmproof.load.recording.statistics import Tally
-from swarmproof.protocols.envelope import EnvelopeCodec, echo_writer
+from swarmproof.protocols.envelope import Codec, EnvelopeCodec, echo_writer
+from swarmproof.protocols.frames import LENGTH_BYTES, MAX_FRAME_BYTES
 
 NAME: Final = "echo"
 
@@ -34,10 +35,10 @@ class EnvelopeFastPath(FastPath):
         "_size_bytes",
     )
 
-    def __init__(self, columns: Columns, size_bytes: int, tally: Tally) -> None:
+    def __init__(self, columns: Columns, size_bytes: int, tally: Tally, codec: Codec = "binary") -> None:
         super().__init__(columns)
         self._size_bytes = size_bytes
-        self._echoes = echo_writer(size_bytes)
+        self._echoes = echo_writer(size_bytes, codec)
         self._encode = self._echoes.encode
         self._pool = random_pool(size_bytes)
         self._cursor = shared_cursor(size_bytes)
@@ -88,10 +89,11 @@ class EnvelopeEngineConnection(StreamConnection):
         super().__init__(*arguments)
         size_bytes: int = self.client.user._payload_bytes
         self._size_bytes = size_bytes
-        self._fast_path = self._columns.fast_path_of(EnvelopeFastPath, size_bytes, self.tally(NAME, size_bytes))
-        self.unit_bytes = echo_writer(size_bytes).unit_bytes
-        # The msgpack codec writes small numbers in fewer bytes: its replies have no size of their own.
-        self.streams = self.client.codec == "binary"
+        codec: Codec = self.client.codec
+        self._fast_path = self._columns.fast_path_of(EnvelopeFastPath, size_bytes, self.tally(NAME, size_bytes), codec)
+        self.unit_bytes = echo_writer(size_bytes, codec).unit_bytes
+        # The largest payloads fit a frame only in the binary codec; the client's encoder reports that.
+        self.streams = self.unit_bytes <= LENGTH_BYTES + MAX_FRAME_BYTES
         self._pool = random_pool(size_bytes)
         self._cursor = shared_cursor(size_bytes)
 

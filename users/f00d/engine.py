@@ -1,7 +1,8 @@
 """F00D packets in the engine, on connections that are kept open (`--f00d-connections reuse`).
 
-A raw acknowledgement is three bytes, and a framed one names its packet: both can be foretold. The device's metrics
-are those of the scripted client, added up between two sweeps of the engine.
+A raw acknowledgement is three bytes, and a framed one names its packet: both can be predicted. A framed one whose JSON
+is written differently is decoded. The device's metrics are those of the scripted client, added up between two sweeps
+of the engine.
 """
 
 import random
@@ -11,6 +12,7 @@ from typing import Any, Final
 
 from swarmproof.aliases import keep_released_names
 from swarmproof.load.connections.session import Session
+from swarmproof.load.engine.descriptors import RECV_BYTES
 from swarmproof.load.engine.fast_path import FastPath, Times
 from swarmproof.load.engine.state import Columns, Request
 from swarmproof.load.engine.stream import StreamConnection
@@ -29,13 +31,14 @@ from swarmproof.protocols.f00d import (
     PACKET_TAILS,
     RAW_ACK,
     TOGGLE,
-    Packet,
-    encode_packet,
+    match_acks,
 )
 from swarmproof.users.f00d.metrics import CONNECTION_FAILED, LATENCY_BOUNDS_NS, TIMEOUT, samples
 
 _BUCKETS: Final = len(LATENCY_BOUNDS_NS) + 1
 _BETWEEN: Final = ACK_TAIL + ACK_HEAD
+_BETWEEN_TEXT: Final = _BETWEEN.decode("latin-1")
+_FIRST_TO_LAST_ID: Final = slice(len(ACK_HEAD), -len(ACK_TAIL))
 _NS_PER_MS: Final = 1e6
 # Counters are read once in some seconds; handing on costs each device ten microseconds.
 METRICS_EVERY_NS: Final = 1_000_000_000
@@ -60,6 +63,8 @@ class F00DFastPath(FastPath):
     def __init__(self, columns: Columns, framed: bool, tally: Tally) -> None:
         super().__init__(columns)
         self._framed = framed
+        if framed:
+            self.spare_bytes = RECV_BYTES
         # Of each device: what stands before the msg_id when it is switched off, and on; its state.
         self._heads = columns.objects(b""), columns.objects(b"")
         self._is_on = columns.numbers()
@@ -103,6 +108,12 @@ class F00DFastPath(FastPath):
         request_id, state = self._ids[fd], self._is_on[fd]
         back = range(count - 1, -1, -1)
         return [((request_id - self._id_step * steps) & self._id_mask, bool((state + steps) & 1)) for steps in back]
+
+    def decode(self, fd: int, data: bytes, start: int, notes: Any, first: int) -> tuple[int, int]:
+        if not self._framed:
+            return 0, start
+        msg_ids = self._due[fd][_FIRST_TO_LAST_ID].decode("latin-1").split(_BETWEEN_TEXT)
+        return match_acks(data, start, msg_ids[first:] if first else msg_ids)
 
     def record(self, fd: int, notes: Any, count: int, times: Times) -> None:
         self._add(*times, count)
@@ -182,7 +193,7 @@ class F00DEngineConnection(StreamConnection):
 
     def encode(self, request: Request) -> tuple[Any, bytes, Any]:
         msg_id = f"{self.next_id():016x}"
-        return msg_id, encode_packet(Packet(TOGGLE, self.client.device_id, msg_id, request.what)), None
+        return msg_id, self.heads[request.what] + msg_id.encode() + PACKET_TAILS[request.what], None
 
     def check(self, request: Request, reply: Any) -> RequestFailure | None:
         return None  # it was matched: by its msg_id, or as the oldest one's

@@ -8,6 +8,7 @@ library.py      scripts on the library `websocket-client`, with their round trip
 messages.py     WebSocket messages of one's own: requests, and what the server says by itself
 performance.py  users of the performance server: messages that nobody answers
 rpc.py          users of an RPC server over WebSocket, in both dialects
+rpc_checks.py   what each RPC method must answer
 rpc_engine.py   RPC calls in the engine
 security.py     users of the security server: an echo that may refuse, which is no lie
 tools.py        users of a tool-call server over WebSocket: hello, calls with progress and streams

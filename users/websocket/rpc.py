@@ -6,7 +6,6 @@ plausible time, and `error_test` must be an error with the right code.
 """
 
 import random
-import time
 from typing import Any, ClassVar, Final, NamedTuple, cast
 
 import orjson
@@ -32,12 +31,11 @@ from swarmproof.protocols.rpc import (
     is_request,
 )
 from swarmproof.records.violations import PAYLOAD, SHAPE
+from swarmproof.users.websocket.rpc_checks import MAX_CLOCK_DIFFERENCE_S as MAX_CLOCK_DIFFERENCE_S  # noqa: PLC0414
+from swarmproof.users.websocket.rpc_checks import is_correct, wrong_result
 from swarmproof.users.websocket.rpc_engine import WebSocketRpcEngineConnection
 from swarmproof.users.websocket.user import WebSocketSession, WebSocketUser
 
-# How far a server's clock may be from ours before `get_time` is called implausible: hosts without NTP drift by
-# minutes, a wrong unit (ms for s) or another id's result is off by years.
-MAX_CLOCK_DIFFERENCE_S: Final = 86_400
 # Summands small enough for any server's integers.
 _MAX_SUMMAND: Final = 1_000_000_000
 # The id of what answers no request: none of ours is empty.
@@ -136,14 +134,16 @@ class WebSocketRpcClient(Client):
         session: Any = self.connection.session
         return wire_id, session.frame(encode_request(wire_id, method, params, self.dialect)), params
 
+    @property
+    def has_own_checks(self) -> bool:
+        """Whether a subclass checks replies differently: then the engine must show it every reply."""
+        own, stock = type(self), WebSocketRpcClient
+        return own.is_right is not stock.is_right or own._check is not stock._check
+
     def is_right(self, name: str, answer: RpcAnswer, params: Any) -> bool:
         """Whether this is what the method must answer."""
         reply = answer.reply
-        if reply is None or reply.id is None:
-            return False
-        if name == "error_test":
-            return reply.error is not None and reply.error["code"] == INTERNAL_ERROR
-        return reply.error is None and not _wrong_result(name, params, reply.result)
+        return reply is not None and reply.id is not None and is_correct(name, params, reply)
 
     def _check(self, name: str, answer: RpcAnswer, params: Any) -> RequestFailure | None:
         if self.is_right(name, answer, params):
@@ -157,7 +157,7 @@ class WebSocketRpcClient(Client):
             return self._check_error_test(reply, answer)
         if reply.error is not None:
             return ServerRefused(_error_text(reply.error))
-        wrong = _wrong_result(name, params, reply.result)
+        wrong = wrong_result(name, params, reply.result)
         return self._violation(PAYLOAD, name, orjson.dumps(params), _bytes(answer.text), wrong)
 
     def _check_error_test(self, reply: RpcReply, answer: RpcAnswer) -> RequestFailure:
@@ -215,23 +215,6 @@ class WebSocketRpcUser(WebSocketUser):
 
     def random_summands(self) -> tuple[int, int]:
         return random.randrange(-_MAX_SUMMAND, _MAX_SUMMAND), random.randrange(-_MAX_SUMMAND, _MAX_SUMMAND)
-
-
-def _wrong_result(method: str, params: Any, result: Any) -> str:
-    """What is wrong with a method's result, or ""."""
-    if method == "echo":
-        return "" if result == params else "the result is not the params"
-    if method == "add":
-        if type(result) is dict and type(result.get("result")) is int and result["result"] == params["a"] + params["b"]:
-            return ""
-        return "the result is not the sum"
-    if method == "get_time":
-        timestamp = result.get("timestamp") if type(result) is dict else None
-        if isinstance(timestamp, bool) or not isinstance(timestamp, (int, float)):
-            return "the timestamp is not a number"
-        if abs(timestamp - time.time()) > MAX_CLOCK_DIFFERENCE_S:
-            return "the timestamp is more than a day from our clock"
-    return ""
 
 
 def _error_text(error: dict[str, Any]) -> str:

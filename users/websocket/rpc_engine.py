@@ -3,9 +3,9 @@
 What a server may answer to a call is not given to the byte (spaces and the order of members are its own), but most
 servers write all their replies alike. So the first replies on a connection are decoded, the server's form of writing
 is learned from them (`protocols.rpc_forms`), and then `echo` and `add` are foretold as an echo server's replies are.
-`get_time` and `error_test` never are: they are decoded each time. A server that answers in another order is read as a
-map: nearly all its replies are one plain text frame with a JSON object that says exactly what was expected, which is
-compared here. Any other goes to the session and the client's check, which find the words.
+Other methods and mixed batches are decoded, as are all replies once a prediction fails. A server that answers in
+another order is read as a map: nearly all its replies are one plain text frame with a JSON object that says what was
+expected, which is compared here. Any other goes to the session and the client's check, which say what is wrong.
 """
 
 import random
@@ -15,14 +15,18 @@ from typing import Any, Final
 import orjson
 
 from swarmproof.aliases import keep_released_names
+from swarmproof.load.engine.descriptors import RECV_BYTES
 from swarmproof.load.engine.fast_path import FastPath, Times
 from swarmproof.load.engine.state import Columns, Request
 from swarmproof.load.engine.stream import StreamConnection
 from swarmproof.load.payloads import POOL_BYTES, STRIDE, shared_cursor, text_pool
 from swarmproof.load.recording.statistics import Tally
-from swarmproof.protocols.rpc import Dialect, RequestWriter
+from swarmproof.protocols.errors import RemoteProtocolError
+from swarmproof.protocols.json_text import MAX_DEPTH, load_json
+from swarmproof.protocols.rpc import Dialect, RequestWriter, RpcReply, decode_reply
 from swarmproof.protocols.rpc_forms import ReplyForm, learn_form
 from swarmproof.protocols.websocket import CLIENT_FRAMES, FIN_TEXT, plain_message_at, plain_messages, unmasked_frame
+from swarmproof.users.websocket.rpc_checks import is_correct
 
 # Forms are remembered: nobody writes so much around a result but to fill our memory.
 _MAX_FORM_BYTES: Final = 4_096
@@ -30,6 +34,10 @@ _MAX_NUMBER: Final = 1_000_000_000
 # Calls drawn in advance, gone through again and again: the mix is that of the weights.
 _DRAWN_CALLS: Final = 4_096
 _NOTHING_FORETOLD: Final = object()
+# Each level of JSON takes two brackets: so few bytes around an echoed text cannot be nested too deeply.
+_SHALLOW_BYTES: Final = 2 * MAX_DEPTH
+# Of a reply with a result: the member that it must have beside `id` and `result`, its value, and the one it must lack.
+_SHAPES: Final = {"call": ("error", None, "jsonrpc"), "jsonrpc": ("jsonrpc", "2.0", "error")}
 
 # How a server may write its results: as JSON libraries do, compact or with spaces.
 _ECHO: Final = b'{"message":"%b","number":%d}'
@@ -40,7 +48,7 @@ _RESULTS: Final = {
 }
 
 #: Of each request under way: its method, id, the values in its params, those in its result, and its reply's bytes.
-Note = tuple[str, int, tuple[Any, ...], tuple[Any, ...], int]
+Note = tuple[str, bytes, tuple[Any, ...], tuple[Any, ...], int]
 #: By method: how the server at the other end of a connection writes its replies.
 Forms = dict[str, ReplyForm]
 
@@ -70,22 +78,27 @@ class WebSocketRpcFastPath(FastPath):
         "_adds",
         "_at",
         "_cursor",
+        "_dialect",
         "_drawn",
         "_forms",
         "_frame",
+        "_max_sizes",
         "_notes",
         "_pool",
         "_text_bytes",
         "_texts",
+        "_to_learn",
         "writers",
     )
-
-    mixes = True
 
     def __init__(
         self, columns: Columns, mix: tuple[tuple[str, int], ...], dialect: Dialect, text_bytes: int, *tallies: Tally
     ) -> None:
         super().__init__(columns)
+        self.spare_bytes = RECV_BYTES
+        self._dialect: Dialect = dialect
+        self._max_sizes = columns.numbers()
+        self._to_learn: list[tuple[str, ...]] = columns.objects(())  # methods that have had no reply yet
         self._drawn = _drawn_calls(mix)
         self._at = random.randrange(len(self._drawn))
         self._forms: list[Forms] = columns.objects(_NO_FORMS)
@@ -100,46 +113,74 @@ class WebSocketRpcFastPath(FastPath):
 
     def opened(self, fd: int, connection: Any) -> None:
         self._forms[fd] = _NO_FORMS
+        self._to_learn[fd] = tuple(method for method in _RESULTS if method in self._texts)
+        self._max_sizes[fd] = connection.session._ws.max_size
 
-    def learned(self, fd: int, method: str, form: ReplyForm) -> None:
-        """The server at the other end writes its replies to this method so."""
-        if len(form.text) > _MAX_FORM_BYTES:
-            return
-        self._forms[fd] = _shared_forms(frozenset({**self._forms[fd], method: form}.items()))
+    def decode(self, fd: int, data: bytes, start: int, notes: Any, first: int) -> tuple[int, int]:
+        mark, mark_value, forbidden = _SHAPES[self._dialect]
+        max_size, count, end = self._max_sizes[fd], 0, start
+        try:
+            for method, digits, values, expected, _ in (notes or self._notes[fd])[first:]:
+                found = plain_message_at(data, end, FIN_TEXT, max_size)
+                if found is None:
+                    break
+                text = found[0]
+                if method in _RESULTS:
+                    around = len(text) - self._text_bytes if method == "echo" else len(text)
+                    message: Any = orjson.loads(text) if around <= _SHALLOW_BYTES else load_json(text)
+                    result = message["result"]
+                    if method == "echo":
+                        right = result == {"message": values[0].decode(), "number": values[1]}
+                    else:
+                        right = type(result["result"]) is int and result["result"] == expected[0]
+                    if not right or message["id"] != digits.decode():
+                        break
+                    if message[mark] != mark_value or forbidden in message:
+                        break
+                    if method in self._to_learn[fd]:
+                        self._learn(fd, method, learn_form(text, digits, _RESULTS[method], expected, self._dialect))
+                else:
+                    reply = decode_reply(text, self._dialect)
+                    if type(reply) is not RpcReply or reply.id != digits.decode() or not is_correct(method, {}, reply):
+                        break
+                count += 1
+                end = found[1]
+        except (ValueError, KeyError, TypeError, RemoteProtocolError):
+            pass  # the session says what is wrong
+        due = self._due[fd]
+        if due and data[start:end] not in due:  # correct, but written differently: predicting is wasted on this server
+            self._forms[fd] = _NO_FORMS
+        return count, end
 
-    def forget(self, fd: int) -> None:
-        """It does not write as was thought."""
-        self._forms[fd] = _NO_FORMS
-
-    def together(self, fd: int, count: int) -> int:
-        drawn, at, forms = self._drawn, self._at, self._forms[fd]
-        number = 0
-        while number < count and drawn[(at + number) % len(drawn)] in forms:
-            number += 1
-        return number or 1
+    def _learn(self, fd: int, method: str, form: ReplyForm | None) -> None:
+        self._to_learn[fd] = tuple(other for other in self._to_learn[fd] if other != method)
+        if form is not None and len(form.text) <= _MAX_FORM_BYTES:
+            self._forms[fd] = _shared_forms(frozenset({**self._forms[fd], method: form}.items()))
 
     def make(self, fd: int, count: int) -> tuple[bytes, bytes]:
         if count == 1:
-            out, due, note = self._make_one(fd)
+            out, due, note = self._make_one(fd, self._forms[fd])
             self._notes[fd] = [note]
             return out, due
-        made = [self._make_one(fd) for _ in range(count)]
-        self._notes[fd] = [note for *_, note in made]
-        return b"".join([out for out, _, _ in made]), b"".join([due for _, due, _ in made])
+        # A batch is predicted as a whole or not at all.
+        forms = self._forms[fd] if len(self._forms[fd]) == len(self._texts) else _NO_FORMS
+        outs, dues, notes = zip(*[self._make_one(fd, forms) for _ in range(count)], strict=True)
+        self._notes[fd] = list(notes)
+        return b"".join(outs), b"".join(dues)
 
     def notes(self, fd: int, count: int) -> list[Note]:
         return self._notes[fd]
 
-    def _make_one(self, fd: int) -> tuple[bytes, bytes, Note]:
+    def _make_one(self, fd: int, forms: Forms) -> tuple[bytes, bytes, Note]:
         self._ids[fd] = number = (self._ids[fd] + self._id_step) & self._id_mask
         digits = b"%016x" % number
         method, values, result = self.draw()
         out = self._frame(FIN_TEXT, self._texts[method] % (digits, *values))
-        form = self._forms[fd].get(method)
+        form = forms.get(method)
         if form is None:
-            return out, b"", (method, number, values, result, 0)
+            return out, b"", (method, digits, values, result, 0)
         due = unmasked_frame(FIN_TEXT, form.text % ((digits, *result) if form.id_first else (*result, digits)))
-        return out, due, (method, number, values, result, len(due))
+        return out, due, (method, digits, values, result, len(due))
 
     def draw(self) -> tuple[str, tuple[Any, ...], tuple[Any, ...]]:
         """The next call: its method, the values in its params, and those in its result."""
@@ -157,34 +198,27 @@ class WebSocketRpcFastPath(FastPath):
         return method, (), ()
 
     def record(self, fd: int, notes: Any, count: int, times: Times) -> None:
-        first = notes[0][0]
-        if count == 1 or all(note[0] == first for note in notes):
-            self._adds[first](*times, count)
+        if count == 1:
+            self._adds[notes[0][0]](*times, 1)
             return
         methods = [note[0] for note in notes]
         for method in set(methods):
             self._adds[method](*times, methods.count(method))
 
     def renew(self, fd: int, return_ns: int) -> bytes:
-        count = self._sizes[fd]
-        if count == 1:
-            if self._drawn[self._at] in self._forms[fd]:
-                ((method, *_),) = self._notes[fd]
-                self._adds[method](self._intended_ns[fd], self._call_ns[fd], return_ns, 1)
-                self._intended_ns[fd] = return_ns
-                out, self._due[fd], note = self._make_one(fd)
-                self._notes[fd] = [note]
-                return out
-        elif self.together(fd, count) == count:
+        if self._sizes[fd] != 1:
             return super().renew(fd, return_ns)
-        self.record(fd, self._notes[fd], count, (self._intended_ns[fd], self._call_ns[fd], return_ns))
-        return b""
+        self._adds[self._notes[fd][0][0]](self._intended_ns[fd], self._call_ns[fd], return_ns, 1)
+        self._intended_ns[fd] = return_ns
+        out, self._due[fd], note = self._make_one(fd, self._forms[fd])
+        self._notes[fd] = [note]
+        return out
 
 
 class WebSocketRpcEngineConnection(StreamConnection):
     """The user's mix of echo, add, get_time and error_test."""
 
-    __slots__ = ("_is_plain", "_mark", "_mark_value", "_read", "_ws")
+    __slots__ = ("_is_plain", "_shape", "_ws")
 
     _fast_path: WebSocketRpcFastPath
 
@@ -198,16 +232,14 @@ class WebSocketRpcEngineConnection(StreamConnection):
         self._fast_path = self._columns.fast_path_of(
             WebSocketRpcFastPath, mix, self.client.dialect, text_bytes, *tallies
         )
-        # The member beside `id` and `result` in a good reply, and its value.
-        self._mark = "error" if self.client.dialect == "call" else "jsonrpc"
-        self._mark_value = None if self.client.dialect == "call" else "2.0"
+        self._shape = _SHAPES[self.client.dialect]
+        self.streams = not self.client.has_own_checks
         self._is_plain = False
 
     def opened(self) -> None:
         super().opened()
         session: Any = self.session
         self._ws = session._ws
-        self._read = session.read
         self._is_plain = True
 
     # -- the stream ----------------------------------------------------------------------------------------------
@@ -224,35 +256,12 @@ class WebSocketRpcEngineConnection(StreamConnection):
     def start_of(self, place: int) -> int:
         return sum(note[4] for note in self._notes[:place])
 
-    def take_unforetold(self, data: bytes, start: int, now_ns: int) -> int:
-        found = plain_message_at(data, start, FIN_TEXT, self._ws.max_size)
-        if found is None:
-            return 0
-        payload, end = found
-        ((method, number, values, result, _),) = self._notes
-        try:
-            text = payload.decode()
-        except UnicodeDecodeError:
-            return 0
-        answer = self._read(text)
-        if answer.request_id != f"{number:016x}" or not self.client.is_right(method, answer, _params(method, values)):
-            return 0
-        if method in _RESULTS:
-            form = learn_form(payload, b"%016x" % number, _RESULTS[method], result, self.client.dialect)
-            if form is not None:
-                self._fast_path.learned(self._fd, method, form)
-        self.told_breaker(1)
-        self._fast_path.record(self._fd, self._notes, 1, self.times(now_ns))
-        return end - start
-
     def unmake(self, due: bytes, notes: Any) -> list[Request]:
-        # Whatever came was not what its server's form foretold: that is learned again.
-        self._fast_path.forget(self._fd)
         self._is_plain = self.at_boundary()  # the parser may know of a reply that has begun
         requests = []
-        for method, number, values, _, _ in notes:
+        for method, digits, values, _, _ in notes:
             request = self._request(method, values, 0)
-            request.request_id, request.expected = f"{number:016x}", request.what[1]
+            request.request_id, request.expected = digits.decode(), request.what[1]
             requests.append(request)
         return requests
 
@@ -285,13 +294,13 @@ class WebSocketRpcEngineConnection(StreamConnection):
     # -- the map: replies ----------------------------------------------------------------------------------------
 
     def receive_apart(self, data: bytes) -> bytes:
-        texts = plain_messages(data, FIN_TEXT, self._ws.max_size) if self._is_plain else None
+        texts = plain_messages(data, FIN_TEXT, self._ws.max_size) if self._is_plain and self.streams else None
         if texts is None:
             out = super().receive_apart(data)
             self._is_plain = self._ws.between_messages
             return out
         pending: dict[Any, Any] = self._pending
-        mark, mark_value = self._mark, self._mark_value
+        mark, mark_value, forbidden = self._shape
         oldest = next(iter(pending), None)
         good, others = [], []
         for text in texts:
@@ -305,7 +314,8 @@ class WebSocketRpcEngineConnection(StreamConnection):
                 if (
                     type(request) is Request
                     and message[mark] == mark_value
-                    and len(message) == 3
+                    and forbidden not in message
+                    and (len(message) == 3 or len(text) <= _SHALLOW_BYTES or load_json(text))  # raises if too deep
                     and result == request.foretold
                     and (request.name != "add" or type(result["result"]) is int)
                 ):

@@ -69,7 +69,9 @@ class EngineConnection(Lifecycle):
     def succeeded(self, request: Request, return_ns: int) -> None:
         """Count a request that was answered as it should be."""
         self.told_breaker(1, request.caller)
-        self.tally(request.name, request.length).add(request.intended_ns, request.first_call_ns, return_ns)
+        tally = self.tally(request.name, 0)  # one for all lengths, of which there may be any number
+        tally.lengths_sum += request.length
+        tally.add(request.intended_ns, request.first_call_ns, return_ns)
 
     def told_breaker(self, successes: int, caller: Any = None) -> None:
         """Tell the circuit breaker, if there is one, of requests that ended well."""

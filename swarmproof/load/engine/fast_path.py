@@ -1,12 +1,12 @@
-"""The fast path: connections at full throttle whose replies come as foretold, served without touching their objects.
+"""The fast path: connections at full throttle whose replies come in order, served without touching their objects.
 
 A `FastPath` makes and records the requests of one kind (a protocol, with its options) on all connections that carry it.
 What differs between them stands in the engine's columns, by descriptor (`load.engine.state`). A connection enters when
-nothing is under way on it but one batch whose reply is known to the byte, and leaves by whatever else happens: another
-byte, half a reply, a full socket, a timeout, the end of its user (`swarmproof.load.engine.stream`).
+only one batch is in flight on it, and leaves on anything but the correct replies to all of that batch: a wrong reply,
+half a reply, a full socket, a timeout, the end of its user (`swarmproof.load.engine.stream`).
 """
 
-from typing import Any, ClassVar
+from typing import Any
 
 from swarmproof.aliases import keep_released_names
 from swarmproof.load.connections.request_ids import request_ids
@@ -19,10 +19,7 @@ Times = tuple[int, int, int]
 class FastPath:
     """Subclasses define `make` and `record`; the hot ones write `renew` out."""
 
-    __slots__ = ("_call_ns", "_due", "_id_mask", "_id_step", "_ids", "_intended_ns", "_sizes")
-
-    #: Whether only some of the replies can be foretold: then `together` is asked before each `make`.
-    mixes: ClassVar[bool] = False
+    __slots__ = ("_call_ns", "_due", "_id_mask", "_id_step", "_ids", "_intended_ns", "_sizes", "spare_bytes")
 
     def __init__(self, columns: Columns) -> None:
         self._due = columns.due
@@ -31,12 +28,14 @@ class FastPath:
         self._sizes = columns.sizes
         self._intended_ns = columns.intended_ns
         self._call_ns = columns.call_ns
+        #: How much is read beyond the predicted bytes. One byte reveals a surplus; `decode` needs whole replies.
+        self.spare_bytes = 1
 
     def opened(self, fd: int, connection: Any) -> None:
         """A connection of this kind begins: write down what is its own."""
 
     def make(self, fd: int, count: int) -> tuple[bytes, bytes]:
-        """`count` new requests: what to send, and what is due; that is empty for one that cannot be foretold."""
+        """`count` new requests: what to send, and what is due; that is empty if the replies cannot be predicted."""
         raise NotImplementedError
 
     def notes(self, fd: int, count: int) -> Any:
@@ -50,15 +49,17 @@ class FastPath:
         """`count` requests with these notes were answered as they should be."""
         raise NotImplementedError
 
-    def together(self, fd: int, count: int) -> int:
-        """How many of the next `count` requests may be made in one batch."""
-        return count
+    def decode(self, fd: int, data: bytes, start: int, notes: Any, first: int) -> tuple[int, int]:
+        """Check replies that differ from the predicted bytes: how many are correct, and where the last of them ends.
+
+        The one at `start` must answer request number `first` of the oldest batch, and so on in order. Stops at anything
+        else, which is left to the session and the client's check. `notes` is None for the batch that was made last.
+        Must not run the scenario's code: that might close a connection.
+        """
+        return 0, start
 
     def renew(self, fd: int, return_ns: int) -> bytes:
-        """All that was due has come: record it, make as many new requests. What to send now, when `call_ns` is set.
-
-        Nothing if what comes next cannot be foretold: that is made by the connection (`answered_unforetold`).
-        """
+        """The batch is answered: record it, make as many new requests. What to send now, when `call_ns` is set."""
         return self._renew(fd, self.notes(fd, self._sizes[fd]), return_ns)
 
     def _renew(self, fd: int, notes: Any, return_ns: int) -> bytes:

@@ -272,6 +272,7 @@ class Engine:
     def _serve_all(self, ready: list[tuple[int, int]], deadline_ns: int) -> bool:
         """Serve what one poll has told of. Whether the turn is over; what it did not come to is left for the next."""
         wires, paths, dues, read = self._wires, self.columns.fast_paths, self.columns.due, os.read
+        sizes = self.columns.sizes
         # What fast paths send goes out together: a server that sleeps is woken once and finds work for a while.
         outgoing: list[tuple[int, bytes]] = []
         rest = iter(ready)
@@ -280,31 +281,26 @@ class Engine:
                 path = paths[fd]
                 if path is not None and mask == READ:
                     due = dues[fd]
+                    limit = len(due) + path.spare_bytes
                     try:
-                        data = read(fd, len(due) + 1)  # if there is more, it is not what was due
+                        data = read(fd, limit)
                     except BlockingIOError:
                         continue
                     except OSError as error:
                         self._send_all(outgoing)
                         wires[fd][1].lose(ConnectionLost(loss(error)))
                     else:
-                        if data == due:
-                            now_ns = monotonic_ns()
-                            out = path.renew(fd, now_ns)
-                            if out:
-                                outgoing.append((fd, out))
-                                if now_ns >= deadline_ns:
-                                    return True
-                                continue
-                            self._send_all(outgoing)
-                            connection: Any = wires[fd][1]
-                            connection.answered_unforetold(now_ns)
+                        now_ns, size = monotonic_ns(), len(data)
+                        if 0 < size < limit and (data == due or path.decode(fd, data, 0, None, 0) == (sizes[fd], size)):
+                            outgoing.append((fd, path.renew(fd, now_ns)))
+                            if now_ns >= deadline_ns:
+                                return True
+                            continue
+                        self._send_all(outgoing)
+                        if size == limit:
+                            self._take_more(wires[fd][1], data)
                         else:
-                            self._send_all(outgoing)
-                            if len(data) > len(due):
-                                self._take_more(wires[fd][1], data)
-                            else:
-                                self._take(wires[fd][1], data)
+                            self._take(wires[fd][1], data)
                 else:
                     if outgoing:
                         self._send_all(outgoing)

@@ -2,7 +2,7 @@
 
 One that was sent and is not answered yet is in one of two places, never in both:
 
-    columns       of a connection whose replies are known to the byte before they come (`load.engine.stream`): the
+    columns       of a connection whose replies come in the order of their requests (`load.engine.stream`): the
                   oldest batch, here, by descriptor. Batches that were sent behind it wait in its `_later`.
     `_pending`    of every other connection: by request id, oldest first, as scripted users' connections have it.
                   Requests that the scenario's own code makes on a connection of the engine are there too.
@@ -55,7 +55,7 @@ Ready = tuple[int, Request | None]
 class Batch(NamedTuple):
     """Requests that were sent together. `notes` is whatever the protocol needs to know of each.
 
-    `due` is empty for one whose reply cannot be foretold (`take_unforetold`).
+    `due` is empty if the replies cannot be predicted (`FastPath.decode`).
     """
 
     due: bytes

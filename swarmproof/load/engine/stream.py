@@ -1,9 +1,10 @@
-"""Connections whose replies are known to the byte before they come.
+"""Connections whose replies come in order, and are mostly known to the byte before they come.
 
 An echo server must answer each request with certain bytes and no others, and most servers answer in order. So the
 engine keeps the bytes that are due instead of a map of requests: one comparison of what a recv brought with what is
 due checks every field of sixteen replies at once, and more strictly than any parser. Requests that were sent
 together and are answered together are one *batch*: they share their three times and are recorded in one stroke.
+Where a correct reply can be written in several ways (JSON), replies that differ are checked by `FastPath.decode`.
 
 The moment that anything else arrives (another order, a fragment, a ping, a wrong byte) or does not arrive in time,
 everything under way moves into the connection's pending map (`move_to_pending`), and the bytes go to the session's
@@ -60,13 +61,6 @@ class StreamConnection(EngineConnection):
         super().__init__(*arguments)
 
     # -- what a protocol defines ---------------------------------------------------------------------------------
-
-    def take_unforetold(self, data: bytes, start: int, now_ns: int) -> int:
-        """Judge the reply to the one request of the oldest batch, which begins at `start`, and record it if it is good.
-
-        The number of bytes that it takes; 0 when it is not whole, or anything but good.
-        """
-        return 0
 
     def whole(self, matched_bytes: int) -> int:
         """How many replies of the oldest batch are whole when so many bytes of it have arrived."""
@@ -137,8 +131,8 @@ class StreamConnection(EngineConnection):
         due = self._columns.due[self._fd]
         if (
             self._instant
-            and due
-            and not (self._later or self._matched or self._ready or self._writing)
+            and self._columns.sizes[self._fd]
+            and not (self._later or self._matched or self._answered or self._ready or self._writing)
             and self._tls is None
             and self._timed is None
             and BY_DESCRIPTOR
@@ -155,15 +149,6 @@ class StreamConnection(EngineConnection):
         # When the request that was answered last had been sent is not known: before its answer, which is when this
         # batch was meant to go.
         self._answered_call_ns = columns.intended_ns[fd]
-
-    def answered_unforetold(self, return_ns: int) -> None:
-        """The fast path has recorded all that was due; what comes next cannot be foretold."""
-        self._leave_fast_path()
-        columns, fd = self._columns, self._fd
-        self._answered_call_ns = columns.call_ns[fd]
-        size = columns.sizes[fd]
-        self._take_next()
-        self.go([(return_ns, None)] * size)
 
     # -- a stream that comes in other portions than it went --------------------------------------------------------
 
@@ -186,24 +171,21 @@ class StreamConnection(EngineConnection):
         start, freed = 0, 0
         while start < len(data):
             due = columns.due[fd]
-            if not due:
-                taken = self.take_unforetold(data, start, now_ns) if columns.sizes[fd] else 0
-                if not self.is_open:  # by the scenario's own check
-                    break
-                if not taken:
-                    return self._receive_otherwise(data[start:], freed, now_ns)
-                start += taken
-                freed += 1
-                self._answered_call_ns = columns.call_ns[fd]
-                self._take_next()
-                continue
             left = len(due) - self._matched
             piece = data if start == 0 and len(data) <= left else data[start : start + left]
-            if not due.startswith(piece, self._matched):
-                return self._receive_otherwise(data[start:], freed, now_ns)
-            self._matched += len(piece)
-            start += len(piece)
-            freed += self._settle_matched(len(due), now_ns)
+            if due and due.startswith(piece, self._matched):
+                self._matched += len(piece)
+                start += len(piece)
+                whole = columns.sizes[fd] if len(piece) == left else self.whole(self._matched)
+            else:
+                correct = 0
+                if columns.sizes[fd] and (not self._matched or self._matched == self.start_of(self._answered)):
+                    correct, start = self._fast_path.decode(fd, data, start, self._notes, self._answered)
+                if not correct:
+                    return self._receive_otherwise(data[start:], freed, now_ns)
+                whole = self._answered + correct
+                self._matched = self.start_of(whole) if due else 0
+            freed += self._settle_first(whole, now_ns)
         if not self.is_open:
             self._free(freed, now_ns)
             return b""
@@ -217,10 +199,9 @@ class StreamConnection(EngineConnection):
         self._finish_if_idle()
         return b""
 
-    def _settle_matched(self, due_bytes: int, now_ns: int) -> int:
-        """Record the replies of the oldest batch that are complete now."""
+    def _settle_first(self, whole: int, now_ns: int) -> int:
+        """The first `whole` requests of the oldest batch are answered: record those that are not recorded yet."""
         size = self._columns.sizes[self._fd]
-        whole = size if self._matched == due_bytes else self.whole(self._matched)
         answered = whole - self._answered
         if answered:
             notes = self._notes[self._answered : whole] if self._notes else None
@@ -315,8 +296,6 @@ class StreamConnection(EngineConnection):
             end = start + 1
             while end < len(ready) and ready[end][0] == intended_ns:
                 end += 1
-            if path.mixes:
-                end = start + path.together(fd, end - start)
             out, due = path.make(fd, end - start)
             batch = Batch(due, end - start, intended_ns, monotonic_ns(), path.notes(fd, end - start))
             if self._columns.sizes[fd]:
