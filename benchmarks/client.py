@@ -25,7 +25,7 @@ from typing import Any  # noqa: E402
 
 import gevent  # noqa: E402
 from gevent.monkey import get_original  # noqa: E402
-from locust import User, task  # noqa: E402
+from locust import User  # noqa: E402
 from locust.env import Environment  # noqa: E402
 
 from benchmarks import stock  # noqa: E402
@@ -35,7 +35,6 @@ from swarmproof.load.recording.statistics import Tally  # noqa: E402
 from swarmproof.locustfiles import envelope, f00d, websocket_echo, websocket_rpc  # noqa: E402
 from swarmproof.records.latency import LatencyStore  # noqa: E402
 from swarmproof.records.recorder import recorder  # noqa: E402
-from swarmproof.users.http import FastHttpUser, FixedRequest  # noqa: E402
 
 WARM_UP_S = 1.0
 
@@ -114,20 +113,7 @@ class RpcEchoOnly(websocket_rpc.WebSocketRpc):
         self.tasks = [RpcEchoOnly.echo]
 
 
-class Http(FastHttpUser):
-    """One GET after the other."""
-
-    engine_mix = {FixedRequest("GET", "/", "echo"): 1}  # noqa: RUF012
-
-    @task
-    def get(self) -> None:
-        self.client.get("/", name="echo")
-
-
 CLASSES: dict[str, tuple[type[User], str]] = {
-    "http": (Http, "http"),
-    "stock_fast_http": (stock.StockFastHttpUser, "http"),
-    "stock_http": (stock.StockHttpUser, "http"),
     "envelope": (envelope.Echo, "tcp"),
     "f00d": (f00d.Device, "tcp"),
     "f00d_raw": (f00d.Device, "tcp"),
