@@ -44,6 +44,9 @@ class Cookies(CookieJar):
         #: If true, `line` need not be called.
         self.is_empty = True
         self._swept_s = 0
+        # The last request's URL, which its response need not parse again.
+        self._url = ""
+        self._place: tuple[Site | None, str] = None, ""
 
     def set_cookie(self, cookie: Cookie) -> None:
         super().set_cookie(cookie)
@@ -52,7 +55,9 @@ class Cookies(CookieJar):
 
     def line(self, url: str) -> bytes:
         """The Cookie header for this URL, with its end; b"" for none, and for no URL."""
-        site, target = site_and_path(url)
+        if url is not self._url:
+            self._place, self._url = site_and_path(url), url
+        site, target = self._place
         if site is None or not getattr(self._policy, "has_default_rules", False):
             return self._standard_line(url) if url else b""
         now_s = time.time()
@@ -95,7 +100,7 @@ class Cookies(CookieJar):
 
     def receive(self, url: str, head: Head) -> None:
         """Keep what the response from this URL sets."""
-        site, target = site_and_path(url)
+        site, target = self._place if url is self._url else site_and_path(url)
         if site is None or not getattr(self._policy, "has_default_rules", False) or b"-cookie2:" in head.raw.lower():
             self.take(url, head.fields)
             return
