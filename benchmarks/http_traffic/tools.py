@@ -66,11 +66,9 @@ class Tool(NamedTuple):
     def environment(self, traffic: Traffic, server: Nginx) -> dict[str, str]:
         """Almost nothing is inherited: proxies and LOCUST_ or K6_ settings would change what is measured."""
         return {
-            **{name: os.environ[name] for name in ("PATH", "LD_LIBRARY_PATH") if name in os.environ},
+            **{name: os.environ[name] for name in ("PATH", "LD_LIBRARY_PATH", "OPENSSL_CONF") if name in os.environ},
             "HOME": str(server.folder),
             "PYTHONWARNINGS": "ignore",
-            # OpenSSL's defaults. A system that prefers another curve costs all tools but k6 a second ClientHello.
-            "OPENSSL_CONF": os.devnull,
             # HttpUser would load the system's CA certificates for each connection, though it verifies nothing.
             "SSL_CERT_FILE": str(server.folder / "cert.pem"),
             "TRAFFIC_CLIENT": _CLIENTS.get(self.name, ""),
