@@ -190,6 +190,15 @@ class Arrivals:
 
     def take(self, now_ns: int, limit: int) -> list[int]:
         """The due times of at most `limit` arrivals that are due; those that are too late are dropped on the way."""
+        dues, place = self._dues, self._place
+        if (
+            limit > 0
+            and place + 1 < len(dues)
+            and now_ns - self._max_lateness_ns <= dues[place] <= now_ns < dues[place + 1]
+        ):
+            self._place = place + 1  # a generator that keeps up finds exactly one
+            self.issued += 1
+            return [dues[place]]
         taken: list[int] = []
         self.expire(now_ns)
         while len(taken) < limit:

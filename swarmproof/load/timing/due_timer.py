@@ -6,7 +6,9 @@ nanoseconds. Elsewhere gevent's timer does.
 
 A process that sleeps is woken some 50 us late, on a virtual machine later still. So the timer wakes it shortly before,
 and the event loop then turns without sleeping, and may serve what comes in meanwhile, until the time has come.
-That takes CPU: an eighth of a core at most, beyond which it sleeps.
+That takes CPU, so the timer learns how much earlier this machine needs it, and uses an eighth of a core at most.
+
+The timerfd is never read: once it has expired it stays readable, which keeps the loop turning until it is set again.
 """
 
 import ctypes
@@ -24,14 +26,16 @@ _CLOCK_MONOTONIC: Final = 1
 _TFD_TIMER_ABSTIME: Final = 1
 _READ: Final = 1  # libev's event mask
 _NS_PER_S: Final = 1_000_000_000
-_EXPIRATIONS_BYTES: Final = 8
 
-#: So long before its time the process stays awake.
+#: So long before its time the process stays awake, at first and at most.
 AWAKE_NS: Final = 100_000
 #: Each timer's share of a core is one in so many,
 SHARE: Final = 8
 #: give or take so many times that come close together.
 AT_ONCE: Final = 16
+# The lead shrinks with each wake-up that was in time and grows with each late one: it settles where nine in ten are.
+_SHRINK_NS: Final = 200
+_GROW_NS: Final = 9 * _SHRINK_NS
 
 
 _awake: "set[DueTimer]" = set()
@@ -59,15 +63,16 @@ class DueTimer:
         self._loop = get_hub().loop
         self._is_closed = False
         # An event loop that cannot tell when it is about to poll (libuv) has gevent's timers.
-        self._looking = before_poll(self._loop)
-        self._fd = _new_timerfd() if self._looking is not None else -1
+        self._fd = _new_timerfd() if before_poll(self._loop) is not None else -1
         self._watcher: Any = None
-        self._due_ns = 0  # what the timerfd is set to wake for, or to stay awake for; 0: nothing
+        self._due_ns = 0  # 0: it is not set
+        self._wake_ns = 0  # what the timerfd is set to
+        self._lead_ns = AWAKE_NS
         self._paid_until_ns = 0  # before that it does not stay awake again
         if self._fd >= 0:
-            self._idle = self._loop.idle()
             self._spec = _TimerSpec()
-            self._watcher = self._loop.io(self._fd, _READ)
+            self._spec_pointer = ctypes.byref(self._spec)
+            self._watcher = self._loop.io(self._fd, _READ, priority=self._loop.MAXPRI)
             self._watcher.start(self._on_readable)
 
     def set(self, due_ns: int) -> None:
@@ -81,16 +86,16 @@ class DueTimer:
             self._watcher = self._loop.timer(max(0, due_ns - monotonic_ns()) / _NS_PER_S)
             self._watcher.start(self._on_due)
             return
-        self._sleep()
-        self._due_ns = due_ns = max(due_ns, 1)
-        awake_ns = max(due_ns - AWAKE_NS, monotonic_ns())
-        if self._paid_until_ns > awake_ns or awake_ns >= due_ns:
-            self._arm(due_ns)
-        elif awake_ns > due_ns - AWAKE_NS:
-            self._arm(0)  # it may have been set for something else
-            self._stay_awake(awake_ns)
+        _awake.discard(self)
+        self._due_ns = due_ns = due_ns if due_ns > 0 else 1
+        now_ns, wake_ns = monotonic_ns(), due_ns - self._lead_ns
+        if wake_ns > now_ns:
+            self._arm(wake_ns if self._paid_until_ns <= wake_ns else due_ns)
+        elif self._paid_until_ns <= now_ns < due_ns:
+            self._arm(now_ns)
+            self._stay_awake(now_ns)
         else:
-            self._arm(awake_ns)
+            self._arm(due_ns)
 
     def close(self) -> None:
         self._is_closed = True
@@ -98,57 +103,42 @@ class DueTimer:
             self._watcher.close()
             self._watcher = None
         if self._fd >= 0:
-            self._idle.close()
-            self._looking.close()
             os.close(self._fd)
             self._fd = -1
             _awake.discard(self)
 
     def _on_readable(self) -> None:
+        now_ns, due_ns = monotonic_ns(), self._due_ns
+        if now_ns < due_ns:
+            if self not in _awake and now_ns >= self._wake_ns:  # else it has been set anew since it was ready
+                self._lead_ns -= _SHRINK_NS
+                self._stay_awake(now_ns)
+            return
+        if self in _awake:
+            _awake.remove(self)
+        elif now_ns - AWAKE_NS < self._wake_ns < due_ns:  # a longer lead would have helped
+            self._lead_ns = min(self._lead_ns + _GROW_NS, AWAKE_NS)
+        self._due_ns = 0
         try:
-            os.read(self._fd, _EXPIRATIONS_BYTES)
-        except BlockingIOError:
-            return  # it has been set anew since it was ready
-        now_ns = monotonic_ns()
-        if now_ns < self._due_ns:
-            self._stay_awake(now_ns)
-        else:
-            self._go_off()
+            if due_ns:
+                self._on_due()
+        finally:
+            if not (self._due_ns or self._is_closed):
+                self._arm(0)
 
     def _stay_awake(self, now_ns: int) -> None:
         paid_ns = max(self._paid_until_ns, now_ns - AT_ONCE * SHARE * AWAKE_NS)
         self._paid_until_ns = paid_ns + SHARE * (self._due_ns - now_ns)
-        # An event loop does not sleep while somebody waits for it to be idle. At each turn it looks at the clock: the
-        # timerfd's interrupt would take 10 us.
-        self._idle.start(_nothing)
-        self._looking.start(self._look)
         _awake.add(self)
 
-    def _sleep(self) -> None:
-        self._idle.stop()
-        self._looking.stop()
-        _awake.discard(self)
-
-    def _look(self) -> None:
-        if monotonic_ns() >= self._due_ns:
-            self._go_off()
-
-    def _go_off(self) -> None:
-        self._sleep()
-        if self._due_ns:
-            self._due_ns = 0
-            self._on_due()
-
-    def _arm(self, due_ns: int) -> None:
-        self._spec.value_s, self._spec.value_ns = divmod(due_ns, _NS_PER_S)
-        _libc.timerfd_settime(self._fd, _TFD_TIMER_ABSTIME, ctypes.byref(self._spec), None)
+    def _arm(self, wake_ns: int) -> None:
+        self._wake_ns = wake_ns
+        self._spec.value_s, self._spec.value_ns = divmod(wake_ns, _NS_PER_S)
+        _libc.timerfd_settime(self._fd, _TFD_TIMER_ABSTIME, self._spec_pointer, None)
 
 
-def _nothing() -> None:
-    pass
-
-
-_libc: Any = ctypes.CDLL(None, use_errno=True) if sys.platform == "linux" else None
+# PyDLL keeps the GIL: these calls never block.
+_libc: Any = ctypes.PyDLL(None) if sys.platform == "linux" else None
 
 
 def _new_timerfd() -> int:

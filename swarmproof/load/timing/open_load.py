@@ -21,6 +21,7 @@ from locust.user.task import LOCUST_STATE_RUNNING, LOCUST_STATE_WAITING
 from swarmproof.load import options
 from swarmproof.load.timing.arrivals import Arrivals, Schedule, Share
 from swarmproof.load.timing.due_timer import DueTimer
+from swarmproof.load.timing.own_work import MIN_WORK_NS
 from swarmproof.load.timing.pace import Pace
 from swarmproof.records.rates import parse_stages
 from swarmproof.records.recorder import recorder
@@ -173,10 +174,15 @@ class OpenPace(Pace):
         self._held_ns = 0
 
     def intended(self) -> int:
-        self._end_work()
+        if monotonic_ns() - self._resumed_ns > MIN_WORK_NS:
+            self._end_work()
         due_ns = self._held_ns or self._next()
         self._held_ns = 0
         return due_ns
+
+    def pauses(self) -> None:
+        if self._held_ns:  # without an arrival there is nothing that a pause could change
+            super().pauses()
 
     def _postpone(self, worked_ns: int) -> None:
         # Only work for an arrival that this lane holds. One that falls due while all lanes are busy is late.
