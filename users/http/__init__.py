@@ -29,7 +29,7 @@ session_state.py  what `self.client` keeps between requests: host, login, header
 streams.py      the body of a response that is read while it comes (`stream=True`)
 urls.py         from a URL to where a connection goes and what its request line says
 user.py         Locust's FastHttpUser on the connection core: change the import
-verbs.py        `get`, `post` and the others: `request` with a method
+verbs.py        `put`, `delete` and the others: `request` with a method
 """
 
 from swarmproof.users.http.fixed import FixedRequest

@@ -53,17 +53,26 @@ class FastHttpSession(SessionState):
         self, url: str, name: str | None = None, catch_response: bool = False, *, headers: Any = None, **arguments: Any
     ) -> Any:
         """As `request`."""
-        request = self.request
-        if not arguments and getattr(request, "__func__", None) is _REQUEST:
-            return request("GET", url, name, None, catch_response, False, headers)
-        # Scripts wrap `request`, to add a header for example: they see only the arguments that were given.
-        if name is not None:
-            arguments["name"] = name
-        if catch_response:
-            arguments["catch_response"] = True
-        if headers is not None:
-            arguments["headers"] = headers
-        return request("GET", url, **arguments)
+        # Forwarding keywords is slow, but scripts that wrap `request` expect them.
+        if not arguments and getattr(self.request, "__func__", None) is _REQUEST:
+            return _REQUEST(self, "GET", url, name, None, catch_response, False, headers)
+        return self.request("GET", url, **_given(arguments, name, catch_response, headers))
+
+    def post(
+        self,
+        url: str,
+        data: Any = None,
+        json: Any = None,
+        *,
+        name: str | None = None,
+        catch_response: bool = False,
+        headers: Any = None,
+        **arguments: Any,
+    ) -> Any:
+        """As `request`."""
+        if not arguments and getattr(self.request, "__func__", None) is _REQUEST:
+            return _REQUEST(self, "POST", url, name, data, catch_response, False, headers, None, json)
+        return self.request("POST", url, data=data, json=json, **_given(arguments, name, catch_response, headers))
 
     def request(  # noqa: PLR0917  # Locust's signature
         self,
@@ -266,6 +275,17 @@ class FastHttpSession(SessionState):
         response = Response.of(trip.template, None, None, 0)
         response._body, response.error = trip.body, failure
         return response
+
+
+def _given(arguments: dict[str, Any], name: str | None, catch_response: bool, headers: Any) -> dict[str, Any]:
+    """Add to `arguments` those of the others that the script has passed."""
+    if name is not None:
+        arguments["name"] = name
+    if catch_response:
+        arguments["catch_response"] = True
+    if headers is not None:
+        arguments["headers"] = headers
+    return arguments
 
 
 def _both(of_user: Callable[[], dict[str, Any]], given: Mapping[str, Any]) -> dict[str, Any]:

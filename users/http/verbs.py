@@ -1,4 +1,4 @@
-"""`get`, `post` and the others: `request` with a method."""
+"""`put`, `delete` and the others: `request` with a method."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -14,9 +14,6 @@ class Verbs:
     def request(self, method: str, url: str, **arguments: Any) -> Any:
         raise NotImplementedError
 
-    def get(self, url: str, **arguments: Any) -> Any:
-        return self.request("GET", url, **arguments)
-
     def head(self, url: str, **arguments: Any) -> Any:
         return self.request("HEAD", url, **arguments)
 
@@ -31,9 +28,6 @@ class Verbs:
 
     def put(self, url: str, data: Any = None, **arguments: Any) -> Any:
         return self.request("PUT", url, data=data, **arguments)
-
-    def post(self, url: str, data: Any = None, json: Any = None, **arguments: Any) -> Any:
-        return self.request("POST", url, data=data, json=json, **arguments)
 
     def iter_lines(self, url: str, method: str = "GET", **arguments: Any) -> Iterator[str]:
         """The lines of a response while it comes."""
