@@ -130,6 +130,7 @@ class FastHttpSession(SessionState):
         if free and free[-1].is_open and self._pool.depth == 1 and not (stream or outcome or template.method == "HEAD"):
             connection = free.pop()
             call = connection.call
+            call.call_ns = call.return_ns = 0  # in case encoding raises
             try:
                 request_id = connection.next_id()
                 sent = encoder.write(template, body.data, self._cookies, request_id)

@@ -1,9 +1,14 @@
 """The common case, which `request` handles itself, gives the same results as a `Trip`."""
 
+import gzip
 import random
+from argparse import Namespace
+from contextlib import suppress
 from typing import Any
 
 import pytest
+from locust.env import Environment
+from locust.exception import ResponseError
 
 from swarmproof.users.http import FastHttpUser
 from tests.load.in_process import in_process
@@ -17,6 +22,10 @@ ANSWERS = {
     "chunks": b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n4\r\nfine\r\n0\r\n\r\n",
     "absent": b"HTTP/1.1 404 Not Found\r\nContent-Length: 4\r\n\r\nfine",
     "cookie": ok(b"fine", "Set-Cookie: a=b"),
+    "gzip": ok(gzip.compress(b"packed"), "Content-Encoding: gzip"),
+    "broken gzip": ok(b"fine", "Content-Encoding: gzip"),
+    "redirect": b"HTTP/1.1 302 Found\r\nLocation: /next\r\nContent-Length: 0\r\n\r\n",
+    "the server's own id": ok(b"fine", "X-Request-Id: 17"),
     "last": ok(b"fine", "Connection: close"),
     "hint": b"HTTP/1.1 103 Early Hints\r\nLink: </a.css>\r\n\r\n" + FINE,
     "nothing": b"HTTP/1.1 204 No Content\r\n\r\n",
@@ -82,3 +91,53 @@ def test_an_id_that_comes_back_is_looked_at_each_time(header: str) -> None:
             assert response.headers[header].encode() in ids[-1] or len(ids) == 7
     assert heard.good == {"/": 9}
     assert heard.bad == {("/", "duplicate reply"): 1}
+
+
+def throw(error: Exception) -> None:
+    raise error
+
+
+@pytest.mark.parametrize("listens", [False, True])
+@pytest.mark.parametrize(
+    ("block", "row"),
+    [
+        (lambda _: None, ("item", 3, 0, 12)),
+        (lambda response: response.success(), ("item", 3, 0, 12)),
+        (lambda response: response.failure("wrong"), ("item", 3, 3, 12)),
+        (lambda response: response.request_meta.update(name="other"), ("other", 3, 0, 12)),
+        (lambda response: response.request_meta.update(exception=ValueError()), ("item", 3, 3, 12)),
+        (lambda _: throw(ResponseError("wrong")), ("item", 3, 3, 12)),
+        (lambda _: throw(KeyError("id")), ("item", 3, 3, 0)),
+    ],
+)
+def test_a_block_records_its_request_once(block: Any, row: tuple[Any, ...], listens: bool) -> None:
+    with Scripted(FINE) as server:
+        visitor = type("Visitor", (FastHttpUser,), {"tasks": [id], "host": server.url})
+        environment = Environment(user_classes=[visitor], parsed_options=Namespace())
+        environment.create_local_runner().greenlet.kill()  # only its statistics are needed
+        events = []
+        if listens:
+            environment.events.request.add_listener(lambda **event: events.append(event))
+        client = visitor(environment).client
+        for number in range(3):
+            with suppress(KeyError), client.get(f"/{number}", name="item", catch_response=True) as response:
+                block(response)
+            with response:
+                pass
+            with response:
+                response.failure("too late")
+        client.recording.statistics.flush()
+        client.close()
+    (entry,) = environment.stats.entries.values()
+    assert (entry.name, entry.num_requests, entry.num_failures, entry.total_content_length) == row
+    assert len(events) == (3 if listens else 0)
+
+
+@pytest.mark.parametrize(("method", "retries", "sent"), [("GET", 0, 1), ("GET", 2, 3), ("POST", 2, 1)])
+def test_an_attempt_on_an_open_connection_counts_towards_the_retries(method: str, retries: int, sent: int) -> None:
+    with Scripted(FINE) as server, in_process(FastHttpUser, server.url) as (user, heard):
+        user.client.get("/")
+        server.answers, server.then_close = [FINE[:-2]], True
+        assert user.client.request(method, "/", max_retries=retries).status_code == 0
+    assert len(server.heads) == 1 + sent
+    assert heard.bad.total() == 1
