@@ -9,7 +9,7 @@ import struct
 import time
 
 import websocket
-from locust import FastHttpUser, HttpUser, User, constant, task
+from locust import User, constant, task
 
 
 class StockTcpUser(User):
@@ -89,23 +89,3 @@ class StockWebSocketUser(User):
             exception=exception,
             context={},
         )
-
-
-class StockFastHttpUser(FastHttpUser):
-    """Locust's faster HTTP client, one GET after the other."""
-
-    wait_time = constant(0)
-
-    @task
-    def get(self) -> None:
-        self.client.get("/", name="echo")
-
-
-class StockHttpUser(HttpUser):
-    """Locust's ordinary one, on requests."""
-
-    wait_time = constant(0)
-
-    @task
-    def get(self) -> None:
-        self.client.get("/", name="echo")

@@ -76,7 +76,7 @@ def _http_answer(received: bytearray, place: int) -> tuple[int, bytes] | None:
     end = received.find(b"\r\n\r\n", place)
     if end < 0:
         return None
-    url = received[place:end].split(b" ", 2)[1]
+    url = bytes(received[place:end]).split(b" ", 2)[1]
     return end + 4, b"HTTP/1.1 200 OK\r\nContent-Location: %b\r\nContent-Length: %d\r\n\r\n%b" % (url, len(url), url)
 
 
