@@ -440,6 +440,7 @@ SCENES = {
 #: Benchmarks take minutes: what is executed is their help, which must know the options that the page shows.
 MEASURED = (
     "benchmarks.compare --repetitions 2 --seconds 2",
+    "benchmarks.varied_traffic",
     "benchmarks.compare --scale --repetitions 2 --seconds 2",
     "benchmarks.compare --graphs docs/images --repetitions 1 --seconds 1",
     "benchmarks.compare --recording --repetitions 2 --seconds 2",
