@@ -214,15 +214,16 @@ class GrowingHistogram:
     def add(self, value_us: int) -> None:
         """Count one value (a negative one as 0)."""
         if value_us < _SUB_BUCKETS:
-            value_us = index = max(value_us, 0)
+            value_us = index = value_us if value_us > 0 else 0
         else:
-            inside_us = min(value_us, HIGHEST_US)
+            inside_us = value_us if value_us < HIGHEST_US else HIGHEST_US
             bucket = inside_us.bit_length() - (_SUB_BUCKET_HALF_MAGNITUDE + 1)
             index = ((bucket + 1) << _SUB_BUCKET_HALF_MAGNITUDE) + (inside_us >> bucket) - _SUB_BUCKET_HALF
         self._counts[index] = self._counts.get(index, 0) + 1
         self._sum_us += value_us
-        self._min_us = min(self._min_us, value_us)
-        self._max_us = max(self._max_us, value_us)
+        if not self._min_us <= value_us <= self._max_us:
+            self._min_us = min(self._min_us, value_us)
+            self._max_us = max(self._max_us, value_us)
 
     def pack(self) -> list[object]:
         """As `Histogram.pack`."""

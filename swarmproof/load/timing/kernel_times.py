@@ -26,7 +26,8 @@ if TYPE_CHECKING:
 _SO_TIMESTAMPNS: Final = 64
 _HAS_TIMES: Final = sys.platform == "linux" and not platform.machine().startswith(("sparc", "parisc"))
 _STAMP: Final = Struct("=qq")
-_ROOM: Final = socket.CMSG_SPACE(_STAMP.size) if hasattr(socket, "CMSG_SPACE") else 0
+_STAMP_BYTES: Final = _STAMP.size
+_ROOM: Final = socket.CMSG_SPACE(_STAMP_BYTES) if hasattr(socket, "CMSG_SPACE") else 0
 
 _NS_PER_S: Final = 1_000_000_000
 _NS_PER_US: Final = 1_000
@@ -55,7 +56,11 @@ class KernelTimes:
         """As `socket.recv`."""
         data, notes, _, _ = self._recvmsg(size_bytes, _ROOM)
         now_ns, wall_ns = _clocks.read()
-        stamp_ns = _stamp_ns(notes)
+        stamp_ns = 0
+        for level, kind, stamp in notes:
+            if kind == _SO_TIMESTAMPNS and level == socket.SOL_SOCKET and len(stamp) == _STAMP_BYTES:
+                seconds, rest_ns = _STAMP.unpack(stamp)
+                stamp_ns = seconds * _NS_PER_S + rest_ns
         unread_ns = wall_ns - stamp_ns
         if not stamp_ns or unread_ns < 0 or now_ns - unread_ns < _clocks.set_before_ns:
             self.came_ns, self.unread_ns = now_ns, 0  # who knows
@@ -98,16 +103,6 @@ class _Clocks:
 
 
 _clocks = _Clocks()
-
-
-def _stamp_ns(notes: list[tuple[int, int, bytes]]) -> int:
-    """The kernel's stamp among a message's notes (wall clock); 0 if there is none."""
-    for level, kind, stamp in notes:
-        if level == socket.SOL_SOCKET and kind == _SO_TIMESTAMPNS and len(stamp) == _STAMP.size:
-            seconds, rest_ns = _STAMP.unpack(stamp)
-            stamp_ns: int = seconds * _NS_PER_S + rest_ns
-            return stamp_ns
-    return 0
 
 
 def kernel_times(raw: "_socket.socket", wanted: bool) -> KernelTimes | None:

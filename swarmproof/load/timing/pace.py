@@ -213,14 +213,15 @@ def _measure_think_time() -> None:
         return
 
     def _sleep(self: Any, seconds: float) -> None:
-        pace = getattr(self.user, "pace", None)
+        user = self.user
+        pace = getattr(user, "pace", None)
         if not isinstance(pace, Pace):  # a user class of somebody else's may have a `pace` of its own
             locust_sleep(self, seconds)
         elif pace.wait_for_turn():
             pass
         elif seconds > 0 or not pace.has_yielded:
             pace.think(seconds)
-            if getattr(self.user, "is_being_killed", False):
+            if getattr(user, "is_being_killed", False):
                 gevent.sleep(0)  # the kill is queued: it must arrive here, not in the middle of the next request
         else:
             # "No think time" is a turn for the others, which the last request has given them; a second one

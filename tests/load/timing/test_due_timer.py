@@ -122,6 +122,27 @@ def test_it_stays_awake_shortly_before_its_time_for_its_share_of_a_core(monkeypa
 
 
 @needs_timerfd
+def test_its_lead_follows_how_late_the_machine_wakes_it(monkeypatch: pytest.MonkeyPatch) -> None:
+    now_ns = monotonic_ns()
+    monkeypatch.setattr(due_timer, "monotonic_ns", lambda: now_ns)
+    timer = DueTimer(lambda: None)
+    try:
+        for latency_ns in (20_000, 70_000, 1_000):
+            for _ in range(500):
+                due_ns = now_ns + 10 * MS
+                timer.set(due_ns)
+                lead_ns = due_ns - timer._wake_ns
+                now_ns = timer._wake_ns + latency_ns
+                timer._on_readable()
+                if now_ns < due_ns:
+                    now_ns = due_ns
+                    timer._on_readable()
+            assert abs(lead_ns - latency_ns) <= 2_000
+    finally:
+        timer.close()
+
+
+@needs_timerfd
 def test_some_times_may_come_close_together(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(due_timer, "AWAKE_NS", 20 * MS)
     monkeypatch.setattr(due_timer, "SHARE", 100_000)  # what is paid for stays paid for
