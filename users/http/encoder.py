@@ -107,6 +107,8 @@ class Encoder:
         self._default_headers = default_headers
         self._through_proxy = through_proxy
         self._templates: dict[Any, Template] = {}
+        self._last_url = ""
+        self._last: tuple[Any, Template] | None = None  # with its arguments: a request with headers may repeat too
         self._layouts: dict[Any, Layout] = {}
         self._home = base.place.address
         self._base_url = base.url
@@ -132,6 +134,12 @@ class Encoder:
         is_bare = not (headers or defaults or authorization)
         if is_bare and (known := self._templates.get((method, url))) is not None:
             return known
+        arguments = None
+        if url == self._last_url:
+            arguments = (method, url, defaults, authorization, [*headers.items()] if headers else None)
+            if self._last is not None and self._last[0] == arguments:
+                return self._last[1]
+        self._last_url = url
         if method not in _USUAL_METHODS and not TOKEN.fullmatch(method):
             raise BadUrl(f"{method!r} is no HTTP method")
         if self._above is not None and is_plain_target(url):
@@ -148,6 +156,11 @@ class Encoder:
             if len(self._templates) >= MAX_TEMPLATES:
                 self._templates.clear()
             self._templates[method, url] = template
+        elif arguments is not None:
+            for value in headers.values() if headers else ():
+                if type(value) is not str:
+                    return template  # a list may change, and True equals 1
+            self._last = arguments, template
         return template
 
     def write(self, template: Template, payload: bytes, cookies: Cookies, request_id: int) -> bytes:

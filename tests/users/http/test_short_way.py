@@ -141,3 +141,15 @@ def test_an_attempt_on_an_open_connection_counts_towards_the_retries(method: str
         assert user.client.request(method, "/", max_retries=retries).status_code == 0
     assert len(server.heads) == 1 + sent
     assert heard.bad.total() == 1
+
+
+def test_a_repeated_url_is_sent_with_the_current_headers() -> None:
+    several = ["a"]
+    headers: dict[str, Any] = {}
+    with Scripted(FINE) as server, in_process(FastHttpUser, server.url) as (user, _):
+        for value in ("x", "x", "x", "y", 1, True, several, several, "y"):
+            headers["X-Value"] = value
+            several[0] += "a" * (value is several)
+            user.client.get("/", headers=headers)
+    sent = [head.partition(b"X-Value: ")[2].split()[0] for head in server.heads]
+    assert sent == [b"x", b"x", b"x", b"y", b"1", b"True", b"aa", b"aaa", b"y"]
