@@ -11,6 +11,7 @@ fails in it is its answer, too.
 """
 
 from collections.abc import Mapping, Set
+from types import FunctionType
 from typing import Any, Final, NamedTuple
 
 from swarmproof.records.violations import PAYLOAD, STATUS
@@ -18,10 +19,14 @@ from swarmproof.records.violations import PAYLOAD, STATUS
 _MISSING: Final = object()
 # Values are shown in the records, cut.
 _SHOWN_CHARS: Final = 80
+# Whether the usual types of expectation are about the status: `isinstance` is slow with abstract classes.
+_IS_STATUS: Final[dict[type, bool]] = {int: True, range: True, set: True, dict: False, FunctionType: False}
 
 
 def check_form(expect: Any) -> None:
     """Raises TypeError for what is no expectation."""
+    if type(expect) in _IS_STATUS:
+        return
     if isinstance(expect, tuple):
         for one in expect:
             check_form(one)
@@ -44,13 +49,16 @@ class Wrong(NamedTuple):
 def wrong(expect: Any, response: Any) -> Wrong | None:
     """What is not as expected, if anything is not."""
     if isinstance(expect, tuple):
-        return next((found for one in expect if (found := wrong(one, response))), None)
-    status = response.status_code
-    if isinstance(expect, (int, range, Set)):
+        for one in expect:
+            if found := wrong(one, response):
+                return found
+        return None
+    if names_status(expect):
+        status = response.status_code
         if status == expect if isinstance(expect, int) else status in expect:
             return None
         return Wrong(STATUS, f"status {status} instead of {_statuses(expect)}", expected=_statuses(expect))
-    return _wrong_fields(expect, response) if isinstance(expect, Mapping) else _ask(expect, response)
+    return _wrong_fields(expect, response) if isinstance(expect, (dict, Mapping)) else _ask(expect, response)
 
 
 def _statuses(expect: Any) -> str:
@@ -61,6 +69,8 @@ def _statuses(expect: Any) -> str:
 
 def names_status(expect: Any) -> bool:
     """Whether the status is part of what is expected: then it alone decides which one is a failure."""
+    if (known := _IS_STATUS.get(type(expect))) is not None:
+        return known
     if isinstance(expect, tuple):
         return any(map(names_status, expect))
     return isinstance(expect, (int, range, Set))

@@ -27,37 +27,38 @@ _WITHOUT_BLOCK = (
 
 
 class Report:
-    """Told to Locust when the with-block ends; until then a script may change what will be told (`request_meta`)."""
+    """Told to Locust when the with-block ends; until then a script may change what will be told (`request_meta`).
+
+    It does not keep the response, which keeps it: a cycle would leave every body to the garbage collector.
+    """
 
     def __init__(
         self,
         recording: HttpRecording | None,
         name: str,
         times: tuple[int, int, int],
-        response: Any,
         context: Callable[[], dict[str, Any]],
     ) -> None:
         """Without `recording` the request was never made, and nothing is told."""
         self._recording = recording
         self._name = name
         self._times = times
-        self._response = response
         self._context = context
         self._meta: dict[str, Any] | None = None
 
-    def meta(self) -> dict[str, Any]:
+    def meta(self, response: Any) -> dict[str, Any]:
         if self._meta is None:
             intended_ns, call_ns, return_ns = self._times
             self._meta = {
                 "request_type": "" if self._recording is None else self._recording.request_type,
                 "name": self._name,
                 "context": self._context(),
-                "response": self._response,
-                "exception": self._response.error,
-                "response_length": self._response.length,
+                "response": response,
+                "exception": response.error,
+                "response_length": response.length,
                 "response_time": (return_ns - intended_ns) / _NS_PER_MS,
                 "start_time": epoch_s(call_ns),
-                "url": self._response.asked_url,
+                "url": response.asked_url,
             }
         return self._meta
 
@@ -66,12 +67,12 @@ class Report:
         """What the script may have put into `request_meta`."""
         return None if self._meta is None else self._meta["exception"]
 
-    def send(self, failure: Exception | None) -> None:
+    def send(self, response: Any, failure: Exception | None) -> None:
         """The request has ended like this."""
         recording, self._recording = self._recording, None  # once
         if recording is None:
             return
-        response, name, times, meta = self._response, self._name, self._times, self._meta
+        name, times, meta = self._name, self._times, self._meta
         extra = None
         if meta is None:
             if failure is None and recording.is_quiet:
@@ -108,13 +109,13 @@ class CaughtResponse:
         if self._report is None:
             recording, name, intended_ns, call_ns, return_ns, _, user = self._unreported
             times = intended_ns, call_ns, return_ns
-            self._report = Report(None if self._is_counted else recording, name, times, self, user.context)
+            self._report = Report(None if self._is_counted else recording, name, times, user.context)
         return self._report
 
     @property
     def request_meta(self) -> dict[str, Any]:
         """What Locust is told of the request; may be changed until the end of the block."""
-        return self._full_report().meta()
+        return self._full_report().meta(self)
 
     def __enter__(self) -> Any:
         self._entered = True
@@ -129,13 +130,13 @@ class CaughtResponse:
                 return True
         report = self._full_report()
         if result is not None:
-            report.send(result if isinstance(result, Exception) else None)
+            report.send(self, result if isinstance(result, Exception) else None)
             return exc is None
         if exc is None:
-            report.send(self.error or report.exception)
+            report.send(self, self.error or report.exception)
             return True
         if isinstance(value, ResponseError):
-            report.send(value)
+            report.send(self, value)
             return True
         report.raised(value)
         return False

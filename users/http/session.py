@@ -235,18 +235,20 @@ class FastHttpSession(SessionState):
     def _tell(self, manner: Manner, times: tuple[int, int, int], response: Response) -> Any:
         """Locust is told now, or when the with-block ends that this response is for."""
         recording, name, is_caught, context, _ = manner
-        if not is_caught and response.error is None and recording is not None and recording.is_quiet:
-            recording.succeeded(name, *times, length=response.length)
+        if not is_caught and response.error is None and recording and recording.count(name, *times, response.length):
             return response
         of_user = self.user.context
         if is_caught and recording is not None and not recording.is_quiet:
-            of_user = partial(dict, dict(of_user()))  # as it is now: the with-block may change it
-        report = Report(recording, name, times, response, partial(_both, of_user, context) if context else of_user)
+            of_user = dict(of_user()).copy  # as it is now: the with-block may change it
+        report = Report(recording, name, times, partial(_both, of_user, context) if context else of_user)
         if not is_caught:
-            report.send(response.error)
+            report.send(response, response.error)
             return response
         caught: Any = response
-        caught.__class__ = StreamedContextManager if isinstance(response, StreamedResponse) else ResponseContextManager
+        if isinstance(response, StreamedResponse):
+            caught.__class__ = StreamedContextManager
+        elif type(response) is Response:
+            caught.__class__ = ResponseContextManager
         caught._report = report
         return caught
 
