@@ -11,6 +11,7 @@ from email.message import Message
 from http.cookiejar import Cookie, CookieJar, DefaultCookiePolicy
 from typing import Any, Final
 
+from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.users.http.cookie_rules import Attributes, Site, matching_paths, parse_attributes, site_and_path
 from swarmproof.users.http.heads import Head
 
@@ -49,6 +50,7 @@ class Cookies(CookieJar):
         self._place: tuple[Site | None, str] = None, ""
 
     def set_cookie(self, cookie: Cookie) -> None:
+        _header_line(f"{cookie.name}={cookie.value}")  # fail where the script makes the mistake
         super().set_cookie(cookie)
         self.is_empty = False
         self._swept_s = 0
@@ -84,7 +86,7 @@ class Cookies(CookieJar):
             self.is_empty = not self._cookies
             return b""
         value = groups[0][2] if len(groups) == 1 else "; ".join([group[2] for group in sorted(groups)])
-        return f"Cookie: {value}\r\n".encode("latin-1", "replace") if value else b""
+        return _header_line(value) if value else b""
 
     def _matching(self, paths: _ByPath, target: str, now_s: int) -> _ByPath:
         if now_s != self._swept_s:  # cookies of the other paths expire too
@@ -96,7 +98,7 @@ class Cookies(CookieJar):
         request = urllib.request.Request(url)  # nothing is opened: the jar reads it
         self.add_cookie_header(request)
         value = request.get_header("Cookie")
-        return f"Cookie: {value}\r\n".encode("latin-1", "replace") if value else b""
+        return _header_line(value) if value else b""
 
     def receive(self, url: str, head: Head) -> None:
         """Keep what the response from this URL sets."""
@@ -153,6 +155,13 @@ class Cookies(CookieJar):
                 self.set_cookie(cookie)
             else:
                 paths.setdefault(cookie.path, {})[cookie.name] = cookie
+
+
+def _header_line(value: str) -> bytes:
+    """Checked for each request, because a script can change a cookie in place."""
+    if "\r" in value or "\n" in value or "\0" in value:
+        raise LocalProtocolError("a cookie cannot be sent: its name or value contains CR, LF or NUL")
+    return f"Cookie: {value}\r\n".encode("latin-1", "replace")
 
 
 def _is_below(target: str, path: str) -> bool:

@@ -13,6 +13,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 from requests.cookies import create_cookie
 
+from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.users.http.cookies import Cookies
 from swarmproof.users.http.heads import head_of
 
@@ -153,3 +154,19 @@ def test_usual_cookies_avoid_the_slow_methods(attribute):
     jars.ours.extract_cookies = jars.ours.add_cookie_header = None
     jars.receive("https://shop.test/a/1", [("Set-Cookie", f'a="1"; {attribute}'), ("Set-Cookie", "b=2")])
     assert b"b=2" in jars.send("https://shop.test/a/2")
+
+
+@pytest.mark.parametrize("text", ["x\r\nX-Other: 1", "x\ny", "x\ry", "x\0y"])
+@pytest.mark.parametrize("part", ["name", "value"])
+@pytest.mark.parametrize("own_policy", [False, True])
+def test_a_cookie_cannot_add_header_lines(text: str, part: str, own_policy: bool) -> None:
+    jar, cookie = Cookies(), create_cookie("a", "b")
+    if own_policy:
+        jar.set_policy(DefaultCookiePolicy())
+    jar.set_cookie(cookie)
+    with pytest.raises(LocalProtocolError):
+        jar.set_cookie(create_cookie(**{"name": "a", "value": "c", part: text}))
+    assert jar.line("http://127.0.0.1/") == b"Cookie: a=b\r\n"
+    setattr(cookie, part, text)
+    with pytest.raises(LocalProtocolError):
+        jar.line("http://127.0.0.1/")
