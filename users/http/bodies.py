@@ -18,11 +18,11 @@ TEXT: Final[Defaults] = (("Content-Type", "text/plain; charset=utf-8"),)
 BYTES: Final[Defaults] = (("Content-Type", "application/octet-stream"),)
 
 _ESCAPED: Final = [quote_plus(bytes([byte])) for byte in range(256)]
-# The encoder that `json.dumps` builds anew for each call, without its check for cycles. orjson would write other
-# bytes: no spaces, unescaped text, null for NaN.
-_json_pieces: Final = jsonlib.encoder.c_make_encoder(  # type: ignore[attr-defined]
-    None, jsonlib.JSONEncoder().default, jsonlib.encoder.encode_basestring_ascii, None, ": ", ", ", False, False, True
-)
+# What `json.dumps` uses, without its Python layers. orjson would write other bytes: no spaces, unescaped text, null
+# for NaN.
+_json_encoder: Final = jsonlib.encoder.c_make_encoder  # type: ignore[attr-defined]
+_json_default: Final = jsonlib.JSONEncoder().default
+_json_string: Final = jsonlib.encoder.encode_basestring_ascii
 
 
 class Body(NamedTuple):
@@ -48,10 +48,8 @@ def body_of(data: Any, json: Any, files: Any) -> Body:
     if not data:
         if json is None:
             return NO_BODY
-        try:
-            text = "".join(_json_pieces(json, 0))
-        except RecursionError:
-            text = jsonlib.dumps(json)  # reports a cycle as such
+        # The dict detects cycles, which overflow the C stack if a script has raised the recursion limit.
+        text = "".join(_json_encoder({}, _json_default, _json_string, None, ": ", ", ", False, False, True)(json, 0))
         return tuple.__new__(Body, (text.encode(), text, JSON))  # skips the constructor, which is Python code
     if isinstance(data, str):
         return Body(data.encode(), data, TEXT)

@@ -1,0 +1,20 @@
+"""Request bodies that cannot be encoded."""
+
+import subprocess
+import sys
+
+CYCLE = """
+import sys
+from swarmproof.users.http.bodies import body_of
+sys.setrecursionlimit(1_000_000)
+cycle = []
+cycle.append(cycle)
+try:
+    body_of(None, cycle, None)
+except ValueError:
+    sys.exit(7)
+"""
+
+
+def test_a_cycle_in_json_is_an_error_at_any_recursion_limit() -> None:
+    assert subprocess.run([sys.executable, "-c", CYCLE], check=False, timeout=60).returncode == 7
