@@ -127,3 +127,16 @@ def test_raft_watch_takes_the_arguments_of_both_releases(node):
             assert watch.wait_for_leader(30).node == 1
         finally:
             watch.close()
+
+
+def test_the_released_http_parsers_work():
+    chunks = import_module("swarmproof.users.http.chunks").Chunks()
+    for _ in range(2):
+        chunks.begin()
+        assert (chunks.feed(b"3\r\nab"), chunks.is_complete) == ((b"ab", b""), False)
+        assert (chunks.feed(b"c\r\n0\r\n\r\nnext"), chunks.is_complete) == ((b"c", b"next"), True)
+    heads, raw = import_module("swarmproof.users.http.heads"), b"HTTP/1.1 204 No Content\r\n\r\n"
+    assert heads.head_of(raw) is heads.known_head(raw)
+    assert heads.known_head(b"nonsense\r\n\r\n") is None
+    base = import_module("swarmproof.users.http.urls").parse_base("http://127.0.0.1/api")
+    assert (base.below("/a?b").target, base.below("/a b")) == ("/api/a?b", None)

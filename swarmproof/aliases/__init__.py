@@ -1,6 +1,7 @@
 """Released names that were moved or renamed. `swarmproof.old_names` does the same for whole modules.
 
     adapters.py  released functions whose successors take other arguments
+    http.py      released names of the HTTP client, on top of today's parsers
     table.py     each old name, and what it is called now
 
 A module with entries in the table ends with `keep_released_names(__name__)`. Type checkers do not see the aliases, so
@@ -13,7 +14,7 @@ from collections.abc import Callable, Mapping
 from importlib import import_module
 from typing import Any
 
-from swarmproof.aliases.table import ARGUMENTS, ATTRIBUTES, NAMES, OVERRIDABLE
+from swarmproof.aliases.table import ARGUMENTS, ATTRIBUTES, METHODS, NAMES, OVERRIDABLE
 
 
 def keep_released_names(name: str) -> None:
@@ -24,6 +25,9 @@ def keep_released_names(name: str) -> None:
     for owner, renamed in ATTRIBUTES.get(key, {}).items():
         for old, new in renamed.items():
             setattr(getattr(module, owner), old, _forwarded(new))
+    for owner, renamed in METHODS.get(key, {}).items():
+        for old, new in renamed.items():
+            setattr(getattr(module, owner), old, getattr(import_module("swarmproof.aliases.adapters"), new))
     for owner, renamed in OVERRIDABLE.get(key, {}).items():
         _keep_overridable(getattr(module, owner), renamed)
     for path, renamed in ARGUMENTS.get(key, {}).items():

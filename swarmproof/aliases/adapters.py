@@ -19,6 +19,24 @@ def live(exchange: Any) -> None:
     exchange.run()
 
 
+def batch_size(self: Any, fd: int, count: int) -> int:
+    """Any requests may share a batch now."""
+    return count
+
+
+def forget_forms(self: Any, fd: int) -> None:
+    self._forms[fd] = {}
+
+
+def place_below(self: Any, path: str) -> Any:
+    from swarmproof.users.http.urls import Place, is_plain_target
+
+    above = self.place.target
+    if "?" in above or not is_plain_target(path):
+        return None
+    return Place(self.place.address, path if above == "/" else above + path)
+
+
 def gevent_wire(endpoint: Any) -> Any:
     import gevent.socket
 

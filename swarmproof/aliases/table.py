@@ -93,6 +93,9 @@ NAMES: Final[dict[str, Renamed]] = {
     "users.f00d.engine": _engine("F00D"),
     "users.framed": {"FramedExchange": ":FramedEngineConnection"},
     "users.hostile": {**_WIRE, "GeventWire": f"{_ADAPTERS}:gevent_wire"},
+    "users.http.chunks": {"Chunks": "aliases.http"},
+    "users.http.heads": _in("aliases.http", "MAX_KNOWN MAX_KNOWN_BYTES known_head"),
+    "users.http.reader": {"ID_PLACE": "aliases.http"},
     "users.store.first_contact": {"LISTENS_WITHIN_S": "stores.housekeeping"},
     "users.store.workloads.queue": {
         **_in("users.store.draining", "EMPTY_FOR_S EMPTY_WITHIN_S RECEIVERS"),
@@ -119,6 +122,14 @@ ATTRIBUTES: Final[dict[str, dict[str, Renamed]]] = {
     },
     "load.engine.stream": {"StreamConnection": {"_express": "_fast_path", "settle_down": "move_to_pending"}},
     "targets.base": {"Surroundings": _BOARD},
+    "users.websocket.rpc_engine": {"WebSocketRpcFastPath": {"learned": "_learn"}},
+}
+
+#: Removed methods, and the function of `adapters` that stands in for each.
+METHODS: Final[dict[str, dict[str, Renamed]]] = {
+    "load.engine.fast_path": {"FastPath": {"together": "batch_size"}},
+    "users.http.urls": {"Base": {"below": "place_below"}},
+    "users.websocket.rpc_engine": {"WebSocketRpcFastPath": {"forget": "forget_forms"}},
 }
 
 #: Members of a class that subclasses define.

@@ -11,6 +11,7 @@ from typing import Any, Final
 
 from httptools import HttpParserError, HttpResponseParser
 
+from swarmproof.aliases import keep_released_names
 from swarmproof.protocols.errors import RemoteProtocolError
 
 Piece = bytes | memoryview
@@ -34,7 +35,7 @@ def only_chunk(data: bytes, start: int) -> bytes | None:
     return None
 
 
-class Chunks:
+class ChunkedBody:
     """One body. `size_bytes`: how much of it has been read."""
 
     __slots__ = ("_in_chunk", "_llhttp", "_missing", "_small", "is_complete", "size_bytes")
@@ -124,3 +125,6 @@ class _Llhttp:
         body = b"".join(self._pieces)
         self._pieces.clear()
         return body, data[fed:]
+
+
+keep_released_names(__name__)

@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from httptools import HttpParserError, HttpParserUpgrade, HttpResponseParser
 
+from swarmproof.aliases import keep_released_names
 from swarmproof.protocols.errors import RemoteProtocolError
 
 # How a body ends if not after a number of bytes.
@@ -221,3 +222,6 @@ def _size(fields: Fields) -> int:
         if lowered == "content-length":
             size = int(value)
     return size
+
+
+keep_released_names(__name__)

@@ -9,12 +9,13 @@ from collections.abc import Sequence
 from itertools import islice
 from typing import Any, Final
 
+from swarmproof.aliases import keep_released_names
 from swarmproof.load.connections.call import Call
 from swarmproof.load.connections.session import Session
 from swarmproof.load.recording.failures import RequestFailure
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.frames import TRUNCATED
-from swarmproof.users.http.chunks import Chunks, Piece, only_chunk
+from swarmproof.users.http.chunks import ChunkedBody, Piece, only_chunk
 from swarmproof.users.http.decoding import too_large
 from swarmproof.users.http.heads import CHUNKED, UNTIL_CLOSE, Head, head_at, parse_with_llhttp
 from swarmproof.users.http.ids import echo_in
@@ -78,7 +79,7 @@ class HttpReader(Session):
         self._missing = 0
         self._pieces: list[Piece] = []
         self._taken = 0
-        self._chunks: Chunks | None = None
+        self._chunks: ChunkedBody | None = None
         self.stream: Stream | None = None
         self._answers: list[Answer] = []
 
@@ -187,7 +188,7 @@ class HttpReader(Session):
         if size == 0:
             self._complete()
         elif size == CHUNKED:
-            self._chunks = Chunks()
+            self._chunks = ChunkedBody()
 
     # -- bodies --------------------------------------------------------------------------------------------------
 
@@ -239,3 +240,6 @@ def example(answer: Answer) -> bytes:
     head = answer.head
     fields = "".join(f"{name}: {value}\n" for name, value in head.fields)
     return f"{head.status} {head.reason}\n{fields}\n".encode("latin-1", "replace") + answer.body
+
+
+keep_released_names(__name__)

@@ -1,0 +1,44 @@
+"""Released names of the HTTP client, on top of today's parsers."""
+
+from typing import Final
+
+from swarmproof.protocols.errors import RemoteProtocolError
+from swarmproof.users.http.chunks import ChunkedBody, Piece
+from swarmproof.users.http.heads import Head, head_of
+
+# The client no longer uses these.
+MAX_KNOWN: Final = 2_048
+MAX_KNOWN_BYTES: Final = 4_096
+ID_PLACE: Final = b"~" * 16
+
+
+def known_head(raw: bytes, default: Head | None = None) -> Head | None:
+    """Every valid head counts as known."""
+    try:
+        return head_of(raw) if raw.endswith(b"\r\n\r\n") else default
+    except RemoteProtocolError:
+        return default
+
+
+class Chunks:
+    """One connection's chunked bodies, one after the other."""
+
+    def __init__(self) -> None:
+        self.is_complete = True
+        self._body = ChunkedBody()
+
+    def on_message_complete(self) -> None:
+        self.is_complete = True
+
+    def begin(self) -> None:
+        self.is_complete = False
+        self._body = ChunkedBody()
+
+    def feed(self, data: bytes) -> tuple[bytes, bytes]:
+        """What `data` adds to the body, and what follows its end."""
+        pieces: list[Piece] = []
+        if not self.is_complete:
+            data = self._body.feed(data, pieces)
+            if self._body.is_complete:
+                self.on_message_complete()
+        return b"".join(pieces), data
