@@ -1,10 +1,11 @@
 """New users are frozen, within a budget, and released at the end."""
 
 import gc
+import mmap
 import weakref
 from contextlib import closing
 
-from swarmproof.load.timing.ramp_up import USERS_PER_FREEZE, RampUpFreezer
+from swarmproof.load.timing.ramp_up import BUDGET_BYTES, USERS_PER_FREEZE, RampUpFreezer
 
 
 class Cycle:
@@ -31,3 +32,13 @@ def test_only_a_new_peak_of_users_freezes_objects() -> None:
         assert [reference() is not None for reference in frozen] == [False, True, False, False, False, True]
     gc.collect()
     assert not any(reference() for reference in frozen)
+
+
+def test_nothing_is_frozen_beyond_the_memory_budget() -> None:
+    users = 0
+    gc.collect()
+    with closing(RampUpFreezer(lambda: users)), mmap.mmap(-1, 2 * BUDGET_BYTES) as ballast:
+        for offset in range(0, len(ballast), mmap.PAGESIZE):
+            ballast[offset] = 1
+        users = 100
+        assert abandoned_survivor()() is None
