@@ -140,3 +140,14 @@ def test_the_released_http_parsers_work():
     assert heads.known_head(b"nonsense\r\n\r\n") is None
     base = import_module("swarmproof.users.http.urls").parse_base("http://127.0.0.1/api")
     assert (base.below("/a?b").target, base.below("/a b")) == ("/api/a?b", None)
+
+
+def test_responses_and_verbs_keep_their_released_form():
+    response = import_module("swarmproof.users.http.response").Response.of(None, None, b"head body", 5, 10**9)
+    assert (response.content, response.elapsed.total_seconds()) == (b"body", 1)
+
+    class Own(import_module("swarmproof.users.http.verbs").Verbs):
+        def request(self, method, url, **arguments):
+            return method, arguments.get("json")
+
+    assert (Own().get("/"), Own().post("/", json=1)) == (("GET", None), ("POST", 1))

@@ -140,7 +140,7 @@ class FixedClient(Client):
                 body = decode(body, head.encoding, self.terms.most_body_bytes)
             except RequestFailure as failure:
                 return failure
-        response = Response.of(shot.template, head, body, 0)
+        response = Response.of(shot.template, head, body, 0, 0)
         return judge(shot.recording, shot.key.partition(" ")[2], response, trip, shot.expect)
 
 

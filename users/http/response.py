@@ -79,11 +79,12 @@ class Response:
     _elapsed_ns: int
 
     @classmethod
-    def of(cls, template: Template, head: Head | None, data: bytes | None, elapsed_ns: int) -> Self:
+    def of(cls, template: Template, head: Head | None, data: bytes | None, start: int, elapsed_ns: int) -> Self:
+        """The body is what `data` has from `start` on."""
         response = cls()
         response._template = template
         response._head = head
-        response._data = data
+        response._data = data and data[start:]
         response._elapsed_ns = elapsed_ns
         return response
 

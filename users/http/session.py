@@ -257,15 +257,15 @@ class FastHttpSession(SessionState):
         template, sent_body = trip.last
         response: Response
         if answer.stream is not None:
-            response = streamed = StreamedResponse.of(template, head, None, elapsed_ns)
+            response = streamed = StreamedResponse.of(template, head, None, 0, elapsed_ns)
             streamed._stream = answer.stream
         else:
             most_bytes = self._pool.terms.most_body_bytes
             body = decode(answer.body, head.encoding, most_bytes) if head.encoding else answer.body
-            response = Response.of(template, head, body, elapsed_ns)
+            response = Response.of(template, head, body, 0, elapsed_ns)
         response._body = sent_body
         if trip.history:
-            response.history = [Response.of(one, sent.head, sent.body, 0) for one, sent in trip.history]
+            response.history = [Response.of(one, sent.head, sent.body, 0, 0) for one, sent in trip.history]
         return response
 
     def _nowhere(self, method: str, url: str) -> Template:
@@ -275,7 +275,7 @@ class FastHttpSession(SessionState):
     @staticmethod
     def _without_answer(trip: Trip, failure: RequestFailure) -> Response:
         """What a request gives that had no response."""
-        response = Response.of(trip.template, None, None, 0)
+        response = Response.of(trip.template, None, None, 0, 0)
         response._body, response.error = trip.body, failure
         return response
 

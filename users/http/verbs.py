@@ -1,4 +1,4 @@
-"""`put`, `delete` and the others: `request` with a method."""
+"""`get`, `post` and the others: `request` with a method."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -13,6 +13,12 @@ class Verbs:
 
     def request(self, method: str, url: str, **arguments: Any) -> Any:
         raise NotImplementedError
+
+    def get(self, url: str, **arguments: Any) -> Any:
+        return self.request("GET", url, **arguments)
+
+    def post(self, url: str, data: Any = None, json: Any = None, **arguments: Any) -> Any:
+        return self.request("POST", url, data=data, json=json, **arguments)
 
     def head(self, url: str, **arguments: Any) -> Any:
         return self.request("HEAD", url, **arguments)
