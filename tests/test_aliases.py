@@ -5,6 +5,7 @@ import subprocess
 import sys
 from importlib import import_module
 from operator import attrgetter
+from unittest.mock import Mock
 
 import pytest
 from locust.env import Environment
@@ -151,3 +152,11 @@ def test_responses_and_verbs_keep_their_released_form():
             return method, arguments.get("json")
 
     assert (Own().get("/"), Own().post("/", json=1)) == (("GET", None), ("POST", 1))
+
+
+def test_a_released_report_keeps_its_response():
+    recording, response = Mock(is_quiet=True), Mock(length=4)
+    report = import_module("swarmproof.users.http.reports").Report(recording, "/", (1, 2, 3), response, dict)
+    report.send(None)
+    recording.succeeded.assert_called_once_with("/", 1, 2, 3, length=4)
+    assert report.meta()["response"] is response

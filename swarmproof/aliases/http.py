@@ -1,10 +1,11 @@
 """Released names of the HTTP client, on top of today's parsers."""
 
-from typing import Final
+from typing import Any, Final
 
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.users.http.chunks import ChunkedBody, Piece
 from swarmproof.users.http.heads import Head, head_of
+from swarmproof.users.http.reports import RequestReport
 
 # The client no longer uses these.
 MAX_KNOWN: Final = 2_048
@@ -42,3 +43,24 @@ class Chunks:
             if self._body.is_complete:
                 self.on_message_complete()
         return b"".join(pieces), data
+
+
+class Report:
+    """A `RequestReport` that keeps its response."""
+
+    def __init__(self, recording: Any, name: str, times: tuple[int, int, int], response: Any, context: Any) -> None:
+        self._report = RequestReport(recording, name, times, context)
+        self._response = response
+
+    @property
+    def exception(self) -> Exception | None:
+        return self._report.exception
+
+    def meta(self) -> dict[str, Any]:
+        return self._report.meta(self._response)
+
+    def send(self, failure: Exception | None) -> None:
+        self._report.send(self._response, failure)
+
+    def raised(self, error: BaseException) -> None:
+        self._report.raised(error)

@@ -96,6 +96,7 @@ NAMES: Final[dict[str, Renamed]] = {
     "users.http.chunks": {"Chunks": "aliases.http"},
     "users.http.heads": _in("aliases.http", "MAX_KNOWN MAX_KNOWN_BYTES known_head"),
     "users.http.reader": {"ID_PLACE": "aliases.http"},
+    "users.http.reports": {"Report": "aliases.http"},
     "users.store.first_contact": {"LISTENS_WITHIN_S": "stores.housekeeping"},
     "users.store.workloads.queue": {
         **_in("users.store.draining", "EMPTY_FOR_S EMPTY_WITHIN_S RECEIVERS"),

@@ -5,6 +5,7 @@ from typing import Any
 
 from locust.exception import CatchResponseError, LocustError, ResponseError
 
+from swarmproof.aliases import keep_released_names
 from swarmproof.users.http.recording import HttpRecording, epoch_s
 
 _NS_PER_MS = 1_000_000
@@ -26,7 +27,7 @@ _WITHOUT_BLOCK = (
 )
 
 
-class Report:
+class RequestReport:
     """Told to Locust when the with-block ends; until then a script may change what will be told (`request_meta`).
 
     It does not keep the response, which keeps it: a cycle would leave every body to the garbage collector.
@@ -100,16 +101,16 @@ class CaughtResponse:
     _manual_result: Exception | bool | None = None
     _entered = False
     #: Made only when needed: most blocks just count a success. Until then `_unreported` has its arguments.
-    _report: Report | None = None
+    _report: RequestReport | None = None
     _unreported: tuple[HttpRecording, str, int, int, int, int, Any]  # name, three times, length, user
     _is_counted = False
     error: Exception | None
 
-    def _full_report(self) -> Report:
+    def _full_report(self) -> RequestReport:
         if self._report is None:
             recording, name, intended_ns, call_ns, return_ns, _, user = self._unreported
             times = intended_ns, call_ns, return_ns
-            self._report = Report(None if self._is_counted else recording, name, times, user.context)
+            self._report = RequestReport(None if self._is_counted else recording, name, times, user.context)
         return self._report
 
     @property
@@ -158,3 +159,6 @@ class CaughtResponse:
             raise self._manual_result
         if self._manual_result is None and self.error is not None:
             raise self.error
+
+
+keep_released_names(__name__)

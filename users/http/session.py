@@ -28,7 +28,7 @@ from swarmproof.users.http.ids import owner
 from swarmproof.users.http.reader import Answer
 from swarmproof.users.http.recording import HttpRecording
 from swarmproof.users.http.refusals import refuse
-from swarmproof.users.http.reports import Report
+from swarmproof.users.http.reports import RequestReport
 from swarmproof.users.http.response import Response, ResponseContextManager, StreamedContextManager, StreamedResponse
 from swarmproof.users.http.round_trips import Trip, may_repeat
 from swarmproof.users.http.session_state import SessionState
@@ -240,7 +240,7 @@ class FastHttpSession(SessionState):
         of_user = self.user.context
         if is_caught and recording is not None and not recording.is_quiet:
             of_user = dict(of_user()).copy  # as it is now: the with-block may change it
-        report = Report(recording, name, times, partial(_both, of_user, context) if context else of_user)
+        report = RequestReport(recording, name, times, partial(_both, of_user, context) if context else of_user)
         if not is_caught:
             report.send(response, response.error)
             return response
