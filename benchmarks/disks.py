@@ -21,10 +21,10 @@ from typing import NamedTuple
 from swarmproof.disks.disk import Disk, why_unavailable
 from swarmproof.plan.schema import parse_plan
 from swarmproof.protocols.kv import OK, PUT, KvRequest
+from swarmproof.running.building import build_targets
+from swarmproof.runtime.guard import Guard
 from swarmproof.targets.base import Surroundings
-from swarmproof.targets.building import build_targets
 from swarmproof.targets.cluster import ClusterTarget
-from swarmproof.targets.guard import Guard
 
 CLIENTS = 4
 KEYS = 100

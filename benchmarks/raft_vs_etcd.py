@@ -87,7 +87,7 @@ def run_client(host: str, operation: str, clients: int, seconds: float) -> dict[
     from swarmproof.protocols.host import parse_host
     from swarmproof.protocols.kv import GET, NOT_FOUND, OK, PUT, KvRequest
     from swarmproof.load.connections.connection import Call, Connection
-    from swarmproof.users.kv.etcd import EtcdSession
+    from swarmproof.systems.etcd.client import EtcdSession
     from swarmproof.load.recording.failures import RequestFailure
     from swarmproof.users.kv.cluster import KvSession
     from swarmproof.load.connections.transport import Endpoint
@@ -163,11 +163,11 @@ def _quantile(ordered: Sequence[int], share: float) -> float:
 
 def measure_throughput(kind: str, seconds: float, nodes_dir: Path) -> dict[str, Measured]:
     """All workloads on a fresh cluster."""
-    from swarmproof.plan.target_tables import TABLES
+    from swarmproof.running.building import build_targets
+    from swarmproof.runtime.guard import Guard
     from swarmproof.targets.base import Surroundings
-    from swarmproof.targets.building import build_targets
     from swarmproof.targets.cluster import ClusterTarget
-    from swarmproof.targets.guard import Guard
+    from swarmproof.targets.tables import TABLES
 
     table = TABLES[kind].model_validate({"kind": kind})
     workloads = [*WORKLOADS, *([GUARDED] if kind == "etcd" else [])]

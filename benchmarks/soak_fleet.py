@@ -23,7 +23,7 @@ from typing import NamedTuple
 
 import psutil
 
-from swarmproof.plan.durations import parse_duration_s
+from swarmproof.records.periods import parse_duration_s
 from swarmproof.records.run_directory import RunDirectory
 
 ROOT = Path(__file__).resolve().parent.parent

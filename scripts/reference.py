@@ -22,9 +22,10 @@ from pydantic_core import PydanticUndefined
 from swarmproof import exit_codes
 from swarmproof.cli import app
 from swarmproof.judge.claims import ANY_CLAIMS
-from swarmproof.plan import fault_table, load_tables, schema, target_tables
+from swarmproof.plan import fault_table, load_tables, schema
 from swarmproof.plan.fault_table import FaultTable
 from swarmproof.plan.load_tables import LoadTable, StageTable
+from swarmproof.targets import tables as target_tables
 
 ROOT: Final = Path(__file__).resolve().parent.parent
 PAGE: Final = ROOT / "docs" / "reference.md"

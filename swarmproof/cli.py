@@ -21,8 +21,8 @@ from swarmproof.exit_codes import EXIT_HARNESS, EXIT_INTERRUPTED, EXIT_TERMINATE
 from swarmproof.new.commands import app as new_app
 from swarmproof.redaction import remember_process
 from swarmproof.redaction.streams import redact_streams
-from swarmproof.running.ending import Terminated, install_signal_handlers
-from swarmproof.running.memory import OUT_OF_MEMORY, check_memory, is_out_of_memory
+from swarmproof.runtime.ending import Terminated, install_signal_handlers
+from swarmproof.runtime.memory import OUT_OF_MEMORY, check_memory, is_out_of_memory
 from swarmproof.zoo.commands import app as zoo_app
 
 app = typer.Typer(
@@ -131,15 +131,15 @@ def _run_command(program: Callable[[], None]) -> None:
 def _mistakes() -> tuple[type[Exception], ...]:
     """The exceptions whose text is a sentence for the user."""
     from swarmproof.commands.trend import TrendError
-    from swarmproof.faults.proxy.toxics import ToxicMistake
     from swarmproof.faults.schedule import FaultMistake
+    from swarmproof.network.proxy.toxics import ToxicMistake
     from swarmproof.new.protocol import NewFilesError
     from swarmproof.plan.errors import PlanError
     from swarmproof.records.operations import HistoryError
     from swarmproof.records.run_directory import RunDirectoryError
     from swarmproof.report.gate import GateError
-    from swarmproof.running.control import ControlError
-    from swarmproof.targets.errors import TargetError
+    from swarmproof.runtime.control import ControlError
+    from swarmproof.runtime.errors import TargetError
 
     return (
         ControlError,

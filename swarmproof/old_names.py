@@ -15,6 +15,8 @@ import os
 import sys
 from importlib.machinery import ModuleSpec, PathFinder
 
+from swarmproof.moved_modules import MOVED
+
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -22,112 +24,6 @@ if TYPE_CHECKING:
     from typing import Any
 
 PACKAGES = frozenset({"users", "servers", "locustfiles", "protocols", "records", "plans"})
-
-#: Modules that are elsewhere than under `swarmproof.` and their old name.
-MOVED = {
-    "swarmproof.affected": "swarmproof.outages.affected",
-    "swarmproof.breakers": "swarmproof.report.breakers",
-    "swarmproof.console": "swarmproof.commands.console",
-    "swarmproof.control": "swarmproof.running.control",
-    "swarmproof.durations": "swarmproof.plan.durations",
-    "swarmproof.ending": "swarmproof.running.ending",
-    "swarmproof.faults.fitness": "swarmproof.faults.preconditions",
-    "swarmproof.faults.proxy.door": "swarmproof.faults.proxy.listener",
-    "swarmproof.final_reads": "swarmproof.running.final_reads",
-    "swarmproof.fleet.roll": "swarmproof.fleet.lost_workers",
-    "swarmproof.generator": "swarmproof.report.generator",
-    "swarmproof.history": "swarmproof.running.history",
-    "swarmproof.judge.appends": "swarmproof.judge.order.appends",
-    "swarmproof.judge.by_version": "swarmproof.judge.order.by_version",
-    "swarmproof.judge.durability": "swarmproof.judge.checks.durability",
-    "swarmproof.judge.explain": "swarmproof.judge.counterexamples.explain",
-    "swarmproof.judge.faulting": "swarmproof.judge.checks.faults",
-    "swarmproof.judge.limits": "swarmproof.judge.checks.limits",
-    "swarmproof.judge.lineage": "swarmproof.judge.order.lineage",
-    "swarmproof.judge.linearizability": "swarmproof.judge.order.linearizability",
-    "swarmproof.judge.protocol": "swarmproof.judge.checks.protocol",
-    "swarmproof.judge.search": "swarmproof.judge.order.search",
-    "swarmproof.judge.thresholds": "swarmproof.judge.checks.thresholds",
-    "swarmproof.judge.tombstones": "swarmproof.judge.order.tombstones",
-    "swarmproof.judge.zones": "swarmproof.judge.order.zones",
-    "swarmproof.judging": "swarmproof.report.outcome",
-    "swarmproof.leadership": "swarmproof.running.leadership",
-    "swarmproof.live": "swarmproof.running.live",
-    "swarmproof.load_hosts": "swarmproof.running.load_hosts",
-    "swarmproof.phases": "swarmproof.outages.phases",
-    "swarmproof.plan_errors": "swarmproof.plan.errors",
-    "swarmproof.plan_overrides": "swarmproof.plan.overrides",
-    "swarmproof.raft_commands": "swarmproof.commands.raft",
-    "swarmproof.remote": "swarmproof.commands.remote",
-    "swarmproof.run": "swarmproof.running.run",
-    "swarmproof.run_facts": "swarmproof.running.run_facts",
-    "swarmproof.several_runs": "swarmproof.commands.runs",
-    "swarmproof.supervisor": "swarmproof.running.supervisor",
-    "swarmproof.trend": "swarmproof.commands.trend",
-    "swarmproof.up": "swarmproof.commands.up",
-    "swarmproof.web_session": "swarmproof.running.web_session",
-    "swarmproof.whole_seconds": "swarmproof.outages.whole_seconds",
-    "users.arrivals": "swarmproof.load.timing.arrivals",
-    "users.breaker": "swarmproof.load.recording.breaker",
-    "users.call": "swarmproof.load.connections.call",
-    "users.client": "swarmproof.load.client",
-    "users.connection": "swarmproof.load.connections.connection",
-    "users.connection_life": "swarmproof.load.connections.base",
-    "users.due_sleep": "swarmproof.load.timing.due_sleep",
-    "users.due_timer": "swarmproof.load.timing.due_timer",
-    "users.engine": "swarmproof.load.engine",
-    "users.engine.columns": "swarmproof.load.engine.state",
-    "users.engine.descriptors": "swarmproof.load.engine.descriptors",
-    "users.engine.envelope": "swarmproof.users.envelope.engine",
-    "users.engine.exchange": "swarmproof.load.engine.connection",
-    "users.engine.exchange_life": "swarmproof.load.engine.lifecycle",
-    "users.engine.express": "swarmproof.load.engine.fast_path",
-    "users.engine.f00d": "swarmproof.users.f00d.engine",
-    "users.engine.framed": "swarmproof.users.framed",
-    "users.engine.life": "swarmproof.load.engine.lifecycle",
-    "users.engine.loop": "swarmproof.load.engine.loop",
-    "users.engine.readiness": "swarmproof.load.engine.readiness",
-    "users.engine.request": "swarmproof.load.engine.state",
-    "users.engine.stream": "swarmproof.load.engine.stream",
-    "users.engine.turns": "swarmproof.load.engine.turns",
-    "users.engine.websocket_echo": "swarmproof.users.websocket.echo_engine",
-    "users.engine.websocket_rpc": "swarmproof.users.websocket.rpc_engine",
-    "users.envelope": "swarmproof.users.envelope.user",
-    "users.etcd_kv": "swarmproof.users.kv.etcd",
-    "users.f00d": "swarmproof.users.f00d.user",
-    "users.f00d_metrics": "swarmproof.users.f00d.metrics",
-    "users.f00d_report": "swarmproof.users.f00d.report",
-    "users.failures": "swarmproof.load.recording.failures",
-    "users.kernel_times": "swarmproof.load.timing.kernel_times",
-    "users.kv_cluster": "swarmproof.users.kv.cluster",
-    "users.kv_keys": "swarmproof.users.kv.keys",
-    "users.kv_mix": "swarmproof.users.kv.mix",
-    "users.loop_watchers": "swarmproof.load.timing.loop_watchers",
-    "users.open_load": "swarmproof.load.timing.open_load",
-    "users.opening": "swarmproof.load.connections.opening",
-    "users.options": "swarmproof.load.options",
-    "users.pace": "swarmproof.load.timing.pace",
-    "users.payloads": "swarmproof.load.payloads",
-    "users.protocol_user": "swarmproof.load.user",
-    "users.raft_kv": "swarmproof.users.kv.raft",
-    "users.rate_shape": "swarmproof.load.timing.rate_shape",
-    "users.recording": "swarmproof.load.recording.requests",
-    "users.request_ids": "swarmproof.load.connections.request_ids",
-    "users.sending": "swarmproof.load.connections.base",
-    "users.session": "swarmproof.load.connections.session",
-    "users.sharing": "swarmproof.load.timing.sharing",
-    "users.statistics": "swarmproof.load.recording.statistics",
-    "users.strays": "swarmproof.load.connections.strays",
-    "users.tasks": "swarmproof.load.tasks",
-    "users.transport": "swarmproof.load.connections.transport",
-    "users.websocket": "swarmproof.users.websocket.user",
-    "users.websocket_echo": "swarmproof.users.websocket.echo",
-    "users.websocket_keepalive": "swarmproof.users.websocket.keepalive",
-    "users.websocket_performance": "swarmproof.users.websocket.performance",
-    "users.websocket_rpc": "swarmproof.users.websocket.rpc",
-    "users.websocket_security": "swarmproof.users.websocket.security",
-    "users.websocket_tools": "swarmproof.users.websocket.tools",
-}
 
 
 def new_name(name: str) -> str | None:
@@ -178,7 +74,7 @@ class OldNames:
 
         package, _, below = name.partition(".")
         if package == "swarmproof":
-            if PathFinder.find_spec(name, path) is not None:
+            if name not in MOVED and PathFinder.find_spec(name, path) is not None:
                 return None  # today's module of this name
         else:
             if below:

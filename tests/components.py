@@ -10,13 +10,13 @@ from typing import Any, NoReturn
 import pytest
 
 from swarmproof.disks.disk import why_unavailable
+from swarmproof.runtime.errors import TargetError, TargetNotStarted
+from swarmproof.systems.mysql.galera_programs import find_mariadb
+from swarmproof.systems.nats.target import find_nats
+from swarmproof.systems.postgres.programs import find_postgres
+from swarmproof.systems.rabbitmq.target import find_rabbitmq
+from swarmproof.systems.zookeeper.target import LIBRARY
 from swarmproof.targets.clocks import clock_library
-from swarmproof.targets.errors import TargetError, TargetNotStarted
-from swarmproof.targets.galera_programs import find_mariadb
-from swarmproof.targets.nats import find_nats
-from swarmproof.targets.postgres_programs import find_postgres
-from swarmproof.targets.rabbitmq import find_rabbitmq
-from swarmproof.targets.zookeeper import LIBRARY
 
 #: program -> the distribution package that has it (.ci/run and .ci/stores install these)
 PACKAGES = {

@@ -8,7 +8,7 @@ import pytest
 from scripts import reference
 from swarmproof.outages.costs import COLUMNS
 from swarmproof.plan.schema import built_in_plans, parse_plan
-from swarmproof.plan.target_tables import TABLES
+from swarmproof.targets.tables import TABLES
 from tests.processes import ROOT
 
 DOCUMENTS = sorted([ROOT / "README.md", ROOT / "CONTRIBUTING.md", *(ROOT / "docs").rglob("*.md")])

@@ -12,13 +12,13 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from swarmproof.protocols.kv import OK, PUT, KvReply, KvRequest
+from swarmproof.runtime.errors import TargetError
+from swarmproof.runtime.guard import Guard
+from swarmproof.runtime.ports import is_free
+from swarmproof.systems.raft.target import RaftTarget
 from swarmproof.targets.base import LOOPBACK, Surroundings
-from swarmproof.targets.errors import TargetError
-from swarmproof.targets.guard import Guard
 from swarmproof.targets.kv_client import KvConnection, KvUnavailable
-from swarmproof.targets.ports import is_free
-from swarmproof.targets.raft import RaftTarget
-from swarmproof.targets.raft_watch import Leadership
+from swarmproof.targets.leader_watch import Leadership
 
 NODES = 3
 FIRST_PORT = 9001  # other free ports when one of them is taken

@@ -21,10 +21,10 @@ from swarmproof.acceptance.envelope_client import REPLY_TIMEOUT_S, ClientResult,
 from swarmproof.acceptance.hostile_clients import HostileClients, HostileResult
 from swarmproof.protocols.envelope import Codec
 from swarmproof.protocols.host import name_problem
+from swarmproof.runtime.errors import TargetError
+from swarmproof.runtime.guard import Guard
+from swarmproof.systems.reference.target import ServerTarget
 from swarmproof.targets.base import LOOPBACK, Surroundings, accepts
-from swarmproof.targets.errors import TargetError
-from swarmproof.targets.guard import Guard
-from swarmproof.targets.servers import ServerTarget
 
 MAX_CLIENTS = 1000  # one thread each
 SERVER_MAX_CLIENTS = 100  # what the reference server accepts unless told otherwise

@@ -1,9 +1,5 @@
 """Released names that were moved or renamed. `swarmproof.old_names` does the same for whole modules.
 
-    adapters.py  released functions whose successors take other arguments
-    http.py      released names of the HTTP client, on top of today's parsers
-    table.py     each old name, and what it is called now
-
 A module with entries in the table ends with `keep_released_names(__name__)`. Type checkers do not see the aliases, so
 new code cannot come to depend on them.
 """

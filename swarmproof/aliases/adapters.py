@@ -52,13 +52,13 @@ def sentence_of(case: Any, finding: Any) -> str:
 
 
 def elements_in_all(events: Any) -> Any:
-    from swarmproof.judge.models import sets
+    from swarmproof.workloads.sets import checker as sets
 
     return _as_sum(sets.losses(events))
 
 
 def increments_in_all(events: Any) -> Any:
-    from swarmproof.judge.models import counter
+    from swarmproof.workloads.counter import checker as counter
 
     return _as_sum(counter.losses(events))
 

@@ -27,17 +27,17 @@ NAMES: Final[dict[str, Renamed]] = {
         "election_test_command": "commands.acceptance:election_test",
         "integration_test_command": "commands.acceptance:integration_test",
     },
-    "faults.proxy.link": {"ACCEPTS_PER_TURN": "faults.proxy.listener"},
-    "faults.proxy.listener": {"Door": ":Listener"},
-    "faults.proxy.pipeline": {
-        "BANDWIDTH_STEP_S": "faults.proxy.toxics.bandwidth:STEP_S",
-        "EXCHANGE_WITHIN_S": "faults.proxy.toxics.swap:WITHIN_S",
-        "PIECE_BYTES": "faults.proxy.toxics.corrupt",
+    "network.proxy.link": {"ACCEPTS_PER_TURN": "network.proxy.listener"},
+    "network.proxy.listener": {"Door": ":Listener"},
+    "network.proxy.pipeline": {
+        "BANDWIDTH_STEP_S": "network.proxy.toxics.bandwidth:STEP_S",
+        "EXCHANGE_WITHIN_S": "network.proxy.toxics.swap:WITHIN_S",
+        "PIECE_BYTES": "network.proxy.toxics.corrupt",
     },
-    "faults.proxy.toxics": {
-        "MAX_BYTES": "faults.proxy.toxics.values",
-        "MAX_LATENCY_S": "faults.proxy.toxics.latency",
-        "MID_REPLY": "faults.proxy.toxics.reset",
+    "network.proxy.toxics": {
+        "MAX_BYTES": "network.proxy.toxics.values",
+        "MAX_LATENCY_S": "network.proxy.toxics.latency",
+        "MID_REPLY": "network.proxy.toxics.reset",
     },
     "faults.storage": _in(
         "faults.damage",
@@ -57,8 +57,8 @@ NAMES: Final[dict[str, Renamed]] = {
         **_in("judge.counterexamples.sentences", "MAX_VALUE_CHARS shown"),
         "sentence_of": _ADAPTERS,
     },
-    "judge.models.counter": {"in_all": f"{_ADAPTERS}:increments_in_all"},
-    "judge.models.sets": {"in_all": f"{_ADAPTERS}:elements_in_all"},
+    "workloads.counter.checker": {"in_all": f"{_ADAPTERS}:increments_in_all"},
+    "workloads.sets.checker": {"in_all": f"{_ADAPTERS}:elements_in_all"},
     "judge.order.lineage": _in("judge.findings", "APPLIED_TWICE DISAGREEING Finding"),
     "judge.remaining": {
         "FAIR_CHANCE_NS": "judge.checks.write_liveness",
@@ -74,7 +74,7 @@ NAMES: Final[dict[str, Renamed]] = {
     "load.payloads": {"Place": ":Cursor", "shared_place": ":shared_cursor"},
     "load.recording.breaker": {"forget_the_last_run": "load.recording.breakers"},
     "plan": {
-        **_in("plan.target_tables", "Duration Port"),
+        **_in("targets.tables", "Duration Port"),
         **_in("plan.fault_table", "FAULT_OPTIONS Text"),
         **_in("plan.load_tables", "Option Rate"),
     },
@@ -87,8 +87,8 @@ NAMES: Final[dict[str, Renamed]] = {
     },
     "servers.metrics": {"metrics_door": ":serve_metrics_port"},
     "servers.worker_metrics": {"WorkersDoor": ":WorkersMetrics"},
-    "targets.etcd": {"VERSION_WITHIN_S": "targets.versions:ANSWER_WITHIN_S"},
-    "targets.links": {"LinkBoard": ":LinkControl"},
+    "systems.etcd.target": {"VERSION_WITHIN_S": "runtime.versions:ANSWER_WITHIN_S"},
+    "network.links": {"LinkBoard": ":LinkControl"},
     "users.envelope.engine": _engine("Envelope"),
     "users.f00d.engine": _engine("F00D"),
     "users.framed": {"FramedExchange": ":FramedEngineConnection"},
@@ -98,8 +98,8 @@ NAMES: Final[dict[str, Renamed]] = {
     "users.http.reader": {"ID_PLACE": "aliases.http"},
     "users.http.reports": {"Report": "aliases.http"},
     "users.store.first_contact": {"LISTENS_WITHIN_S": "stores.housekeeping"},
-    "users.store.workloads.queue": {
-        **_in("users.store.draining", "EMPTY_FOR_S EMPTY_WITHIN_S RECEIVERS"),
+    "workloads.queue.tasks": {
+        **_in("workloads.queue.final_read", "EMPTY_FOR_S EMPTY_WITHIN_S RECEIVERS"),
         "LOOK_AGAIN_S": "users.kv.final_reads",
     },
     "users.websocket.echo": {"CompressedEchoExchange": ":CompressedEchoEngineConnection"},

@@ -111,7 +111,7 @@ def _ports(text: str | None) -> list[int] | None:
         return None
     words = text.split(",")
     if len(words) != 3 or not all(word.strip().isdecimal() and 0 < int(word) < 65536 for word in words):
-        from swarmproof.targets.errors import TargetError
+        from swarmproof.runtime.errors import TargetError
 
         raise TargetError(f"--ports {text} must be three ports, such as 9001,9002,9003")
     return [int(word) for word in words]

@@ -23,10 +23,10 @@ def clean(
     Example: `swarmproof clean --host postgres://app@n1,n2,n3/orders`
     """
     from swarmproof.protocols.host import BadHost
+    from swarmproof.runtime.errors import TargetError
     from swarmproof.stores.address import PASSWORD_VARIABLE
     from swarmproof.stores.housekeeping import ClusterError, Housekeeper
     from swarmproof.stores.run_notes import RunNote, is_mark
-    from swarmproof.targets.errors import TargetError
 
     if run is not None and not is_mark(run):
         raise TargetError("--run takes the eight hex digits that the run's preflight printed")

@@ -13,7 +13,7 @@ def faults() -> None:
     Example: `swarmproof faults`
     """
     from swarmproof.faults.catalogue import CATALOGUE
-    from swarmproof.faults.proxy.toxics import TOXICS
+    from swarmproof.network.proxy.toxics import TOXICS
 
     width = max(map(len, CATALOGUE))
     for name, kind in CATALOGUE.items():
@@ -44,6 +44,6 @@ def proxy(
 
     Example: `swarmproof proxy --listen 127.0.0.1:9100 --upstream 127.0.0.1:9000 --toxic latency=50ms±10ms`
     """
-    from swarmproof.faults.proxy.alone import serve_alone
+    from swarmproof.network.proxy.alone import serve_alone
 
     raise typer.Exit(serve_alone(listen, upstream, toxics or [], say))

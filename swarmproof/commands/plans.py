@@ -17,8 +17,8 @@ class RunCommand(typer.core.TyperCommand):
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
         if {"-h", "--help"} & set(args) or not (args or Path("locust.conf").is_file()):
             return super().parse_args(ctx, args)
-        from swarmproof.commands.console import Printer
         from swarmproof.commands.run_arguments import read_arguments
+        from swarmproof.report.printer import Printer
 
         answer = read_arguments(args, self.value_counts())
         for sentence in dict.fromkeys(answer.warnings):

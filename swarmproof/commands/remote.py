@@ -8,9 +8,9 @@ from rich.console import Group
 from rich.live import Live
 from rich.text import Text
 
-from swarmproof.commands.console import Printer, targets_table
 from swarmproof.exit_codes import EXIT_UNKNOWN, EXIT_VALID
-from swarmproof.running.control import ControlError, Reply, ask, find_run
+from swarmproof.report.printer import Printer, targets_table
+from swarmproof.runtime.control import ControlError, Reply, ask, find_run
 
 REFRESH_S = 1.0
 STOPPED_WITHIN_S = 60.0

@@ -32,9 +32,9 @@ def check(
 
     Example: `swarmproof check runs/latest`, `swarmproof check history.jsonl --claims sequential`
     """
-    from swarmproof.commands.console import Printer
     from swarmproof.judge.claims import ANY_CLAIMS
     from swarmproof.report.outcome import check_path
+    from swarmproof.report.printer import Printer
     from swarmproof.report.progress_bar import progress_bar
 
     claim = next((one for one in ANY_CLAIMS if claims is not None and one == claims.replace("-", " ")), None)
@@ -60,8 +60,8 @@ def report(
 
     Example: `swarmproof report runs/latest`, `swarmproof report runs/*-demo --html trend.html`
     """
-    from swarmproof.commands.console import Printer
     from swarmproof.commands.runs import report_runs
+    from swarmproof.report.printer import Printer
     from swarmproof.report.progress_bar import progress_bar
 
     printer = Printer()
@@ -87,8 +87,8 @@ def compare(
 
     Example: `swarmproof compare runs/20260101-120000-demo runs/latest --html compare.html --fail-if 'p99 > +10%'`
     """
-    from swarmproof.commands.console import Printer
     from swarmproof.commands.runs import compare_runs
+    from swarmproof.report.printer import Printer
     from swarmproof.report.progress_bar import progress_bar
 
     limits = fail_if or []

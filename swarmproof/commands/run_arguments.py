@@ -4,9 +4,9 @@ import os
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from swarmproof.fleet.argument_check import check_arguments
-from swarmproof.fleet.locust_arguments import SCRIPT_FIRST, SHARED, Answer, Question
-from swarmproof.fleet.scenarios import find_locustfiles, is_built_in
+from swarmproof.launcher.argument_check import check_arguments
+from swarmproof.launcher.locust_arguments import SCRIPT_FIRST, SHARED, Answer, Question
+from swarmproof.launcher.scenarios import find_locustfiles, is_built_in
 from swarmproof.plan.errors import PlanError
 from swarmproof.plan.for_locustfile import LOCUSTFILE_SUFFIX, text_for_locustfile
 from swarmproof.plan.schema import Plan, built_in_plans, load_plan, parse_plan

@@ -5,7 +5,6 @@ import os
 from collections.abc import Sequence
 from pathlib import Path
 
-from swarmproof.commands.console import Printer
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError, write_atomically
 from swarmproof.report import print_report
 from swarmproof.report.comparing import compare
@@ -14,6 +13,7 @@ from swarmproof.report.gate import exit_code, judge_changes, read_change
 from swarmproof.report.lines import labelled
 from swarmproof.report.markdown import comparison_markdown, run_markdown
 from swarmproof.report.outcome import write_reports
+from swarmproof.report.printer import Printer
 from swarmproof.report.several_html import comparison_page, trend_page
 from swarmproof.report.several_text import comparison_lines, trend_lines
 from swarmproof.report.trend_of_runs import trend_of

@@ -3,14 +3,14 @@
 from collections.abc import Sequence
 from pathlib import Path
 
-from swarmproof.commands.console import Printer, targets_table
 from swarmproof.exit_codes import EXIT_VALID
 from swarmproof.plan.errors import PlanError
-from swarmproof.plan.target_tables import ClusterTable, DataTable, TargetTable
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.running.ending import Terminated, undisturbed
+from swarmproof.report.printer import Printer, targets_table
+from swarmproof.running.building import EVERYTHING, table_for
 from swarmproof.running.supervisor import Supervisor
-from swarmproof.targets.building import EVERYTHING, table_for
+from swarmproof.runtime.ending import Terminated, undisturbed
+from swarmproof.targets.tables import ClusterTable, DataTable, TargetTable
 
 LOOK_AT_SIGNALS_S = 1.0
 

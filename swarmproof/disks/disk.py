@@ -26,8 +26,8 @@ from pathlib import Path
 from typing import Any, Literal, NoReturn
 
 from swarmproof.disks.program import DiskError, disk_program
-from swarmproof.targets.guard import Guard
-from swarmproof.targets.tree import ProcessTree
+from swarmproof.runtime.guard import Guard
+from swarmproof.runtime.tree import ProcessTree
 
 __all__ = ["Counts", "Disk", "DiskError", "Lost", "why_unavailable"]
 

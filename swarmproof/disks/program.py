@@ -6,8 +6,8 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from swarmproof.targets.compiled import compiled
-from swarmproof.targets.errors import TargetError
+from swarmproof.runtime.compiled import compiled
+from swarmproof.runtime.errors import TargetError
 
 SOURCE = Path(__file__).with_name("source")
 FLAGS = ("-std=gnu11", "-O2", "-Wall", "-Wextra", "-pthread")

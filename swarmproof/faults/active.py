@@ -13,13 +13,13 @@ from typing import Any
 from swarmproof.faults.fault import Fault, NoEffect, Strike
 from swarmproof.faults.probe import Probe
 from swarmproof.faults.triggers import await_commits
-from swarmproof.plan.durations import show_s
 from swarmproof.records.faults import FaultRecord
-from swarmproof.running.memory import OUT_OF_MEMORY, join, start_or_run
+from swarmproof.records.periods import show_s
+from swarmproof.runtime.errors import TargetError
+from swarmproof.runtime.memory import OUT_OF_MEMORY, join, start_or_run
 from swarmproof.targets.base import Member
 from swarmproof.targets.cluster import ClusterMember, ClusterTarget
-from swarmproof.targets.errors import TargetError
-from swarmproof.targets.raft_watch import RaftWatch
+from swarmproof.targets.leader_watch import RaftWatch
 
 LOOK_AGAIN_S = 0.005
 # A healed cluster whose old leader still leads after this much has not elected another one, and will not.

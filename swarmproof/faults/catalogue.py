@@ -11,8 +11,8 @@ from swarmproof.faults.network import Disconnect, Partition, PartitionIn, Partit
 from swarmproof.faults.power import Power
 from swarmproof.faults.processes import Kill, KillCompacting, Pause, Term
 from swarmproof.faults.sequences import KillDuringElection, RollingKill
-from swarmproof.faults.services import F00dMode, RpcErrors
 from swarmproof.faults.storage import DiskFull, IoError, SlowFsync
+from swarmproof.systems.reference.faults import F00dMode, RpcErrors
 
 CATALOGUE: Final[Mapping[str, Fault]] = {
     fault.name: fault

@@ -5,7 +5,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import ClassVar, Final
 
 from swarmproof.faults.fault import Fault, NoEffect, Strike, names_of, not_running
-from swarmproof.plan.durations import parse_duration_s, show_s
+from swarmproof.records.periods import parse_duration_s, show_s
 from swarmproof.targets.base import Member
 from swarmproof.targets.clocks import NodeClock
 

@@ -11,11 +11,11 @@ from pathlib import Path
 from typing import ClassVar, Final
 
 from swarmproof.faults.fault import Fault, NoEffect, Strike
-from swarmproof.plan.durations import show_s
+from swarmproof.records.periods import show_s
+from swarmproof.runtime.errors import TargetError
+from swarmproof.runtime.guard import Guard
+from swarmproof.runtime.process import ChildProcess
 from swarmproof.targets.base import Member
-from swarmproof.targets.errors import TargetError
-from swarmproof.targets.guard import Guard
-from swarmproof.targets.process import ChildProcess
 
 COMMAND: Final = "command"
 #: Over ssh, and with a service that takes its time to stop.

@@ -5,8 +5,8 @@ import time
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from swarmproof.faults.fault import NoEffect, Strike
-from swarmproof.plan.durations import parse_duration_s, show_s
-from swarmproof.targets.links import OTHERS, Counters, LinkControl, link_name
+from swarmproof.network.links import OTHERS, Counters, LinkControl, link_name
+from swarmproof.records.periods import parse_duration_s, show_s
 
 Toxics = Mapping[str, Sequence[str]]
 MAX_CUT_S = 60.0

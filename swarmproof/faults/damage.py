@@ -16,10 +16,10 @@ from pathlib import Path
 from typing import ClassVar, Final
 
 from swarmproof.faults.fault import WITH_DATA, Fault, NoEffect, Strike, has_caught_up, signal_to
-from swarmproof.plan.durations import show_s
+from swarmproof.records.periods import show_s
+from swarmproof.runtime.errors import TargetError
+from swarmproof.runtime.process import KILL_WITHIN_S, State
 from swarmproof.targets.base import Member
-from swarmproof.targets.errors import TargetError
-from swarmproof.targets.process import KILL_WITHIN_S, State
 
 SAVED_SUFFIX: Final = ".before-damage"
 MAX_CUT_BYTES: Final = 1 << 40

@@ -28,12 +28,12 @@ from swarmproof.faults.selection import (
     split_target,
 )
 from swarmproof.faults.triggers import Moment, NotReached
-from swarmproof.plan.durations import show_s
+from swarmproof.network.links import LinkControl
 from swarmproof.records.faults import FaultRecord
-from swarmproof.running.memory import OUT_OF_MEMORY
+from swarmproof.records.periods import show_s
+from swarmproof.runtime.memory import OUT_OF_MEMORY
+from swarmproof.runtime.process import ChildProcess
 from swarmproof.targets.base import Target
-from swarmproof.targets.links import LinkControl
-from swarmproof.targets.process import ChildProcess
 
 LOOK_AGAIN_S = 0.02
 # A live request does not wait for ever for a leader to kill.

@@ -13,13 +13,13 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final
 from swarmproof.aliases import keep_released_names
 from swarmproof.disks.disk import Disk
 from swarmproof.faults.selection import Choice
+from swarmproof.network.links import CLIENTS, PEERS, LinkControl
 from swarmproof.protocols.kv import GET, KvRequest
+from swarmproof.runtime.ports import is_free
 from swarmproof.targets.base import Member, Target
 from swarmproof.targets.cluster import ClusterMember
 from swarmproof.targets.disks import Names
 from swarmproof.targets.kv_client import KvUnavailable
-from swarmproof.targets.links import CLIENTS, PEERS, LinkControl
-from swarmproof.targets.ports import is_free
 
 if TYPE_CHECKING:
     from swarmproof.faults.commands import Commands

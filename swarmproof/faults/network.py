@@ -20,10 +20,10 @@ from swarmproof.faults.fault import (
     default_links,
     names_of,
 )
-from swarmproof.faults.proxy.toxics import Toxic, hits_of, is_silent, needs_frames, parse_toxic
+from swarmproof.network.links import CLIENTS, OTHERS, Counters, link_name
+from swarmproof.network.proxy.toxics import Toxic, hits_of, is_silent, needs_frames, parse_toxic
+from swarmproof.runtime.errors import TargetError
 from swarmproof.targets.base import Member
-from swarmproof.targets.errors import TargetError
-from swarmproof.targets.links import CLIENTS, OTHERS, Counters, link_name
 
 SILENT_FOR_S = 0.3
 # A share of what passes, or an amount of bytes, takes its time to be met.

@@ -14,9 +14,9 @@ from typing import ClassVar, Final
 from swarmproof.disks.disk import Disk, Lost
 from swarmproof.faults.fault import WITH_DATA, NoEffect, Strike, disk_of, names_of, not_running
 from swarmproof.faults.processes import EndsTheProcess
-from swarmproof.plan.durations import show_s
+from swarmproof.records.periods import show_s
+from swarmproof.runtime.process import KILL_WITHIN_S
 from swarmproof.targets.disks import JOURNAL, STRICT, Names
-from swarmproof.targets.process import KILL_WITHIN_S
 
 POWER: Final = "power"
 # A disk without power: whoever waits for a sync is killed meanwhile.

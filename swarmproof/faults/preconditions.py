@@ -16,14 +16,14 @@ from swarmproof.faults.fault import (
     WITH_PEER_LINKS,
     default_links,
 )
-from swarmproof.faults.proxy.toxics import merge_toxics, needs_frames
 from swarmproof.faults.schedule import FaultMistake, FaultSpec
 from swarmproof.faults.selection import CLUSTER_SELECTORS, find_member, split_target
+from swarmproof.network.links import CLIENTS, LinkControl
+from swarmproof.network.proxy.toxics import merge_toxics, needs_frames
 from swarmproof.targets.base import Target
 from swarmproof.targets.clocks import why_out_of_reach
 from swarmproof.targets.cluster import ClusterTarget
 from swarmproof.targets.disks import JOURNAL, STRICT, Names
-from swarmproof.targets.links import CLIENTS, LinkControl
 
 # Kinds of target that tell how far their log is ahead of what is committed.
 WITH_IN_FLIGHT = ("raft",)

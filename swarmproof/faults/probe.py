@@ -10,8 +10,8 @@ import threading
 import time
 from collections.abc import Callable
 
+from swarmproof.faults.probe_history import PROBE_CLIENT, SupervisorHistory
 from swarmproof.protocols.kv import OK, PUT, KvRequest
-from swarmproof.running.history import PROBE_CLIENT, SupervisorHistory
 from swarmproof.targets.cluster import ClusterTarget
 from swarmproof.targets.kv_client import write_somewhere
 

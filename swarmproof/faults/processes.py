@@ -4,13 +4,13 @@ import signal
 from collections.abc import Callable, Mapping, Sequence
 from typing import ClassVar
 
-from swarmproof.faults.compaction import COMPACTS_WITHIN_S, wait_for_compaction
 from swarmproof.faults.cuts import cut_off_first, read_cut_s
 from swarmproof.faults.fault import PEER_LINKS, Fault, NoEffect, Strike, names_of, not_running, signal_to
 from swarmproof.faults.survivors import survives
-from swarmproof.plan.durations import show_s
+from swarmproof.records.periods import show_s
+from swarmproof.runtime.process import KILL_WITHIN_S, State
+from swarmproof.systems.pysyncobj.compaction import COMPACTS_WITHIN_S, wait_for_compaction
 from swarmproof.targets.base import Member
-from swarmproof.targets.process import KILL_WITHIN_S, State
 
 
 class Signal(Fault):

@@ -12,9 +12,9 @@ from typing import NamedTuple
 from swarmproof.faults.catalogue import CATALOGUE, TARGET_FORMS
 from swarmproof.faults.commands import COMMAND
 from swarmproof.faults.fault import CLIENT_LINKS, PEER_LINKS
-from swarmproof.faults.proxy.toxics import TOXICS, ToxicMistake, merge_toxics
 from swarmproof.faults.selection import CLUSTER_SELECTORS, normal_target, split_target
-from swarmproof.plan.durations import parse_duration_s, parse_period_s, show_s
+from swarmproof.network.proxy.toxics import TOXICS, ToxicMistake, merge_toxics
+from swarmproof.records.periods import parse_duration_s, parse_period_s, show_s
 
 # A period of 1 ms over a day is a mistake, not a plan.
 MAX_SCHEDULED = 10_000

@@ -5,9 +5,9 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
+from swarmproof.runtime.errors import NoSuchTarget
 from swarmproof.targets.base import Member, Target, member_named
 from swarmproof.targets.cluster import ClusterTarget
-from swarmproof.targets.errors import NoSuchTarget
 
 _NODE = re.compile(r"(?:node\s*|n)?(\d+)")
 _OF_A_CLUSTER = re.compile(r"(leader|follower|majority|halves|bridge|all|(?:node\s*|n)?\d+) of (\S+)", re.IGNORECASE)

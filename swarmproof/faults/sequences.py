@@ -10,9 +10,9 @@ from typing import ClassVar
 
 from swarmproof.faults.fault import CLUSTER_KINDS, Fault, NoEffect, Strike, signal_to
 from swarmproof.faults.selection import Choice, NotNow
+from swarmproof.runtime.process import KILL_WITHIN_S, State
 from swarmproof.targets.base import Member
 from swarmproof.targets.cluster import ClusterMember, ClusterTarget
-from swarmproof.targets.process import KILL_WITHIN_S, State
 
 LOOK_AGAIN_S = 0.005
 BACK_WITHIN_S = 30.0

@@ -12,12 +12,12 @@ from typing import ClassVar, Final
 from swarmproof.aliases import keep_released_names
 from swarmproof.disks.disk import Disk
 from swarmproof.faults.fault import WITH_DATA, Fault, NoEffect, Strike, has_caught_up, names_of, not_running
-from swarmproof.plan.durations import parse_duration_s, show_s
+from swarmproof.records.periods import parse_duration_s, show_s
+from swarmproof.runtime.process import State
+from swarmproof.systems.raft.target import DISK_FAULTS_NAME
 from swarmproof.targets.base import Member
 from swarmproof.targets.cluster import ClusterMember
 from swarmproof.targets.disks import JOURNAL, Names, settle_disks
-from swarmproof.targets.process import State
-from swarmproof.targets.raft import DISK_FAULTS_NAME
 
 DEFAULT_DELAY: Final = "200ms"
 MAX_DELAY_S: Final = 3600.0

@@ -4,8 +4,8 @@ from contextlib import suppress
 
 import psutil
 
+from swarmproof.systems.command.target import CommandMember
 from swarmproof.targets.base import Member, accepts
-from swarmproof.targets.command import CommandMember
 
 
 def survives(victim: Member) -> bool:

@@ -6,8 +6,8 @@ import time
 from collections.abc import Callable, Sequence
 
 from swarmproof.faults.schedule import FaultSpec
-from swarmproof.plan.durations import show_s
 from swarmproof.protocols.kv import KvStatus
+from swarmproof.records.periods import show_s
 from swarmproof.targets.base import Target
 from swarmproof.targets.cluster import ClusterTarget
 

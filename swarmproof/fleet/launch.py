@@ -4,9 +4,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
+from swarmproof.runtime.errors import TargetError
+from swarmproof.runtime.ports import is_free
 from swarmproof.targets.base import LOOPBACK
-from swarmproof.targets.errors import TargetError
-from swarmproof.targets.ports import is_free
 
 #: Locust's own default, so that `locust --worker` needs no port.
 MASTER_PORT: Final = 5557

@@ -32,7 +32,7 @@ from swarmproof.records.run_directory import (
 )
 from swarmproof.records.violations import Violation, read_violations
 from swarmproof.report.failures import Failure, errors_of, failures_of
-from swarmproof.running.control import ControlError, Reply, ask
+from swarmproof.runtime.control import ControlError, Reply, ask
 
 T = TypeVar("T")
 

@@ -13,7 +13,7 @@ import gevent
 from locust import FastHttpUser, HttpUser
 from locust.runners import WorkerRunner
 
-from swarmproof.fleet.linked_hosts import port_of, through_links
+from swarmproof.network.linked_hosts import port_of, through_links
 from swarmproof.own_options import PREFIX
 
 #: Options of a plan, and of `swarmproof run`, that our users bring with them.

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 
 from swarmproof.records.operations import HistoryError
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory
-from swarmproof.targets.own_python import own_environment, own_program
+from swarmproof.runtime.own_python import own_environment, own_program
 
 logger = logging.getLogger(__name__)
 
@@ -44,8 +44,8 @@ def read_and_judge(environment: Any, run: RunDirectory) -> Judged | None:
 
 
 def _judge() -> None:
-    from swarmproof.commands.console import Printer
     from swarmproof.report.outcome import judge_and_report
+    from swarmproof.report.printer import Printer
 
     sys.exit(judge_and_report(RunDirectory(Path(sys.argv[1])), Printer(quiet=False)))
 

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Any, Final
 
-from swarmproof.fleet.linked_hosts import port_of
+from swarmproof.network.linked_hosts import port_of
 
 CONNECT_WITHIN_S: Final = 1.0
 ADVICE: Final = "start the workers on the master's machine, or load an address that they can reach"

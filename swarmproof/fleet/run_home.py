@@ -12,7 +12,7 @@ from typing import Any
 from swarmproof.fleet.load_facts import scenario_of
 from swarmproof.own_options import own_option
 from swarmproof.records.run_directory import CONTROL_SOCKET, RunDirectory, RunDirectoryError
-from swarmproof.running.control import ControlError, ask
+from swarmproof.runtime.control import ControlError, ask
 
 _TOKEN = ".token"
 

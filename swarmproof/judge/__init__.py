@@ -2,30 +2,6 @@
 
 A history becomes a verdict in this order:
 
-    history.py          the operations as columns: one numpy array per field, values replaced by numbers
-    run_events.py       what a run did with more than single keys, as the judges of the models take it
-    case.py             everything else that a run left behind and the judge needs, read once
-    order/              is there an order of the operations that explains every reply?
-    claims.py           what a store can promise, and which checks establish it
-    read_back.py        how far the final reads got: late and unread nodes
-    lost_writes.py      which acknowledged writes does a final read lack without excuse?
-    stale_reads.py      which reads showed what had been replaced, and for how long it had been?
-    unwritten_values.py which keys were read with what nobody had written?
-    findings.py         what can be held against a history: every kind of finding, by name
-    checks/             one file for each check: a question about the case, and its answer
-    counterexamples/    from a finding to the few operations that prove it, and one sentence
-    gaps.py             what is missing from a run's records makes "invalid" unknown
-    verdict.py          what the judge says: three values, one per check, and the worst of them for the run
-    judging.py          runs all checks on a run directory, or on a bare history
-    foreign/            histories that others recorded: their formats
-    transactions/       which isolation level a history of transactions is compatible with
-    models/             queues, sets, counters, locks, banks: one question to each
-    loss_counts.py      what their searches for lost writes have in common: final reads, counts, verdict
-    workloads.py        all checks of one workload, for runs and files alike
-    exports.py          a run as one file of JSON lines, and the verdict on that file
-    files.py            from a history in a file, whoever recorded it, to a verdict
-    remaining.py        four checks by their names of release 0.1.0
-
 >>> from swarmproof.judge import judge
 >>> judge("runs/latest").verdict
 'valid'

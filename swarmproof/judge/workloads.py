@@ -10,7 +10,6 @@ import numpy as np
 from swarmproof.judge.claims import LINEARIZABLE, NO_LOST_WRITES, SEQUENTIAL
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.loss_counts import Losses, end_ns
-from swarmproof.judge.models import bank, counter, lock, long_fork, lost_registers, lost_transfers, queue, sets
 from swarmproof.judge.models.answers import judged_apart, with_keys
 from swarmproof.judge.transactions import check as isolation
 from swarmproof.judge.transactions import lost_appends
@@ -20,6 +19,14 @@ from swarmproof.judge.transactions.levels import LEVELS, SERIALIZABLE
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined
 from swarmproof.records.events import BANK, COUNTER, LOCK, LONG_FORK, QUEUE, RW_REGISTER, SET
 from swarmproof.records.operations import OK
+from swarmproof.workloads.bank import checker as bank
+from swarmproof.workloads.bank import losses as lost_transfers
+from swarmproof.workloads.counter import checker as counter
+from swarmproof.workloads.lock import checker as lock
+from swarmproof.workloads.long_fork import checker as long_fork
+from swarmproof.workloads.queue import checker as queue
+from swarmproof.workloads.registers import losses as lost_registers
+from swarmproof.workloads.sets import checker as sets
 
 
 @dataclass(frozen=True, slots=True)

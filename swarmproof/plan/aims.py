@@ -10,9 +10,9 @@ from swarmproof.faults.preconditions import Victim, check_fit, needed_disk, need
 from swarmproof.faults.schedule import FaultMistake
 from swarmproof.faults.selection import CLUSTER_SELECTORS, full_name, split_target
 from swarmproof.plan.fault_table import FaultTable
-from swarmproof.plan.target_tables import ClusterTable, CommandTable, TargetTable
 from swarmproof.targets.cluster import node_names
 from swarmproof.targets.disks import STRICT, Names
+from swarmproof.targets.tables import ClusterTable, CommandTable, TargetTable
 
 
 class Aims:

@@ -6,8 +6,8 @@ from pydantic import BaseModel, BeforeValidator, Field, field_validator, model_v
 
 from swarmproof.faults.commands import COMMAND
 from swarmproof.faults.schedule import FaultSpec, check_kind, fault_spec
-from swarmproof.plan.durations import parse_period_s
-from swarmproof.plan.target_tables import STRICT, Duration
+from swarmproof.records.periods import parse_period_s
+from swarmproof.targets.tables import STRICT, Duration
 
 # Keys of a [[fault]] that only some kinds have; the catalogue says which.
 FAULT_OPTIONS = (

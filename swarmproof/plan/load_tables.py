@@ -4,8 +4,8 @@ from typing import Annotated, Literal
 
 from pydantic import BaseModel, BeforeValidator, Field, model_validator
 
-from swarmproof.plan.durations import parse_load_rate
-from swarmproof.plan.target_tables import STRICT, Duration, PathText
+from swarmproof.records.periods import parse_load_rate
+from swarmproof.targets.tables import STRICT, Duration, PathText
 
 Rate = Annotated[str, BeforeValidator(parse_load_rate)]
 Option = PathText | int | float | bool | list[PathText | int | float | bool]

@@ -9,10 +9,10 @@ from swarmproof.faults.schedule import FaultMistake, parse_fault
 from swarmproof.fleet.option_words import read_options
 from swarmproof.judge.checks.limits import ThresholdError, split_limit
 from swarmproof.judge.claims import ANY_CLAIMS
-from swarmproof.plan.durations import parse_duration_s, parse_load_rate
 from swarmproof.plan.errors import PlanError
 from swarmproof.plan.fault_table import FaultTable
 from swarmproof.plan.schema import Plan
+from swarmproof.records.periods import parse_duration_s, parse_load_rate
 
 T = TypeVar("T")
 

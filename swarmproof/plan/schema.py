@@ -20,7 +20,12 @@ from swarmproof.plan.errors import PlanError, sentence_for
 from swarmproof.plan.fault_table import FaultTable
 from swarmproof.plan.for_locustfile import LOCUSTFILE_SUFFIX, text_for_locustfile
 from swarmproof.plan.load_tables import LoadTable, StageTable
-from swarmproof.plan.target_tables import (  # noqa: F401  programs import the tables from here
+from swarmproof.plan.text import read_plan_text
+from swarmproof.plan.toml import parse_toml
+from swarmproof.plan.variables import with_variables
+from swarmproof.redaction import remember
+from swarmproof.targets.cluster import NODE_COUNTS
+from swarmproof.targets.tables import (  # noqa: F401  programs import the tables from here
     STRICT,
     TABLES,
     ClusterTable,
@@ -39,11 +44,6 @@ from swarmproof.plan.target_tables import (  # noqa: F401  programs import the t
     TargetTable,
     ZooKeeperTable,
 )
-from swarmproof.plan.text import read_plan_text
-from swarmproof.plan.toml import parse_toml
-from swarmproof.plan.variables import with_variables
-from swarmproof.redaction import remember
-from swarmproof.targets.cluster import NODE_COUNTS
 
 BUILT_IN_PACKAGE = "swarmproof.plans"
 SUFFIX = ".toml"

@@ -5,11 +5,11 @@ from collections.abc import Sequence
 
 from swarmproof.faults.schedule import FaultSpec, ScheduledFault
 from swarmproof.judge.checks.limits import RECOVERY, read_limit
-from swarmproof.plan.durations import show_s
 from swarmproof.plan.schema import Plan
-from swarmproof.plan.target_tables import ClusterTable
-from swarmproof.targets.errors import TargetNotStarted
-from swarmproof.targets.etcd import STALE_AFTER_PAUSE_PAGE, fixed_for_pauses, installed
+from swarmproof.records.periods import show_s
+from swarmproof.runtime.errors import TargetNotStarted
+from swarmproof.systems.etcd.target import STALE_AFTER_PAUSE_PAGE, fixed_for_pauses, installed
+from swarmproof.targets.tables import ClusterTable
 
 #: What a process has open beside the connections of its users: its modules, records and watchers.
 OTHER_DESCRIPTORS = 32

@@ -2,12 +2,6 @@
 
 A secret is recognised by its position (`--password X`, `?token=X`), and by its value once `remember` has seen it in an
 input. Redact a text before you shorten, escape or encode it.
-
-data.py      secrets in command lines, plans and other nested data
-known.py     the secret values that this process knows, and the redaction of a text
-names.py     which names and values indicate a secret
-patterns.py  finds secrets in a text by their position
-streams.py   redacts the standard streams and the log of a process
 """
 
 from swarmproof.redaction.data import redact_data, remember, remember_process

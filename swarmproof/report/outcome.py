@@ -6,7 +6,6 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import cast
 
-from swarmproof.commands.console import Printer
 from swarmproof.exit_codes import EXIT_HARNESS, EXIT_INVALID
 from swarmproof.judge import Verdict, judge
 from swarmproof.judge.claims import AnyClaim, why_uncheckable
@@ -25,6 +24,7 @@ from swarmproof.records.run_directory import (
     write_atomically,
 )
 from swarmproof.report.lines import because_lines, check_lines, closing_lines, explanation_lines
+from swarmproof.report.printer import Printer
 from swarmproof.report.result import result_of
 
 EXPORT_NAME = "history.jsonl"

@@ -7,9 +7,9 @@ from typing import Final
 
 from rich.progress import Progress
 
-from swarmproof.commands.console import Printer
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.steps import observer
+from swarmproof.report.printer import Printer
 
 #: Fewer latencies than this are reported within seconds.
 LONG_BYTES: Final = 10_000_000

@@ -2,10 +2,10 @@
 
 from collections.abc import Sequence
 
-from swarmproof.commands.console import Printer
 from swarmproof.faults.schedule import FaultSpec, ScheduledFault
-from swarmproof.plan.durations import show_s
 from swarmproof.plan.schema import Plan
+from swarmproof.records.periods import show_s
+from swarmproof.report.printer import Printer
 
 
 def print_schedule(plan: Plan, schedule: Sequence[ScheduledFault], printer: Printer) -> None:

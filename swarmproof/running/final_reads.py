@@ -8,14 +8,14 @@ import time
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from swarmproof.faults.probe_history import FINAL_READ_CLIENT, SupervisorHistory
 from swarmproof.protocols.kv import GET, UNKNOWN, KvReply, KvRequest
 from swarmproof.records.operations import read_operations
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.running.history import FINAL_READ_CLIENT, SupervisorHistory
-from swarmproof.running.memory import join, start_or_run
+from swarmproof.runtime.memory import join, start_or_run
+from swarmproof.runtime.process import State
 from swarmproof.targets.cluster import ClusterMember, ClusterTarget
 from swarmproof.targets.kv_client import TRY_AGAIN, KvUnavailable, NodeConnection
-from swarmproof.targets.process import State
 
 # For all keys of one node together; 10,000 keys take about 2 s.
 READ_WITHIN_S = 60.0

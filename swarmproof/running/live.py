@@ -14,9 +14,9 @@ from rich.progress_bar import ProgressBar
 from rich.table import Table
 from rich.text import Text
 
-from swarmproof.commands.console import Printer
 from swarmproof.records.faults import FaultRecord
 from swarmproof.report.numbers import count, duration, rate, some
+from swarmproof.report.printer import Printer
 from swarmproof.report.terminal import printable
 from swarmproof.targets.cluster import ClusterTarget
 

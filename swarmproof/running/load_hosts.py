@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import Final
 
 from swarmproof.faults.fault import CLUSTER_KINDS
+from swarmproof.runtime.errors import TargetError
 from swarmproof.targets.base import Target
-from swarmproof.targets.errors import TargetError
 
 _STORES: Final = ("raft", "etcd", "pysyncobj")
 # Those that are spoken to by client libraries of their own.

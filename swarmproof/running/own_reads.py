@@ -5,11 +5,11 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
 from swarmproof.fleet.final_reads import ANSWER_SUFFIX, failed
-from swarmproof.fleet.locust_process import LocustFleet
+from swarmproof.launcher.locust_process import LocustFleet
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.writers import KEYS, STORE, Written
 from swarmproof.running.final_reads import describe
-from swarmproof.targets.errors import TargetError
+from swarmproof.runtime.errors import TargetError
 
 __all__ = ["STORE", "read_by_users", "read_stores"]
 

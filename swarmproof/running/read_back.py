@@ -7,12 +7,12 @@ saves starting a process.
 from collections.abc import Callable, Sequence
 from typing import Any, Final
 
-from swarmproof.commands.console import Printer
-from swarmproof.fleet.locust_process import LocustFleet
-from swarmproof.plan.durations import show_s
+from swarmproof.launcher.locust_process import LocustFleet
 from swarmproof.records.existing_clusters import UNSUPPORTED, read_clusters
+from swarmproof.records.periods import show_s
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.writers import KEYS, Written, store_names, written_in
+from swarmproof.report.printer import Printer
 from swarmproof.running.final_reads import describe, read_everything
 from swarmproof.running.own_reads import read_stores
 from swarmproof.running.store_nodes import is_same_database, members_at, nodes_left_out

@@ -12,35 +12,35 @@ from pathlib import Path
 from typing import Any
 
 from swarmproof.aliases import keep_released_names
-from swarmproof.commands.console import Printer, targets_table
 from swarmproof.faults.schedule import ScheduledFault, build_schedule
 from swarmproof.fleet.launch import Launch
-from swarmproof.fleet.linked_hosts import through_links
-from swarmproof.fleet.locust_process import Load, LocustFleet
-from swarmproof.fleet.scenarios import find_locustfiles, find_scenario, is_built_in
+from swarmproof.launcher.locust_process import Load, LocustFleet
+from swarmproof.launcher.scenarios import find_locustfiles, find_scenario, is_built_in
+from swarmproof.network.linked_hosts import through_links
 from swarmproof.outages.costs import write_outages
 from swarmproof.plan.schema import Plan
-from swarmproof.plan.target_tables import CommandTable, TargetTable
 from swarmproof.plan.warnings import warnings
 from swarmproof.records.operations import HistoryError
 from swarmproof.records.progress import ProgressReader
 from swarmproof.records.run_directory import OUTAGES_CSV, RUN_JSON, RunDirectory, RunDirectoryError
 from swarmproof.report.outcome import judge_and_report
+from swarmproof.report.printer import Printer, targets_table
 from swarmproof.report.progress_bar import progress_bar
 from swarmproof.running.dry_run import print_schedule
-from swarmproof.running.ending import undisturbed
 from swarmproof.running.leadership import LeadershipLog
 from swarmproof.running.live import LiveProgress
 from swarmproof.running.load_hosts import hosts_for, hosts_for_own
-from swarmproof.running.memory import OUT_OF_MEMORY, is_out_of_memory
 from swarmproof.running.read_back import print_cleanup, print_preflight, read_back
 from swarmproof.running.recovery_wait import finish_failover
 from swarmproof.running.run_facts import facts_at_start
 from swarmproof.running.supervisor import Supervisor
+from swarmproof.runtime.ending import undisturbed
+from swarmproof.runtime.errors import TargetError
+from swarmproof.runtime.memory import OUT_OF_MEMORY, is_out_of_memory
+from swarmproof.runtime.ports import free_ports
 from swarmproof.targets.base import Target
 from swarmproof.targets.disks import lost_disks
-from swarmproof.targets.errors import TargetError
-from swarmproof.targets.ports import free_ports
+from swarmproof.targets.tables import CommandTable, TargetTable
 
 LOOK_AGAIN_S = 0.1
 # Locust imports, its workers connect and the first second passes before there is a line of progress.
@@ -365,7 +365,7 @@ def started_in(folder: Path | None, tables: Sequence[TargetTable]) -> list[Targe
 
 
 def _web_port() -> int:
-    from swarmproof.targets.ports import is_free
+    from swarmproof.runtime.ports import is_free
 
     return DEFAULT_WEB_PORT if is_free(DEFAULT_WEB_PORT) else free_ports(1)[0]
 

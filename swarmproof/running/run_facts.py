@@ -12,12 +12,12 @@ from typing import Any
 from swarmproof.faults import power
 from swarmproof.faults.schedule import ScheduledFault
 from swarmproof.plan.schema import Plan
-from swarmproof.plan.target_tables import StoreTable
 from swarmproof.plan.toml import redact_plan_text
 from swarmproof.redaction import redact_data
 from swarmproof.stores.advice import open_advice
+from swarmproof.systems.command.target import CommandTarget
 from swarmproof.targets.base import Target
-from swarmproof.targets.command import CommandTarget
+from swarmproof.targets.tables import StoreTable
 
 PACKAGES = ("swarmproof", "locust", "gevent", "msgpack", "websockets", "numpy")
 

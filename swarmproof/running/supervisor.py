@@ -15,18 +15,18 @@ from typing import Any
 from swarmproof.faults.commands import Commands
 from swarmproof.faults.engine import FaultEngine
 from swarmproof.faults.probe import PROBE_KEY, Probe
+from swarmproof.faults.probe_history import SupervisorHistory
 from swarmproof.faults.schedule import parse_fault
-from swarmproof.plan.target_tables import TargetTable
+from swarmproof.network.links import CLIENTS, LinkControl
 from swarmproof.records.faults import FaultRecord, append_fault
 from swarmproof.records.run_directory import CONTROL_SOCKET, FAULTS_JSONL, RunDirectory
-from swarmproof.running.control import ControlServer, Reply, Request
-from swarmproof.running.history import SupervisorHistory
+from swarmproof.running.building import build_targets
+from swarmproof.runtime.control import ControlServer, Reply, Request
+from swarmproof.runtime.guard import Guard
+from swarmproof.runtime.process import ChildProcess
 from swarmproof.targets.base import Surroundings, Target, start_all, stop_all
-from swarmproof.targets.building import build_targets
 from swarmproof.targets.cluster import ClusterTarget
-from swarmproof.targets.guard import Guard
-from swarmproof.targets.links import CLIENTS, LinkControl
-from swarmproof.targets.process import ChildProcess
+from swarmproof.targets.tables import TargetTable
 
 
 class Supervisor:

@@ -21,7 +21,7 @@ from swarmproof.running.leadership import LeadershipLog
 from swarmproof.running.live import LiveProgress
 from swarmproof.running.run import LOOK_AGAIN_S, HarnessFailed, Session
 from swarmproof.running.run_facts import facts_at_start
-from swarmproof.targets.errors import TargetError
+from swarmproof.runtime.errors import TargetError
 
 #: There is a line of progress every second while there is load; a Locust that says nothing for so long has no test.
 SILENT_S: Final = 15.0

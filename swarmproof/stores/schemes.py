@@ -22,17 +22,17 @@ class _Home(NamedTuple):
 
 
 _HOMES: Final = {
-    "postgres": _Home("swarmproof.stores.postgres", "PostgresStore", 5432, "psycopg[binary]"),
-    "postgresql": _Home("swarmproof.stores.postgres", "PostgresStore", 5432, "psycopg[binary]"),
-    "redis": _Home("swarmproof.stores.redis", "RedisStore", 6379, "redis"),
-    "zookeeper": _Home("swarmproof.stores.zookeeper", "ZooKeeperStore", 2181, "kazoo"),
-    "redis-cluster": _Home("swarmproof.stores.redis_cluster", "RedisClusterStore", 6379, "redis"),
-    "redis-sentinel": _Home("swarmproof.stores.redis_sentinel_store", "RedisSentinelStore", 26379, "redis"),
-    "etcd": _Home("swarmproof.stores.etcd", "EtcdStore", 2379, "orjson"),
-    "nats": _Home("swarmproof.stores.nats", "NatsStore", 4222, "nats-py", "nats"),
-    "structures": _Home("swarmproof.stores.structures", "StructuresStore", 9600, "msgpack"),
-    "mysql": _Home("swarmproof.stores.mysql", "MySqlStore", 3306, "pymysql"),
-    "amqp": _Home("swarmproof.stores.rabbitmq", "RabbitMqStore", 5672, "amqp"),
+    "postgres": _Home("swarmproof.systems.postgres.store", "PostgresStore", 5432, "psycopg[binary]"),
+    "postgresql": _Home("swarmproof.systems.postgres.store", "PostgresStore", 5432, "psycopg[binary]"),
+    "redis": _Home("swarmproof.systems.redis.store", "RedisStore", 6379, "redis"),
+    "zookeeper": _Home("swarmproof.systems.zookeeper.store", "ZooKeeperStore", 2181, "kazoo"),
+    "redis-cluster": _Home("swarmproof.systems.redis.cluster_store", "RedisClusterStore", 6379, "redis"),
+    "redis-sentinel": _Home("swarmproof.systems.redis.sentinel_store", "RedisSentinelStore", 26379, "redis"),
+    "etcd": _Home("swarmproof.systems.etcd.store", "EtcdStore", 2379, "orjson"),
+    "nats": _Home("swarmproof.systems.nats.store", "NatsStore", 4222, "nats-py", "nats"),
+    "structures": _Home("swarmproof.systems.reference.structures", "StructuresStore", 9600, "msgpack"),
+    "mysql": _Home("swarmproof.systems.mysql.store", "MySqlStore", 3306, "pymysql"),
+    "amqp": _Home("swarmproof.systems.rabbitmq.store", "RabbitMqStore", 5672, "amqp"),
 }
 #: Those whose load goes through their class. That of etcd is for preflight and cleanup only.
 STORE_SCHEMES: Final = tuple(scheme for scheme in _HOMES if scheme != "etcd")

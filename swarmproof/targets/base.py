@@ -12,14 +12,14 @@ from typing import ClassVar, NamedTuple
 
 from swarmproof.aliases import keep_released_names
 from swarmproof.disks.disk import Disk
+from swarmproof.network.links import LinkControl
 from swarmproof.redaction import redact
+from swarmproof.runtime.errors import NoSuchTarget, TargetError
+from swarmproof.runtime.guard import Guard
+from swarmproof.runtime.process import ChildProcess, State
 from swarmproof.stores.advice import Advice
 from swarmproof.targets.clocks import NodeClock
 from swarmproof.targets.disks import Names, remove_disks, settle_disks
-from swarmproof.targets.errors import NoSuchTarget, TargetError
-from swarmproof.targets.guard import Guard
-from swarmproof.targets.links import LinkControl
-from swarmproof.targets.process import ChildProcess, State
 
 # From start to answering: a loaded 2-core machine imports gevent in about 1 s; the rest is room.
 READY_WITHIN_S = 30.0

@@ -16,9 +16,9 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from swarmproof.targets.compiled import compiled
-from swarmproof.targets.errors import TargetError, TargetNotStarted
-from swarmproof.targets.guard import Guard
+from swarmproof.runtime.compiled import compiled
+from swarmproof.runtime.errors import TargetError, TargetNotStarted
+from swarmproof.runtime.guard import Guard
 
 if TYPE_CHECKING:
     from swarmproof.targets.base import Member

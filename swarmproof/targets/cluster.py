@@ -11,6 +11,10 @@ from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 from typing import ClassVar
 
+from swarmproof.network.links import CLIENTS, OTHERS, PEERS, LinkPlan, link_name
+from swarmproof.runtime.errors import TargetNotReady, TargetNotStarted
+from swarmproof.runtime.ports import free_ports, is_free
+from swarmproof.runtime.process import ChildProcess, State
 from swarmproof.targets.base import (
     LOOPBACK,
     READY_WITHIN_S,
@@ -22,12 +26,8 @@ from swarmproof.targets.base import (
 )
 from swarmproof.targets.clocks import give_clocks
 from swarmproof.targets.disks import check_disk, put_on_disks, settle_disks
-from swarmproof.targets.errors import TargetNotReady, TargetNotStarted
 from swarmproof.targets.kv_client import CALL_TIMEOUT_S, KvConnection, KvUnavailable, NodeConnection
-from swarmproof.targets.links import CLIENTS, OTHERS, PEERS, LinkPlan, link_name
-from swarmproof.targets.ports import free_ports, is_free
-from swarmproof.targets.process import ChildProcess, State
-from swarmproof.targets.raft_watch import Leadership, RaftWatch
+from swarmproof.targets.leader_watch import Leadership, RaftWatch
 
 LEADER_WITHIN_S = 15.0  # at most 2 s on a quiet machine; the rest is room for a loaded one
 STATUS_TIMEOUT_S = 1.0

@@ -18,12 +18,12 @@ from typing import TYPE_CHECKING, Final, Literal
 from weakref import WeakSet
 
 from swarmproof.disks.disk import Disk, DiskError, why_unavailable
-from swarmproof.targets.errors import TargetError, TargetNotStarted
-from swarmproof.targets.guard import Guard
+from swarmproof.runtime.errors import TargetError, TargetNotStarted
+from swarmproof.runtime.guard import Guard
 
 if TYPE_CHECKING:
+    from swarmproof.runtime.process import ChildProcess
     from swarmproof.targets.base import Member
-    from swarmproof.targets.process import ChildProcess
 
 Names = Literal["journal", "strict"]
 #: Any sync makes all names durable, as on ext4; or only that of their directory.

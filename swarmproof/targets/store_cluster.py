@@ -6,11 +6,11 @@ from abc import abstractmethod
 from collections.abc import Collection, Mapping, Sequence
 from typing import Final
 
+from swarmproof.runtime.errors import TargetNotStarted
+from swarmproof.runtime.process import State
 from swarmproof.targets.base import Surroundings
 from swarmproof.targets.cluster import ClusterTarget
-from swarmproof.targets.errors import TargetNotStarted
-from swarmproof.targets.process import State
-from swarmproof.targets.raft_watch import LEADER
+from swarmproof.targets.leader_watch import LEADER
 
 LOOK_AGAIN_S: Final = 0.02
 

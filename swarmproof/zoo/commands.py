@@ -23,7 +23,7 @@ def list_exhibits(context: typer.Context) -> None:
     Example: `swarmproof zoo`
     """
     if context.invoked_subcommand is None:
-        from swarmproof.commands.console import Printer
+        from swarmproof.report.printer import Printer
         from swarmproof.zoo.table import listing
 
         Printer().table(listing())
@@ -50,7 +50,7 @@ def run(
 
     Example: `swarmproof zoo run split-brain applied-twice --seeds 5`
     """
-    from swarmproof.commands.console import Printer
+    from swarmproof.report.printer import Printer
     from swarmproof.zoo import table
     from swarmproof.zoo.run import chosen, run_zoo
 
@@ -85,7 +85,7 @@ def healthy(
     """
     import json
 
-    from swarmproof.commands.console import Printer
+    from swarmproof.report.printer import Printer
     from swarmproof.zoo import table
     from swarmproof.zoo.catalogue import HEALTHY
     from swarmproof.zoo.healthy import run_healthy

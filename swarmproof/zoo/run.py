@@ -16,7 +16,7 @@ from typing import Any
 from swarmproof.exit_codes import EXIT_HARNESS
 from swarmproof.judge.verdict import INVALID, MISSED, UNKNOWN, VALID
 from swarmproof.records.run_directory import LATEST, VERDICT_JSON
-from swarmproof.targets.errors import TargetError
+from swarmproof.runtime.errors import TargetError
 from swarmproof.zoo.catalogue import CATALOGUE, Exhibit
 
 # The servers plant a bug only when the environment says so, too (servers/bugs/planting.py).

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from swarmproof.acceptance.election_test import election_test
-from swarmproof.targets.ports import free_ports, is_free
-from swarmproof.targets.raft_watch import RaftWatch
+from swarmproof.runtime.ports import free_ports, is_free
+from swarmproof.targets.leader_watch import RaftWatch
 from tests.leftovers import swarmproof
 
 LINES = [

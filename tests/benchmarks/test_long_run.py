@@ -9,9 +9,9 @@ import pytest
 from rich.console import Console
 
 from benchmarks.long_run import generate
-from swarmproof.commands.console import Printer
 from swarmproof.judge import judge
 from swarmproof.report import progress_bar
+from swarmproof.report.printer import Printer
 from tests.processes import ROOT
 
 

@@ -11,8 +11,8 @@ import pytest
 from typer.testing import CliRunner
 
 from swarmproof.cli import app
-from swarmproof.running.memory import OUT_OF_MEMORY
-from swarmproof.targets.ports import free_ports
+from swarmproof.runtime.memory import OUT_OF_MEMORY
+from swarmproof.runtime.ports import free_ports
 from tests.leftovers import swarmproof
 from tests.processes import ROOT
 

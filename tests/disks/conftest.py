@@ -7,7 +7,7 @@ from typing import Literal
 import pytest
 
 from swarmproof.disks.disk import Disk
-from swarmproof.targets.guard import Guard
+from swarmproof.runtime.guard import Guard
 from tests.components import require_disks
 
 

@@ -19,7 +19,7 @@ from hypothesis import HealthCheck, given, seed, settings
 from hypothesis import strategies as st
 
 from swarmproof.disks.disk import Disk
-from swarmproof.targets.guard import Guard
+from swarmproof.runtime.guard import Guard
 
 PAGE = 4096
 BATCH = 100

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof.disks.disk import Disk, Lost
-from swarmproof.targets.guard import Guard
+from swarmproof.runtime.guard import Guard
 from tests.components import require_disks
 from tests.processes import wait_until
 

@@ -15,7 +15,7 @@ import pytest
 
 from swarmproof.disks.disk import ANSWER_WITHIN_S, DEVICE, Disk, DiskError
 from swarmproof.disks.program import disk_program
-from swarmproof.targets.guard import Guard
+from swarmproof.runtime.guard import Guard
 from tests.components import require_disks
 from tests.leftovers import MARK, await_nothing_left, processes_with
 from tests.processes import Process, wait_until
@@ -25,7 +25,7 @@ SUPERVISOR = """
 import os, sys, time
 from pathlib import Path
 from swarmproof.disks.disk import Disk
-from swarmproof.targets.guard import Guard
+from swarmproof.runtime.guard import Guard
 guard = Guard()
 disk = Disk(Path(sys.argv[1]), guard=guard)
 disk.mount()

@@ -16,7 +16,7 @@ import pytest
 from swarmproof.disks import disk as disks
 from swarmproof.disks import program
 from swarmproof.disks.disk import Disk, DiskError, why_unavailable
-from swarmproof.targets.guard import Guard
+from swarmproof.runtime.guard import Guard
 from tests.processes import wait_until
 
 PAGE = 4096

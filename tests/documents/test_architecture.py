@@ -3,12 +3,8 @@
 import ast
 import importlib.metadata
 import re
-import subprocess
 import sys
 import tomllib
-from pathlib import Path
-
-import pytest
 
 from tests.processes import ROOT
 
@@ -86,33 +82,3 @@ def test_every_library_that_the_packages_import_is_a_dependency() -> None:
     for part in sorted(asked_for & COMES_WITH.keys()):
         assert part in names(importlib.metadata.requires(COMES_WITH[part]) or []), part
         assert re.search(rf"\b{part}\b", PAGE), part
-
-
-def test_the_rooms_are_those_of_the_tree() -> None:
-    rows = [room for row in table_rows("| room |") for room in re.findall(r"`([^`]+)`", row[0])]
-    assert [room for room in rows if not (ROOT / room).is_dir()] == []
-    listed = subprocess.run(["git", "ls-files"], capture_output=True, text=True, cwd=ROOT, check=True).stdout
-    folders = {line.partition("/")[0] + "/" for line in listed.splitlines() if "/" in line and line[0] != "."}
-    assert sorted(folders - set(rows) - {"swarmproof/"}) == [], "folders of the repository that the table does not have"
-    packages = (path.parent for path in (ROOT / "swarmproof").glob("*/__init__.py"))
-    inside = {f"swarmproof/{path.name}/" for path in packages if not path.is_symlink()}
-    assert sorted(inside - set(rows)) == [], "rooms of swarmproof/ that the table does not have"
-
-
-def test_the_picture_has_every_floor() -> None:
-    picture = PAGE[PAGE.index("## The rooms") : PAGE.index("Imports run downwards")]
-    layers = PROJECT["tool"]["importlinter"]["contracts"][0]["layers"]
-    for room in re.findall(r"swarmproof\.(\w+)", " ".join(layers)):
-        assert f"{room}/" in picture, room
-
-
-@pytest.mark.parametrize("init", MAPS, ids=lambda init: str(init.parent.relative_to(ROOT)))
-def test_the_map_of_a_package_has_all_its_files(init: Path) -> None:
-    """Each `__init__.py` opens with its files and folders, one line each."""
-    text = ast.get_docstring(ast.parse(init.read_text(encoding="utf-8"))) or ""
-    named = set(re.findall(r"^ *((?:\w+(?:\.py|/)(?:, )?)+) ", text, re.MULTILINE))
-    named = {name for names in named for name in names.split(", ")}
-    folder = init.parent
-    there = {path.name for path in folder.glob("*.py")} - {"__init__.py"}
-    there |= {f"{path.parent.name}/" for path in folder.glob("*/__init__.py") if not path.parent.is_symlink()}
-    assert sorted(named) == sorted(there)

@@ -20,7 +20,7 @@ from swarmproof.stores.advice import (
     STALE_READ,
     open_advice,
 )
-from swarmproof.targets import etcd
+from swarmproof.systems.etcd import target as etcd
 from swarmproof.targets.base import Target
 from tests import components
 from tests.leftovers import swarmproof

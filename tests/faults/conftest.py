@@ -8,14 +8,14 @@ import pytest
 
 from swarmproof.faults.engine import FaultEngine
 from swarmproof.faults.probe import Probe
+from swarmproof.faults.probe_history import SupervisorHistory
+from swarmproof.network.links import LinkControl
 from swarmproof.records.faults import FaultRecord
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.running.history import SupervisorHistory
+from swarmproof.runtime.guard import Guard
+from swarmproof.systems.command.target import CommandTarget
+from swarmproof.systems.raft.target import RaftTarget
 from swarmproof.targets.base import Surroundings, Target
-from swarmproof.targets.command import CommandTarget
-from swarmproof.targets.guard import Guard
-from swarmproof.targets.links import LinkControl
-from swarmproof.targets.raft import RaftTarget
 
 
 class Harness:

@@ -12,16 +12,16 @@ import pytest
 
 from swarmproof.faults.clock import read_drift, read_jump_s
 from swarmproof.faults.schedule import FaultMistake, FaultSpec
-from swarmproof.plan.target_tables import EtcdTable
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.running.building import build_targets
+from swarmproof.runtime.errors import TargetError, TargetNotStarted
+from swarmproof.runtime.guard import Guard
+from swarmproof.systems.command.target import CommandTarget
+from swarmproof.systems.redis.target import RedisTarget
+from swarmproof.systems.zookeeper.target import ZooKeeperTarget
 from swarmproof.targets.base import Surroundings, Target
-from swarmproof.targets.building import build_targets
 from swarmproof.targets.clocks import clock_library
-from swarmproof.targets.command import CommandTarget
-from swarmproof.targets.errors import TargetError, TargetNotStarted
-from swarmproof.targets.guard import Guard
-from swarmproof.targets.redis import RedisTarget
-from swarmproof.targets.zookeeper import ZooKeeperTarget
+from swarmproof.targets.tables import EtcdTable
 from tests.components import require, require_clocks, require_zookeeper
 from tests.faults.conftest import Harness
 from tests.processes import wait_until

@@ -16,23 +16,23 @@ import pytest
 from swarmproof.faults import network
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.schedule import FaultMistake, build_schedule, parse_fault
+from swarmproof.network.links import LinkControl
 from swarmproof.protocols.kv import PUT, KvRequest
 from swarmproof.records.faults import FaultRecord
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.runtime.errors import TargetError
+from swarmproof.runtime.guard import Guard
+from swarmproof.runtime.process import State
+from swarmproof.systems.etcd.target import EtcdTarget
+from swarmproof.systems.nats.target import NatsTarget
+from swarmproof.systems.pysyncobj.target import PySyncObjTarget
+from swarmproof.systems.raft.target import RaftTarget
+from swarmproof.systems.redis.cluster_target import RedisClusterTarget
+from swarmproof.systems.redis.target import RedisTarget
+from swarmproof.systems.zookeeper.target import ZooKeeperTarget
 from swarmproof.targets.base import LOOPBACK, Surroundings, start_all, stop_all
 from swarmproof.targets.cluster import LEADER_WITHIN_S, ClusterTarget
-from swarmproof.targets.errors import TargetError
-from swarmproof.targets.etcd import EtcdTarget
-from swarmproof.targets.guard import Guard
 from swarmproof.targets.kv_client import KvConnection, KvUnavailable
-from swarmproof.targets.links import LinkControl
-from swarmproof.targets.nats import NatsTarget
-from swarmproof.targets.process import State
-from swarmproof.targets.pysyncobj import PySyncObjTarget
-from swarmproof.targets.raft import RaftTarget
-from swarmproof.targets.redis import RedisTarget
-from swarmproof.targets.redis_cluster import RedisClusterTarget
-from swarmproof.targets.zookeeper import ZooKeeperTarget
 from tests.components import require, require_nats, require_zookeeper
 from tests.faults.conftest import Harness
 from tests.processes import wait_until

@@ -17,7 +17,7 @@ from swarmproof.plan.errors import PlanError
 from swarmproof.plan.schema import parse_plan
 from swarmproof.records.faults import FaultRecord, read_faults
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.targets.guard import Guard
+from swarmproof.runtime.guard import Guard
 from tests.leftovers import swarmproof
 from tests.processes import Process, ServerProcess, wait_until
 
@@ -137,7 +137,7 @@ def test_a_mistake_is_a_sentence(keys: str, words: str) -> None:
 SUPERVISOR = """
 import sys, time
 from pathlib import Path
-from swarmproof.targets.guard import Guard
+from swarmproof.runtime.guard import Guard
 guard = Guard()
 guard.run_when_killed("touch healed", Path(sys.argv[1]))
 guard.run_when_killed("touch twice", Path(sys.argv[1]))

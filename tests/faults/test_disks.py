@@ -13,10 +13,10 @@ from swarmproof.faults.schedule import parse_fault
 from swarmproof.protocols.kv import PUT, KvRequest
 from swarmproof.records.faults import FaultRecord
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.runtime.guard import Guard
+from swarmproof.systems.command.target import CommandTarget
+from swarmproof.systems.nats.target import NatsTarget
 from swarmproof.targets.base import Surroundings
-from swarmproof.targets.command import CommandTarget
-from swarmproof.targets.guard import Guard
-from swarmproof.targets.nats import NatsTarget
 from tests.components import require_disks, require_nats
 from tests.faults.conftest import Harness
 from tests.processes import wait_until

@@ -12,10 +12,10 @@ from swarmproof.faults.probe import PROBE_KEY
 from swarmproof.faults.schedule import FaultMistake, FaultSpec, build_schedule
 from swarmproof.records.operations import read_operations
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.targets.command import CommandTarget
-from swarmproof.targets.errors import NoSuchTarget
-from swarmproof.targets.process import State
-from swarmproof.targets.raft import RaftTarget
+from swarmproof.runtime.errors import NoSuchTarget
+from swarmproof.runtime.process import State
+from swarmproof.systems.command.target import CommandTarget
+from swarmproof.systems.raft.target import RaftTarget
 from tests.faults.conftest import Harness
 from tests.processes import wait_until
 

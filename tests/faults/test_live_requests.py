@@ -13,11 +13,11 @@ from swarmproof.faults.engine import FIRST_LIVE_ID, FaultRefused
 from swarmproof.faults.fault import NoEffect
 from swarmproof.faults.schedule import MAX_SCHEDULED, FaultMistake, FaultSpec, build_schedule, parse_fault
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.runtime.guard import Guard
+from swarmproof.runtime.process import State
+from swarmproof.systems.command.target import CommandTarget
+from swarmproof.systems.raft.target import RaftTarget
 from swarmproof.targets.base import Member, Surroundings
-from swarmproof.targets.command import CommandTarget
-from swarmproof.targets.guard import Guard
-from swarmproof.targets.process import State
-from swarmproof.targets.raft import RaftTarget
 from tests.faults.conftest import Harness
 from tests.processes import wait_until
 

@@ -6,9 +6,9 @@ import pytest
 
 from swarmproof.faults.schedule import FaultMistake, parse_fault
 from swarmproof.faults.selection import check_target, find_member, split_target
+from swarmproof.runtime.errors import NoSuchTarget
+from swarmproof.systems.raft.target import RaftTarget
 from swarmproof.targets.cluster import node_names
-from swarmproof.targets.errors import NoSuchTarget
-from swarmproof.targets.raft import RaftTarget
 
 
 class _Named(RaftTarget):

@@ -12,13 +12,13 @@ import pytest
 
 from swarmproof.faults.processes import Kill, Pause
 from swarmproof.faults.schedule import build_schedule
-from swarmproof.fleet.linked_hosts import through_links
+from swarmproof.network.linked_hosts import through_links
 from swarmproof.plan.schema import parse_plan
-from swarmproof.plan.target_tables import CommandTable
 from swarmproof.records.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.running.supervisor import Supervisor
-from swarmproof.targets.ports import free_ports
+from swarmproof.runtime.ports import free_ports
+from swarmproof.targets.tables import CommandTable
 from tests.processes import wait_until
 
 SERVER = f"{shlex.quote(sys.executable)} -m http.server --bind 127.0.0.1 {{port}}"

@@ -8,7 +8,7 @@ import pytest
 
 from swarmproof.faults.triggers import await_commits
 from swarmproof.protocols.kv import PUT, KvRequest, KvStatus
-from swarmproof.targets.raft import RaftTarget
+from swarmproof.systems.raft.target import RaftTarget
 
 
 def never() -> bool:

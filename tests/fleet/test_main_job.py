@@ -19,7 +19,7 @@ from swarmproof.plan.schema import parse_plan
 from swarmproof.records.faults import read_faults
 from swarmproof.records.progress import ProgressReader
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory
-from swarmproof.targets.ports import free_ports
+from swarmproof.runtime.ports import free_ports
 from tests.processes import ROOT, Process, ServerProcess, wait_until
 
 Locust = Callable[..., Process]

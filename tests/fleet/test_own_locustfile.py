@@ -6,8 +6,8 @@ from typing import Any
 import pytest
 from locust import HttpUser, User
 
-from swarmproof.fleet.linked_hosts import port_of, through_links
 from swarmproof.fleet.own_locustfile import Told, suit
+from swarmproof.network.linked_hosts import port_of, through_links
 
 
 def suited(told: Told, *hosts: str | None, host: str | None = None, base: type = HttpUser) -> Any:

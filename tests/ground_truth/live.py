@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 
 import psutil
 
-from swarmproof.targets.ports import free_ports
+from swarmproof.runtime.ports import free_ports
 from tests.ground_truth import cases
 from tests.ground_truth.cases import Case
 from tests.ground_truth.entries import COMMAND, SERVER, TARGET_KINDS

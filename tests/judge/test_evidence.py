@@ -6,7 +6,6 @@ from typing import Any
 
 import pytest
 
-from swarmproof.commands.console import Printer
 from swarmproof.faults.probe import PROBE_KEY
 from swarmproof.judge import INVALID, UNKNOWN, VALID, Check, Verdict, judge, judge_file
 from swarmproof.judge.claims import ANY_CLAIMS, ESTABLISHED_BY, KEYS, NO_LOST_WRITES, conclude
@@ -19,6 +18,7 @@ from swarmproof.records.events import EventLog
 from swarmproof.records.operations import HistoryError, OperationLog
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory, RunDirectoryError
 from swarmproof.report.outcome import check_path, export
+from swarmproof.report.printer import Printer
 
 PAIRS = [(workload, claim) for workload, claims in ESTABLISHED_BY.items() for claim in claims]
 WITH_FINAL_READS = [KEYS, "list-append", "set", "counter"]

@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from swarmproof.plan.durations import parse_duration_s, parse_load_rate, parse_period_s, show_s
+from swarmproof.records.periods import parse_duration_s, parse_load_rate, parse_period_s, show_s
 
 
 @pytest.mark.parametrize(

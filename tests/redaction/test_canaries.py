@@ -16,7 +16,7 @@ from typer.testing import CliRunner
 
 from swarmproof.cli import app
 from swarmproof.redaction.known import forget
-from swarmproof.targets.ports import free_ports
+from swarmproof.runtime.ports import free_ports
 from tests.leftovers import swarmproof
 from tests.processes import ROOT, wait_until
 

@@ -8,7 +8,6 @@ from xml.etree import ElementTree
 import pytest
 from rich.console import Console
 
-from swarmproof.commands.console import Printer
 from swarmproof.judge.verdict import Check, Verdict
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report import print_report, render_report, write_html
@@ -18,6 +17,7 @@ from swarmproof.report.html import render_html
 from swarmproof.report.junit import render_junit
 from swarmproof.report.markdown import run_markdown
 from swarmproof.report.outcome import judge_and_report
+from swarmproof.report.printer import Printer
 from swarmproof.report.result import result_of
 from swarmproof.report.trend_of_runs import row_of
 from tests.report import made

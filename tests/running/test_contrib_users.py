@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.fleet.last_words import why_not_loaded
+from swarmproof.launcher.last_words import why_not_loaded
 from swarmproof.records.latency import LatencyStore
 from swarmproof.records.run_directory import RunDirectory
 from tests.leftovers import swarmproof

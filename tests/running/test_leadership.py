@@ -7,7 +7,7 @@ from swarmproof.records.leadership import Leader, read_leaders
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.running.leadership import LeadershipLog
 from swarmproof.targets.cluster import ClusterMember, ClusterTarget
-from swarmproof.targets.raft_watch import Leadership
+from swarmproof.targets.leader_watch import Leadership
 
 
 class _Member:

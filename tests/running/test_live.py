@@ -15,8 +15,8 @@ from typing import Any
 import pytest
 from rich.console import Console
 
-from swarmproof.commands.console import Printer
 from swarmproof.records.faults import FaultRecord
+from swarmproof.report.printer import Printer
 from swarmproof.running.live import LiveProgress
 
 ESCAPES = re.compile(r"\x1b\[[?0-9;]*[A-Za-z]")

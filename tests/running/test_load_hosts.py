@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 
-from swarmproof.fleet.locust_process import find_scenario
+from swarmproof.launcher.locust_process import find_scenario
 from swarmproof.load import options
 from swarmproof.running.load_hosts import MULTI_TARGET, hosts_for, hosts_for_own
-from swarmproof.targets.errors import TargetError
+from swarmproof.runtime.errors import TargetError
 
 
 def target(kind: str, address: str) -> Any:

@@ -11,10 +11,10 @@ from pathlib import Path
 import pytest
 
 from swarmproof import cli
-from swarmproof.running.memory import OUT_OF_MEMORY, is_out_of_memory, join, start_or_run
-from swarmproof.targets.command import CommandTarget
-from swarmproof.targets.errors import TargetNotStarted
-from swarmproof.targets.process import State
+from swarmproof.runtime.errors import TargetNotStarted
+from swarmproof.runtime.memory import OUT_OF_MEMORY, is_out_of_memory, join, start_or_run
+from swarmproof.runtime.process import State
+from swarmproof.systems.command.target import CommandTarget
 from tests.faults.conftest import Harness, guard, harness, run, sleeper  # noqa: F401  (fixtures)
 from tests.processes import ROOT, wait_until
 

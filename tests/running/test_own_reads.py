@@ -10,8 +10,8 @@ import pytest
 
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.running import own_reads
-from swarmproof.targets.guard import Guard
-from swarmproof.targets.process import ChildProcess
+from swarmproof.runtime.guard import Guard
+from swarmproof.runtime.process import ChildProcess
 
 
 class Fleet:

@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.fleet.last_words import last_words
 from swarmproof.fleet.own_locustfile import why_unrecognized
+from swarmproof.launcher.last_words import last_words
 from swarmproof.records.latency import LatencyStore
 from swarmproof.records.run_directory import JUNIT_XML, REPORT_HTML, RUN_JSON, RunDirectory
-from swarmproof.targets.ports import free_ports
+from swarmproof.runtime.ports import free_ports
 from tests.leftovers import swarmproof
 from tests.processes import Process
 

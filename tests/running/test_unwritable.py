@@ -10,11 +10,11 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.commands.console import Printer
 from swarmproof.records import run_directory
 from swarmproof.records.operations import OperationLog
 from swarmproof.records.run_directory import JUNIT_XML, REPORT_HTML, VERDICT_JSON, RunDirectory
 from swarmproof.report.outcome import check_path, judge_and_report
+from swarmproof.report.printer import Printer
 from tests.processes import ROOT
 
 FULL = OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))

@@ -13,7 +13,7 @@ from swarmproof.protocols.structures import MessageDecoder, Request, decode_repl
 from swarmproof.servers import structures_state
 from swarmproof.servers.structures_state import Refused, Structures
 from swarmproof.stores.store import Node, NotDone
-from swarmproof.stores.structures import StructuresStore
+from swarmproof.systems.reference.structures import StructuresStore
 from tests.processes import ServerProcess, wait_until
 from tests.servers.clients import RawClient
 

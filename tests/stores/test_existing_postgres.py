@@ -15,15 +15,15 @@ from urllib.request import urlopen
 import pytest
 
 from swarmproof.commands.clean import clean
-from swarmproof.fleet.locust_process import find_scenario
+from swarmproof.launcher.locust_process import find_scenario
 from swarmproof.protocols.host import BadHost
 from swarmproof.records.existing_clusters import read_clusters
 from swarmproof.records.operations import read_operations
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.runtime.errors import TargetError
+from swarmproof.runtime.ports import free_ports
 from swarmproof.stores.housekeeping import ClusterError, Housekeeper, NoLeader, Unreachable, listens
 from swarmproof.stores.run_notes import EXPIRES_AFTER_S, RunNote
-from swarmproof.targets.errors import TargetError
-from swarmproof.targets.ports import free_ports
 from tests.components import require_postgres
 from tests.processes import wait_until
 from tests.stores.sql_servers import WITHIN_S, Servers, connected, has_ipv6, psql, run_store

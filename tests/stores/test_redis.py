@@ -20,13 +20,13 @@ from swarmproof.protocols.kv import (
     UNKNOWN,
     KvRequest,
 )
+from swarmproof.runtime.guard import Guard
 from swarmproof.stores.answering import answer
-from swarmproof.stores.redis import RedisStore
 from swarmproof.stores.store import Node
+from swarmproof.systems.redis.store import RedisStore
+from swarmproof.systems.redis.target import RedisTarget
 from swarmproof.targets.base import LOOPBACK, Surroundings
 from swarmproof.targets.cluster import ClusterMember
-from swarmproof.targets.guard import Guard
-from swarmproof.targets.redis import RedisTarget
 from tests.components import require
 from tests.processes import wait_until
 

@@ -12,13 +12,14 @@ import redis
 from redis.crc import key_slot
 
 from swarmproof.protocols.kv import ERROR, NOT_LEADER, OK, PUT, KvRequest
-from swarmproof.stores import redis_safety, redis_shards
+from swarmproof.runtime.ports import free_ports
 from swarmproof.stores.address import parse_store_host
 from swarmproof.stores.answering import answer
 from swarmproof.stores.housekeeping import ClusterError, Housekeeper
-from swarmproof.stores.redis_sentinels import NoSentinel
 from swarmproof.stores.schemes import store_class
-from swarmproof.targets.ports import free_ports
+from swarmproof.systems.redis import safety as redis_safety
+from swarmproof.systems.redis import shards as redis_shards
+from swarmproof.systems.redis.sentinels import NoSentinel
 from tests.certificates import Certificates, make_certificates
 from tests.components import require
 from tests.processes import wait_until

@@ -8,14 +8,14 @@ from pathlib import Path
 import pytest
 
 from swarmproof.protocols.kv import APPEND, CAS, CAS_FAILED, DELETE, GET, NOT_FOUND, OK, PUT, UNKNOWN, KvRequest
+from swarmproof.runtime.errors import TargetNotStarted
+from swarmproof.runtime.guard import Guard
 from swarmproof.stores.answering import answer
 from swarmproof.stores.store import Node
-from swarmproof.stores.zookeeper import ZooKeeperStore
+from swarmproof.systems.zookeeper.store import ZooKeeperStore
+from swarmproof.systems.zookeeper.target import ZooKeeperTarget
 from swarmproof.targets.base import LOOPBACK, Surroundings
 from swarmproof.targets.cluster import ClusterMember
-from swarmproof.targets.errors import TargetNotStarted
-from swarmproof.targets.guard import Guard
-from swarmproof.targets.zookeeper import ZooKeeperTarget
 from tests.components import require_zookeeper
 
 pytestmark = pytest.mark.stores
@@ -137,7 +137,7 @@ A_USER_WHO_IS_ENDED = """
 from gevent import monkey; monkey.patch_all()
 import gevent, socket
 from swarmproof.stores.store import Node
-from swarmproof.stores.zookeeper import ZooKeeperStore
+from swarmproof.systems.zookeeper.store import ZooKeeperStore
 
 silent = socket.create_server(("127.0.0.1", 0))
 

@@ -14,10 +14,10 @@ from swarmproof.plan.warnings import warnings
 from swarmproof.protocols.etcd import EtcdCodec
 from swarmproof.protocols.kv import APPEND, GET, OK, PUT, KvReply, KvRequest
 from swarmproof.records.operations import Operation
+from swarmproof.runtime.errors import TargetNotStarted
+from swarmproof.systems.etcd.target import EtcdTarget, fixed_for_pauses, installed, reason_against
 from swarmproof.targets.base import Surroundings
 from swarmproof.targets.cluster import ClusterMember
-from swarmproof.targets.errors import TargetNotStarted
-from swarmproof.targets.etcd import EtcdTarget, fixed_for_pauses, installed, reason_against
 from swarmproof.targets.kv_client import write_somewhere
 from tests.components import require
 

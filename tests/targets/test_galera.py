@@ -11,17 +11,17 @@ import psutil
 import pytest
 
 from swarmproof.faults.cuts import silencing
+from swarmproof.network.links import PEERS, LinkControl
 from swarmproof.protocols.kv import APPEND, GET, OK, KvRequest
-from swarmproof.stores.mysql import MySqlStore
+from swarmproof.runtime.errors import TargetError, TargetNotStarted
+from swarmproof.runtime.guard import Guard
 from swarmproof.stores.store import Node
-from swarmproof.targets import galera_programs
+from swarmproof.systems.mysql import galera_programs
+from swarmproof.systems.mysql.galera import GaleraTarget
+from swarmproof.systems.mysql.galera_node import ROLE, GaleraMember, Views
+from swarmproof.systems.mysql.galera_programs import find_mariadb
+from swarmproof.systems.mysql.store import MySqlStore
 from swarmproof.targets.base import LOOPBACK, Surroundings
-from swarmproof.targets.errors import TargetError, TargetNotStarted
-from swarmproof.targets.galera import GaleraTarget
-from swarmproof.targets.galera_node import ROLE, GaleraMember, Views
-from swarmproof.targets.galera_programs import find_mariadb
-from swarmproof.targets.guard import Guard
-from swarmproof.targets.links import PEERS, LinkControl
 from tests.components import require_galera
 from tests.leftovers import Command
 from tests.processes import wait_until

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.targets.guard import Guard
-from swarmproof.targets.tree import ProcessTree
+from swarmproof.runtime.guard import Guard
+from swarmproof.runtime.tree import ProcessTree
 from tests.leftovers import MARK, await_nothing_left, processes_with
 from tests.processes import ROOT, Process, wait_until
 
@@ -21,7 +21,7 @@ from tests.processes import ROOT, Process, wait_until
 SUPERVISOR = """
 import os, signal, sys, time
 from pathlib import Path
-from swarmproof.targets.guard import Guard
+from swarmproof.runtime.guard import Guard
 guard = Guard()
 directory = Path(sys.argv[1])
 guard.protect(directory)
@@ -165,7 +165,7 @@ def test_a_closed_guard_starts_nothing(guard: Guard) -> None:
 def test_a_guard_that_is_closed_while_somebody_starts_a_program_leaves_nobody_waiting(
     guard: Guard, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("swarmproof.targets.guard.account_for", lambda user: guard.close())
+    monkeypatch.setattr("swarmproof.runtime.guard.account_for", lambda user: guard.close())
     refused = threading.Event()
 
     def spawn() -> None:

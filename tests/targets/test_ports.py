@@ -2,8 +2,8 @@
 
 import socket
 
-from swarmproof.targets import ports
-from swarmproof.targets.ports import free_ports, is_free
+from swarmproof.runtime import ports
+from swarmproof.runtime.ports import free_ports, is_free
 
 
 def test_ports_are_different_free_and_below_the_ephemeral_range() -> None:

@@ -11,9 +11,9 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.targets.errors import TargetNotReady, TargetNotStarted
-from swarmproof.targets.guard import Guard
-from swarmproof.targets.process import ChildProcess, State
+from swarmproof.runtime.errors import TargetNotReady, TargetNotStarted
+from swarmproof.runtime.guard import Guard
+from swarmproof.runtime.process import ChildProcess, State
 from tests.processes import wait_until
 
 MakeChild = Callable[..., ChildProcess]

@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from swarmproof.protocols.kv import OK, PUT, KvRequest
+from swarmproof.runtime.errors import TargetNotStarted
+from swarmproof.runtime.ports import is_free
+from swarmproof.systems.rabbitmq.target import RabbitMqTarget, configuration, find_rabbitmq
 from swarmproof.targets.base import LOOPBACK, Surroundings
-from swarmproof.targets.errors import TargetNotStarted
-from swarmproof.targets.ports import is_free
-from swarmproof.targets.rabbitmq import RabbitMqTarget, configuration, find_rabbitmq
 from tests.components import require_rabbitmq
 from tests.processes import wait_until
 
@@ -103,7 +103,7 @@ def test_a_missing_program_is_told_with_the_command_that_installs_it(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, around: Surroundings
 ) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
-    monkeypatch.setattr("swarmproof.targets.rabbitmq.SBIN", str(tmp_path))
+    monkeypatch.setattr("swarmproof.systems.rabbitmq.target.SBIN", str(tmp_path))
     with pytest.raises(TargetNotStarted, match="apt-get install rabbitmq-server"):
         RabbitMqTarget(3, around)
 

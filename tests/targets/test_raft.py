@@ -9,14 +9,14 @@ import time
 import pytest
 
 from swarmproof.protocols.kv import APPEND, CAS, GET, NOT_FOUND, OK, PUT, STATUS, KvRequest
+from swarmproof.running.building import build_targets, table_for
+from swarmproof.runtime.errors import TargetNotReady, TargetNotStarted
+from swarmproof.runtime.ports import is_free
+from swarmproof.runtime.process import State
+from swarmproof.systems.raft.target import RaftTarget
 from swarmproof.targets.base import Surroundings
-from swarmproof.targets.building import build_targets, table_for
 from swarmproof.targets.cluster import node_names
-from swarmproof.targets.errors import TargetNotReady, TargetNotStarted
 from swarmproof.targets.kv_client import KvConnection, write_somewhere
-from swarmproof.targets.ports import is_free
-from swarmproof.targets.process import State
-from swarmproof.targets.raft import RaftTarget
 from tests.processes import wait_until
 
 DEADLINE_S = 30.0

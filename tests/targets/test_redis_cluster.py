@@ -5,10 +5,10 @@ import time
 import pytest
 
 from swarmproof.protocols.kv import GET, NOT_LEADER, OK, PUT, KvRequest
-from swarmproof.stores.redis_cluster import SLOT, RedisClusterStore
+from swarmproof.running.building import build_targets, table_for
+from swarmproof.systems.redis.cluster_store import SLOT, RedisClusterStore
+from swarmproof.systems.redis.cluster_target import RedisClusterTarget
 from swarmproof.targets.base import Surroundings, start_all, stop_all
-from swarmproof.targets.building import build_targets, table_for
-from swarmproof.targets.redis_cluster import RedisClusterTarget
 from tests.components import require
 
 DEADLINE_S = 30.0

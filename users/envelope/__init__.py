@@ -1,8 +1,4 @@
-"""Users of the envelope protocol.
-
-engine.py  envelope echoes in the engine: the reply to an echo is the request, byte for byte
-user.py    users of the envelope protocol: framed messages with a header, echoed back
-"""
+"""Users of the envelope protocol."""
 
 from swarmproof.users.envelope.user import EnvelopeClient, EnvelopeUser
 

@@ -20,9 +20,9 @@ from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.host import Host
 from swarmproof.protocols.kv import KvReply, KvRequest
 from swarmproof.stores.address import Login, parse_store_host
-from swarmproof.stores.etcd import EtcdStore
 from swarmproof.stores.schemes import resolve_scheme
 from swarmproof.stores.url_check import check_url
+from swarmproof.systems.etcd.store import EtcdStore
 from swarmproof.users.kv.client import (  # names of release 0.1.0 among them
     ATTEMPT_TIMEOUT_S,
     NO_LEADER,
@@ -134,7 +134,7 @@ class RaftKvUser(KvUser):
 def client_at(user: Any, target: Host) -> RaftKvClient:
     """The client that speaks as the nodes at this host do."""
     if target.scheme == "etcd":
-        from swarmproof.users.kv.etcd import EtcdKvClient  # which builds on this module
+        from swarmproof.systems.etcd.client import EtcdKvClient  # which builds on this module
 
         own, login = _etcd_address(type(user), user.environment) or (target, Login())
         if own.addresses != target.addresses and login != Login():

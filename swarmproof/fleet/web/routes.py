@@ -31,10 +31,10 @@ from swarmproof.fleet.web import login
 from swarmproof.fleet.web.tabs import COLUMNS, PERCENTILES, TABLES, TABS, extended_stats, percentile_rows
 from swarmproof.fleet.web.view import view
 from swarmproof.own_options import own_name
-from swarmproof.plan.durations import parse_duration_s
+from swarmproof.records.periods import parse_duration_s
 from swarmproof.records.plain_text import write_csv
 from swarmproof.records.run_directory import REPORT_HTML
-from swarmproof.running.control import ControlError
+from swarmproof.runtime.control import ControlError
 
 logger = logging.getLogger(__name__)
 

@@ -25,9 +25,9 @@ from swarmproof.judge.counterexamples.losses import (
 from swarmproof.judge.counterexamples.sentences import node_names
 from swarmproof.judge.findings import LOST, SPLIT_BRAIN, STALE
 from swarmproof.judge.history import NONE
-from swarmproof.judge.models.bank import WRONG_TOTAL
 from swarmproof.judge.transactions.anomalies import LOST_UPDATE
 from swarmproof.judge.verdict import lasting, plural
+from swarmproof.workloads.bank.checker import WRONG_TOTAL
 
 #: Why writes are gone -> the findings whose advice prevents that, the best first.
 _PREVENTED_AS: Final = {

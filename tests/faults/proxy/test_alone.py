@@ -10,8 +10,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from swarmproof.faults.proxy.alone import resolve, serve_alone
-from swarmproof.faults.proxy.toxics import ToxicMistake
+from swarmproof.network.proxy.alone import resolve, serve_alone
+from swarmproof.network.proxy.toxics import ToxicMistake
 from tests.faults.proxy.conftest import EchoServer, receive
 from tests.processes import ROOT, Process, wait_until
 

@@ -5,9 +5,9 @@ import random
 from hypothesis import given
 from hypothesis import strategies as st
 
-from swarmproof.faults.proxy.pipeline import FrameTracker, Pipeline
-from swarmproof.faults.proxy.toxics import parse_toxics
-from swarmproof.faults.proxy.toxics.swap import Exchange
+from swarmproof.network.proxy.pipeline import FrameTracker, Pipeline
+from swarmproof.network.proxy.toxics import parse_toxics
+from swarmproof.network.proxy.toxics.swap import Exchange
 from swarmproof.protocols.frames import FrameDecoder, encode_frame
 
 LATER_S = 1000.0

@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
+from swarmproof.network.links import OTHERS, LinkControl, LinkPlan, link_name
+from swarmproof.runtime.guard import Guard
+from swarmproof.runtime.ports import free_ports
+from swarmproof.runtime.process import ChildProcess
 from swarmproof.targets.base import LOOPBACK
-from swarmproof.targets.guard import Guard
-from swarmproof.targets.links import OTHERS, LinkControl, LinkPlan, link_name
-from swarmproof.targets.ports import free_ports
-from swarmproof.targets.process import ChildProcess
 from tests.faults.proxy.conftest import EchoServer
 from tests.processes import wait_until
 

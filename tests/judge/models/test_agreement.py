@@ -8,8 +8,10 @@ from typing import Any
 import pytest
 
 from swarmproof.judge.foreign.events import Event
-from swarmproof.judge.models import counter, lock, sets
 from swarmproof.judge.verdict import INVALID, Check
+from swarmproof.workloads.counter import checker as counter
+from swarmproof.workloads.lock import checker as lock
+from swarmproof.workloads.sets import checker as sets
 from tests.judge.models import reference
 
 Model = tuple[Callable[[Sequence[Event]], Check], reference.Step, Any]

@@ -8,10 +8,10 @@ import pytest
 
 from swarmproof.judge.claims import ESTABLISHED_BY, NO_LOST_WRITES
 from swarmproof.judge.foreign.events import Event
-from swarmproof.judge.models import lost_transfers
 from swarmproof.judge.transactions.columns import read_transactions
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check
 from swarmproof.judge.workloads import Asked, checks_of, checks_of_appends
+from swarmproof.workloads.bank import losses as lost_transfers
 from tests.judge.transactions.agreement import as_registers
 from tests.judge.transactions.databases import KEEPS, history
 from tests.judge.transactions.test_registers import txn

@@ -12,9 +12,9 @@ from hypothesis import strategies as st
 from swarmproof.judge.claims import ESTABLISHED_BY
 from swarmproof.judge.files import judge_file
 from swarmproof.judge.foreign.events import Event
-from swarmproof.judge.models import long_fork
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID
 from swarmproof.records.operations import HistoryError
+from swarmproof.workloads.long_fork import checker as long_fork
 
 Line = dict[str, Any]
 

@@ -17,7 +17,7 @@ from swarmproof.records.recorder import recorder
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.stores.store import NotDone, Standing
 from swarmproof.users.kv import final_reads
-from swarmproof.users.store import draining
+from swarmproof.workloads.queue import final_read as draining
 from tests.users.store.small_store import Node, serving
 from tests.users.store.small_user import Small
 

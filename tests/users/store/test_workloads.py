@@ -10,16 +10,20 @@ import gevent
 import pytest
 
 from swarmproof.judge.foreign.events import Event
-from swarmproof.judge.models import counter, lock, queue, sets
 from swarmproof.judge.models.answers import judged_apart
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check
 from swarmproof.records.events import read_events
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.stores.store import Store
-from swarmproof.stores.structures import StructuresStore
-from swarmproof.users.store import draining, workloads
+from swarmproof.systems.reference.structures import StructuresStore
+from swarmproof.users.store import workloads
 from swarmproof.users.store.user import StoreUser
+from swarmproof.workloads.counter import checker as counter
+from swarmproof.workloads.lock import checker as lock
+from swarmproof.workloads.queue import checker as queue
+from swarmproof.workloads.queue import final_read as draining
+from swarmproof.workloads.sets import checker as sets
 from tests.load.in_process import in_process
 from tests.processes import ServerProcess
 

@@ -1,0 +1,66 @@
+"""The supervisor of the main job, which a plain `locust` command becomes (`swarmproof.fleet.handover`).
+
+python -P -m swarmproof.commands.main_job JOB LOCUST-ARGUMENT ...
+"""
+
+import json
+import signal
+import sys
+import time
+from pathlib import Path
+from types import FrameType
+from typing import Final
+
+from swarmproof.cli import run_as_program
+
+NAME: Final = "main"
+#: `timeout` and `make` deliver one signal twice, to the process and to its group.
+SAME_SIGNAL_WITHIN_S: Final = 0.3
+
+
+def _stop_like_locust() -> None:
+    """SIGTERM ends the load as Ctrl-C does, with a verdict."""
+    last = float("-inf")
+
+    def interrupt(_number: int, _frame: FrameType | None) -> None:
+        nonlocal last
+        before, last = last, time.monotonic()
+        if last - before > SAME_SIGNAL_WITHIN_S:
+            raise KeyboardInterrupt
+
+    signal.signal(signal.SIGINT, interrupt)
+    signal.signal(signal.SIGTERM, interrupt)
+
+
+def _supervise() -> None:
+    _stop_like_locust()
+    # Imported here, where Ctrl-C is handled.
+    from swarmproof.commands.options import RUNS
+    from swarmproof.fleet.launch import Launch
+    from swarmproof.fleet.load_facts import without_secrets
+    from swarmproof.fleet.run_home import unused_directory
+    from swarmproof.plan.main_job import SHORTEST_WITH_KILL_S, Job, plan_text
+    from swarmproof.plan.schema import parse_plan
+    from swarmproof.report.printer import Printer
+    from swarmproof.running.run import RunRequest, run
+
+    job, arguments = Job(**json.loads(sys.argv[1])), sys.argv[2:]
+    sys.argv[1:] = without_secrets(arguments)  # run.json records them
+    text = plan_text(job)
+    plan = parse_plan(text, "the main job")
+    launch = Launch(**job.launch, arguments=[*job.classes, *arguments])
+    launch.check(web=job.web, workers=job.processes)
+    printer = Printer(quiet=False)
+    if not job.starts_cluster:
+        printer.warn("no fault is injected: the job only kills the leader of a cluster that it has started")
+    elif not plan.fault:
+        printer.warn(f"no fault is injected: a failover needs a run time of at least {SHORTEST_WITH_KILL_S:g} s")
+    if job.run_time_s is None and not job.web:
+        printer.say("no run time (-t) is given: press Ctrl-C to end the load and get the verdict")
+    directory = unused_directory(Path(job.run_dir)) if job.run_dir else None
+    root = directory.path.parent if directory else RUNS
+    sys.exit(run(RunRequest(NAME, plan, text, root, web=job.web, launch=launch, directory=directory)))
+
+
+if __name__ == "__main__":
+    run_as_program(_supervise)

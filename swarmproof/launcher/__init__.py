@@ -1,0 +1,1 @@
+"""Starts Locust's processes for the supervisor."""

@@ -1,0 +1,123 @@
+"""Checks a command line against the locustfile's own parser, before anything is started.
+
+That takes a process of its own, because importing Locust patches the standard library. It reads a `Question` from
+standard input, imports the locustfiles, fires no event but `init_command_line_parser`, and writes an `Answer`.
+"""
+
+import contextlib
+import json
+import os
+import signal
+import subprocess
+import sys
+import tempfile
+import traceback
+from dataclasses import asdict
+from pathlib import Path
+from typing import Any, Final, NoReturn
+
+from swarmproof.fleet.planned_locust import BUILT_IN, OWN, Settings, install, load_without_working_directory
+from swarmproof.launcher.last_words import last_words, why_not_loaded
+from swarmproof.launcher.locust_arguments import TRANSLATED, Answer, ArgumentMistake, Question, sort_arguments
+from swarmproof.redaction import remember_secret
+from swarmproof.runtime.errors import TargetError
+from swarmproof.runtime.own_python import own_environment, own_program
+
+#: As long as the supervisor waits for Locust's first progress.
+IMPORT_WITHIN_S: Final = 90
+_TAIL_BYTES: Final = 16 * 1024
+
+
+def check_arguments(question: Question) -> Answer:
+    """Errors: TargetError."""
+    with tempfile.TemporaryFile() as result, tempfile.TemporaryFile() as log:
+        with subprocess.Popen(
+            own_program(__name__, str(result.fileno())),
+            stdin=subprocess.PIPE,
+            stdout=log,
+            stderr=log,
+            pass_fds=[result.fileno()],
+            env=os.environ | own_environment(),
+            start_new_session=True,
+        ) as process:
+            try:
+                process.communicate(json.dumps(asdict(question)).encode())
+            finally:  # also what the locustfile has started
+                with contextlib.suppress(ProcessLookupError, PermissionError):
+                    os.killpg(process.pid, signal.SIGKILL)
+        result.seek(0)
+        found = json.loads(result.read() or "{}")
+        log.seek(max(0, log.seek(0, os.SEEK_END) - _TAIL_BYTES))
+        lines = log.read().decode("utf-8", "replace").splitlines()
+    if "answer" in found:
+        answer = Answer(**found["answer"])
+        for secret in answer.secrets:
+            remember_secret(secret)
+        return answer
+    if process.returncode == -signal.SIGALRM:
+        raise TargetError(f"importing the locustfile took more than {IMPORT_WITHIN_S} s")
+    raise TargetError(
+        found.get("refused") or why_not_loaded(lines) or f"the locustfile cannot be run: {last_words(lines)}"
+    )
+
+
+class _Settings(Settings):
+    def __init__(self, question: Question) -> None:
+        super().__init__(BUILT_IN if question.is_built_in else OWN, Path(os.devnull))
+        self._also = TRANSLATED if question.reads_settings else {}
+
+    def applies(self, option: str, where: str) -> bool:
+        return option.lstrip("-").replace("_", "-") in self._also or super().applies(option, where)
+
+    def refuse(self, sentence: str) -> NoReturn:
+        raise ArgumentMistake(sentence)
+
+
+def _answer(question: Question) -> Answer:
+    from locust import argument_parser, log
+    from locust import main as locust_main
+
+    from swarmproof.fleet import extension  # noqa: F401  (adds its options)
+
+    install(_Settings(question))
+    if question.is_built_in:
+        load_without_working_directory()
+    first_parser = argument_parser.get_empty_argument_parser(add_help=False)
+    locustfiles = question.locustfiles or first_parser.parse_known_args()[0].locustfile
+    names = [name.strip() for name in locustfiles.split(",")]
+    for name in names:
+        if name == "-" or "://" in name:
+            raise ArgumentMistake(f"-f {name} does not work with `swarmproof run`: it takes local files and folders")
+        if not os.path.exists(name):
+            raise ArgumentMistake(f"there is no locustfile {name}")
+    user_classes = locust_main.merge_locustfiles_content(argument_parser.parse_locustfile_paths(names))[0]
+    parser = argument_parser.get_parser()
+    if log.unhandled_greenlet_exception:  # a listener has raised, and its traceback is in the log
+        sys.exit(1)
+    answer = sort_arguments(question, parser, user_classes)
+    answer.locustfiles = ",".join(names)
+    return answer
+
+
+def main() -> None:
+    signal.alarm(IMPORT_WITHIN_S)  # also ends this process if its parent was killed
+    result, question = int(sys.argv[1]), Question(**json.load(sys.stdin))
+    sys.argv = ["locust", *question.words]
+    found: dict[str, Any] = {}
+    try:
+        found["answer"] = asdict(_answer(question))
+    except ArgumentMistake as mistake:
+        found["refused"] = str(mistake)
+    except SystemExit as end:
+        found["refused"] = end.code if isinstance(end.code, str) else ""
+    except Exception:
+        traceback.print_exc()
+    with open(result, "w", encoding="utf-8") as file:
+        json.dump(found, file)
+    sys.stdout.flush()
+    sys.stderr.flush()
+    os._exit(0)  # the locustfile may have threads that never end, or write its results at exit
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,282 @@
+"""Starts Locust as processes: one standalone, or a master and its workers, headless or with the web UI.
+
+On loopback by default. The records are written by the extension that every scenario imports, into the run directory
+that it is told by `--run-dir`.
+"""
+
+import argparse
+import json
+import math
+import os
+import shlex
+import socket
+import threading
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Any, Final
+
+from swarmproof.exit_codes import EXIT_THRESHOLD
+from swarmproof.fleet.launch import EVERY_INTERFACE, Launch
+from swarmproof.fleet.option_words import pack
+from swarmproof.fleet.planned_locust import BUILT_IN, DECIDED_BY_PLAN, MAIN_JOB, NOT_LOCUSTS, OWN
+from swarmproof.fleet.reach import ADVICE, is_loopback, loopback_ports
+from swarmproof.fleet.script_output import MARK, ScriptOutput
+from swarmproof.launcher.last_words import last_words, why_not_loaded
+from swarmproof.launcher.scenarios import SCENARIOS_PACKAGE, find_scenario, is_built_in, scenario_names
+from swarmproof.own_options import PREFIX
+from swarmproof.records.run_directory import RUN_JSON, RunDirectory
+from swarmproof.redaction import environment_for_children
+from swarmproof.runtime.guard import Guard
+from swarmproof.runtime.own_python import own_environment, own_program
+from swarmproof.runtime.ports import free_ports
+from swarmproof.runtime.process import ChildProcess
+from swarmproof.stores.address import PASSWORD_VARIABLE, without_password
+from swarmproof.targets.base import LOOPBACK
+
+__all__ = ["SCENARIOS_PACKAGE", "Load", "LocustFleet", "find_scenario", "is_built_in", "scenario_names"]
+
+WORKERS_WITHIN_S = 60  # Locust imports in 1-2 s; N workers on two loaded cores take a while
+PLANNED_LOCUST = "swarmproof.fleet.planned_locust"
+FINAL_READS = "swarmproof.fleet.final_reads"
+# SIGTERM lets Locust stop its users, write the last reports and the tables.
+STOP_WITHIN_S = 20.0
+# The end of a traceback: where it was raised, and what.
+_TRACEBACK_LINES: Final = 12
+# Locust's own: 0 = fine, 1 = some requests failed. Everything else is a process that broke.
+LOCUST_EXITS = (0, 1)
+# Beside Locust's log: what planned_locust.py found in Locust's settings.
+SETTINGS_NAME = "settings.json"
+_SWITCHES: Final = ("--master", "--csv-full-history", "--headful")
+_NOT_FOR_THE_READER: Final = ("--csv", "--csv-full-history", "--metrics-port", "--metrics-host", "--headful")
+
+
+@dataclass(frozen=True)
+class Load:
+    """How to run a scenario. `hosts`: option name without dashes -> address, such as {"host": "tcp://..."}."""
+
+    scenario: Path
+    users: int
+    spawn_rate: float | None = None
+    run_time_s: float | None = None
+    rate: str | None = None  # an open load, as swarmproof.records.rates reads it
+    arrivals: str = "constant"
+    arrivals_seed: int = 0
+    max_lateness_s: float | None = None
+    workers: int = 0
+    web_port: int | None = None
+    hosts: Mapping[str, str] = field(default_factory=dict)
+    targets: Sequence[str] = ()  # addresses for a locustfile that the plan names no host for
+    links: Mapping[int, int] = field(default_factory=dict)  # port of a target -> port of the link in front of it
+    options: Mapping[str, Any] = field(default_factory=dict)
+    launch: Launch = field(default_factory=Launch)
+    files: Sequence[Path] = ()  # all locustfiles, if `scenario` is one of several
+
+    @property
+    def locustfiles(self) -> Sequence[Path]:
+        return self.files or [self.scenario]
+
+
+def _from_here(bind_host: str) -> str:
+    return LOOPBACK if bind_host in EVERY_INTERFACE else bind_host
+
+
+def _typed(launch: Launch, *without: str) -> list[str]:
+    """The user's own arguments, less those that start workers. Ours come after them, and take precedence."""
+    parser = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
+    for name in ("--master", *without):
+        parser.add_argument(name, action="store_true" if name in _SWITCHES else "store")
+    _, kept = parser.parse_known_args(launch.arguments or [])
+    return [*kept, "--processes", "0", "--exit-code-on-error", "1"] if launch.is_main_job else []
+
+
+def _script_arguments(load: Load, options: Mapping[str, Any]) -> list[str]:
+    """What every process needs. Classes come first, where no option can take them for its values."""
+    return [*load.launch.classes, *pack(options), *load.launch.passed, "-f", ",".join(map(str, load.locustfiles))]
+
+
+class LocustFleet:
+    """The Locust processes of one run. `finished` is set when the process that commands the load has ended."""
+
+    def __init__(self, run: RunDirectory, load: Load, guard: Guard, say: Callable[[str], None]) -> None:
+        self.finished = threading.Event()
+        self.lost_workers: list[str] = []
+        self.web_address: str | None = None
+        self._run = run
+        self._load = load
+        self._guard = guard
+        self._say = say
+        self._stopping = False
+        self._settings = run.nodes_dir.resolve() / "locust" / SETTINGS_NAME
+        launch = load.launch
+        whose = MAIN_JOB if launch.is_main_job else BUILT_IN if is_built_in(load.scenario) else OWN
+        program = PLANNED_LOCUST
+        has_end = load.run_time_s is not None or load.web_port is not None or launch.may_be_endless
+        self._environment = own_environment() | environment_for_children()
+        self._hosts = {name: self._without_password(address) for name, address in load.hosts.items()}
+        targets = [self._without_password(address) for address in load.targets]
+        told = json.dumps([targets, has_end, list(load.links.items())])
+        self._told = (whose, told)
+        command = own_program(program, whose, str(self._settings), told, *_typed(launch))
+        command += _script_arguments(load, load.options)
+        common = {"guard": guard, "on_death": self._on_end, "env": self._environment}
+        if load.workers or launch.expect_workers:
+            host = launch.master_bind_host
+            port = launch.master_port if launch.expect_workers or launch.master_bind_port else free_ports(1)[0]
+            master = [*command, "--master", "--master-bind-host", host, "--master-bind-port", str(port)]
+            master += ["--expect-workers", str(load.workers + launch.expect_workers)]
+            if not launch.expect_workers:
+                master += ["--expect-workers-max-wait", str(WORKERS_WITHIN_S)]
+            master += ["--enable-rebalancing", *self._commander_arguments(run, load)]
+            self.commander = ChildProcess("locust", master, directory=run.nodes_dir / "locust", **common)  # type: ignore[arg-type]
+            of_master = DECIDED_BY_PLAN - NOT_LOCUSTS  # the locustfile may have taken those names
+            options = {name: one for name, one in load.options.items() if name.replace("_", "-") not in of_master}
+            worker = own_program(program, whose, os.devnull, told, *_script_arguments(load, options))
+            if whose == OWN and "host" in self._hosts:  # for listeners of `init`, as with Locust's --processes
+                worker += ["--host", self._hosts["host"]]
+            worker += ["--worker", "--master-host", _from_here(host), "--master-port", str(port)]
+            self.workers = [
+                ChildProcess(name, worker, directory=run.nodes_dir / name, **common)  # type: ignore[arg-type]
+                for name in (f"locust-worker-{number}" for number in range(1, load.workers + 1))
+            ]
+        else:
+            alone = [*command, *self._commander_arguments(run, load)]
+            self.commander = ChildProcess("locust", alone, directory=run.nodes_dir / "locust", **common)  # type: ignore[arg-type]
+            self.workers = []
+        self.output = ScriptOutput([process.log_path for process in self.processes if whose == OWN], say)
+
+    def _without_password(self, address: str) -> str:
+        """Others can see a command line; the password goes with the environment."""
+        shown, password = without_password(address)
+        if password:
+            self._environment[PASSWORD_VARIABLE] = password
+        return shown
+
+    @property
+    def processes(self) -> Sequence[ChildProcess]:
+        return [self.commander, *self.workers]
+
+    def start(self) -> None:
+        """Start all processes. Errors: TargetError."""
+        for process in self.processes:
+            process.start()
+        if self._load.launch.expect_workers:
+            self._invite_workers()
+
+    def _invite_workers(self) -> None:
+        load, launch = self._load, self._load.launch
+        if launch.is_main_job:
+            command = ["locust"]
+        elif is_built_in(load.scenario):
+            command = ["locust", "-f", "-"]  # the master sends the file
+        else:  # it may not import our extension itself
+            files = ",".join(os.path.relpath(file) for file in load.locustfiles)
+            command = ["python", "-m", "swarmproof.fleet.locust_with_records", "-f", files]
+        host = socket.gethostname() if launch.master_bind_host in EVERY_INTERFACE else launch.master_bind_host
+        command += ["--worker", "--master-host", host, "--master-port", str(launch.master_port)]
+        waiting = "1 worker; start it" if launch.expect_workers == 1 else f"{launch.expect_workers} workers; start each"
+        self._say(f"waiting for {waiting} with: {shlex.join(command)}")
+        if is_loopback(launch.master_bind_host):
+            self._say("the master listens on loopback; workers on other machines need --master-bind-host")
+        elif loopback_ports([*load.hosts.values(), *load.targets]):
+            self._say(f"warning: the targets are on loopback, which workers on other machines cannot reach; {ADVICE}")
+
+    def stop(self) -> None:
+        """End the load early and well: records are written first. Idempotent."""
+        self._stopping = True
+        self.commander.stop(STOP_WITHIN_S + self._load.launch.stop_timeout_s)
+        for worker in self.workers:
+            worker.stop(STOP_WITHIN_S)
+
+    def final_reader(self, run: RunDirectory, task: Path) -> ChildProcess:
+        """A process that reads the keys in `task` at every node, with the locustfile and the options of the load."""
+        whose, told = self._told
+        command = own_program(FINAL_READS, whose, os.devnull, told, str(task))
+        # It must not take the ports of a Locust that still runs, nor overwrite its files.
+        command += _typed(self._load.launch, *_NOT_FOR_THE_READER)
+        # The web UI may go on, and keep the port of its metrics.
+        options = {name: value for name, value in self._load.options.items() if not name.startswith("metrics")}
+        load = replace(self._load, web_port=None, run_time_s=1.0, workers=0)
+        command += [*_script_arguments(load, options), *self._commander_arguments(run, load)]
+        return ChildProcess("final-reads", command, directory=task.parent, guard=self._guard, env=self._environment)
+
+    def wait_for_workers(self) -> None:
+        """After the end: workers report last and leave by themselves; those that do not are stopped."""
+        for worker in self.workers:
+            if not worker.wait_for_exit(STOP_WITHIN_S):
+                worker.stop()
+
+    def settings(self) -> dict[str, list[str]]:
+        """Locust's settings on this machine: which are "applied" and which "ignored"; {} without any."""
+        found = self._found()
+        if not found:
+            return {}
+        # The Locust process ignores them, because they have already gone into the plan.
+        used = {one for one in found["ignored"] if one.partition(" ")[0] in self._load.launch.from_settings}
+        return {"applied": sorted({*found["applied"], *used}), "ignored": sorted({*found["ignored"]} - used)}
+
+    def refusal(self) -> str:
+        """Why the locustfile can make no load; "" when it can."""
+        return str(self._found().get("refused", "")) or why_not_loaded(self._last_lines())
+
+    def last_words(self) -> str:
+        """What Locust wrote at its end, and where."""
+        return f"it says: {last_words(self._last_lines())} ({self.commander.log_path})"
+
+    def _last_lines(self) -> list[str]:
+        return [line.removeprefix(MARK) for line in self.commander.last_lines(_TRACEBACK_LINES)]
+
+    def _found(self) -> dict[str, Any]:
+        try:
+            found: dict[str, Any] = json.loads(self._settings.read_text("utf-8"))
+        except (OSError, ValueError):
+            return {}
+        return found
+
+    def problem(self) -> str | None:
+        """What was wrong with the load generator, as a sentence; None when it ended as it should."""
+        if unreachable := self._load_facts().get("unreachable"):
+            return str(unreachable)
+        code = self.commander.exit_code
+        if code is not None and code not in (*LOCUST_EXITS, EXIT_THRESHOLD, self._chosen_code()) and not self._stopping:
+            return f"Locust {self.commander.describe_end()}; {self.last_words()}"
+        if self.lost_workers:
+            return f"{', '.join(self.lost_workers)} died during the run, and what it had not reported is lost"
+        return None
+
+    def _chosen_code(self) -> int | None:
+        """The exit code that the locustfile wanted, if Locust came to its end with it: the judge has its own."""
+        load = self._load_facts()
+        # Locust exits with 2 when a listener of the locustfile raises; the check "user code" reports that.
+        return load.get("chosen_exit_code") or (2 if load.get("user_errors") else None)
+
+    def _load_facts(self) -> dict[str, Any]:
+        return (self._run.read_json(RUN_JSON) or {}).get("load") or {}
+
+    def _commander_arguments(self, run: RunDirectory, load: Load) -> list[str]:
+        own = "--" if is_built_in(load.scenario) else PREFIX  # the locustfile may use the same names
+        arguments = [f"{own}run-dir", str(run.path.resolve()), "-u", str(load.users)]
+        arguments += ["-r", f"{load.spawn_rate if load.spawn_rate is not None else load.users:g}"]
+        if load.run_time_s is not None:
+            arguments += ["-t", f"{max(1, math.ceil(load.run_time_s))}s"]
+        if load.web_port is not None:
+            arguments += ["--web-host", load.launch.web_host, "--web-port", str(load.web_port)]
+            base = load.options.get("web_base_path", "")
+            self.web_address = f"http://{_from_here(load.launch.web_host)}:{load.web_port}{base}"
+        else:
+            arguments += ["--headless", "--only-summary"]
+        if load.rate is not None:
+            arguments += [f"{own}rate", load.rate, f"{own}arrivals", load.arrivals]
+            arguments += [f"{own}arrivals-seed", str(load.arrivals_seed)]
+            if load.max_lateness_s is not None:
+                arguments += [f"{own}max-lateness", f"{load.max_lateness_s:g}"]
+        for name, address in self._hosts.items():
+            arguments += [f"--{name}", address]
+        return arguments
+
+    def _on_end(self, child: ChildProcess, sentence: str) -> None:
+        if child is self.commander:
+            self.finished.set()
+        elif child.exit_code not in LOCUST_EXITS and not self._stopping:
+            self.lost_workers.append(child.name)
+            self._say(sentence)

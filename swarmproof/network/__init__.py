@@ -1,0 +1,1 @@
+"""Impairs the network between nodes, services and clients."""

@@ -1,0 +1,200 @@
+"""The network between processes as a target sees it: links that it asks for, each a port in front of another.
+
+A LinkControl belongs to a supervisor and owns a proxy process (swarmproof/network/proxy), started through the
+guard like every other child; it is told what to do over a Unix socket. Targets ask for links before they start;
+faults change what the links do. Names: `n1>n2` is what n1 dials to reach n2, `clients>n1` what clients dial. Links with
+one port are told apart by who connects; `others>n1` is for those who are no nodes, such as a Sentinel. Where two nodes
+speak over several ports, a link has as many parts; whatever is done to it is done to each.
+"""
+
+import contextlib
+import json
+import os
+import re
+import socket
+import threading
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from swarmproof.aliases import keep_released_names
+from swarmproof.runtime.control import MAX_LINE_BYTES, bindable
+from swarmproof.runtime.errors import TargetError, TargetNotStarted
+from swarmproof.runtime.guard import Guard
+from swarmproof.runtime.own_python import own_environment, own_program
+from swarmproof.runtime.process import ChildProcess
+
+NAME = "links"
+CONTROL_NAME = "links.sock"
+PEERS = "peers"
+CLIENTS = "clients"
+OTHERS = "others"
+STARTED_WITHIN_S = 30.0
+ANSWER_WITHIN_S = 10.0
+READY_LINE = re.compile(r"^links ready$", re.MULTILINE)
+
+Counters = Mapping[str, int]
+
+
+class LinkPlan(NamedTuple):
+    """A link to open. `framed`: the stream consists of `u32 length | body` frames.
+
+    `part`: which one, of a link with several ports. `host`: where it listens, if not where the others do.
+    `upstream_host`: where the upstream port is, if not there either.
+    """
+
+    name: str
+    port: int
+    upstream_port: int
+    framed: bool = False
+    part: str = ""
+    host: str = ""
+    upstream_host: str = ""
+
+    @property
+    def full_name(self) -> str:
+        """What the proxy calls it."""
+        return f"{self.name} {self.part}" if self.part else self.name
+
+
+def link_name(source: str, destination: str) -> str:
+    """`n1>n2`; the source of a client link is `clients`."""
+    return f"{source}>{destination}"
+
+
+class LinkControl:
+    """Links of one supervisor. The process starts with the first `open`. Safe from several threads."""
+
+    def __init__(self, guard: Guard, nodes_dir: Path) -> None:
+        self.names: set[str] = set()
+        self.framed: set[str] = set()  # those whose streams consist of frames
+        self.process = ChildProcess(
+            NAME,
+            own_program("swarmproof.network.proxy", "--control", str(nodes_dir / NAME / CONTROL_NAME)),
+            directory=nodes_dir / NAME,
+            guard=guard,
+            env=own_environment(),
+        )
+        self._path = nodes_dir / NAME / CONTROL_NAME
+        self._guard = guard
+        self._lock = threading.Lock()
+        self._changing = threading.Lock()
+        self._layers: dict[int, dict[str, list[str]]] = {}
+        self._parts: dict[str, set[str]] = {}  # by the link's name, what the proxy calls its parts
+        self._socket: socket.socket | None = None
+
+    def open(self, host: str, plans: Sequence[LinkPlan]) -> None:
+        """Listen on `host` for each of `plans`; a link of the same name is replaced. Errors: TargetError."""
+        links = [
+            {
+                "name": p.full_name,
+                "listen": [p.host or host, p.port],
+                "upstream": [p.upstream_host or host, p.upstream_port],
+                "framed": p.framed,
+            }
+            for p in plans
+        ]
+        with self._lock:
+            self._start()
+        try:
+            self._ask({"command": "open", "links": links})
+        except TargetError as error:
+            raise TargetNotStarted(str(error)) from error
+        for plan in plans:
+            self._parts.setdefault(plan.name, set()).add(plan.full_name)
+        self.names |= {plan.name for plan in plans}
+        self.framed = self.framed - {plan.name for plan in plans} | {plan.name for plan in plans if plan.framed}
+
+    def apply(self, owner: int, toxics: Mapping[str, Sequence[str]]) -> None:
+        """Add toxics to these links, all at the same moment, until `withdraw`. Errors: TargetError."""
+        with self._changing:
+            self._layers[owner] = {name: list(texts) for name, texts in toxics.items()}
+            self._set(toxics)
+
+    def withdraw(self, owner: int) -> None:
+        """Take away what this owner has added; what others have stays. Idempotent. Errors: TargetError."""
+        with self._changing:
+            layer = self._layers.pop(owner, None)
+            if layer and self.process.pid is not None:
+                self._set(layer)
+
+    def _set(self, names: Iterable[str]) -> None:
+        layers = self._layers.values()
+        wanted = {name: [text for layer in layers for text in layer.get(name, [])] for name in names}
+        toxics = {part: texts for name, texts in wanted.items() for part in self._parts_of(name)}
+        self._ask({"command": "set", "links": toxics})
+
+    def reset_connections(self, names: Sequence[str]) -> int:
+        """Reset what is connected over these links now; how many connections. Errors: TargetError."""
+        parts = [part for name in names for part in self._parts_of(name)]
+        return int(self._ask({"command": "reset", "links": parts})["reset"])
+
+    def counters(self) -> dict[str, Counters]:
+        """What each link has carried so far. Errors: TargetError."""
+        found: dict[str, Counters] = self._ask({"command": "counters"})["counters"]
+        return {name: _sum([found[part] for part in parts]) for name, parts in self._parts.items()}
+
+    def _parts_of(self, name: str) -> set[str]:
+        return self._parts.get(name, {name})
+
+    def stop(self) -> None:
+        """End the process; its links are gone. Idempotent."""
+        with self._lock:
+            if self._socket is not None:
+                self._socket.close()
+                self._socket = None
+        self.process.on_death = None
+        self.process.stop()
+        self._guard.remove(self._path)
+
+    def _start(self) -> None:
+        if self.process.pid is not None:
+            return
+        self._path.parent.mkdir(parents=True, exist_ok=True)
+        self._guard.protect(self._path)
+        self.process.start()
+        self.process.wait_for_line(READY_LINE, STARTED_WITHIN_S)
+
+    def _ask(self, request: dict[str, Any]) -> dict[str, Any]:
+        with self._lock:
+            try:
+                reply = json.loads(self._call(json.dumps(request).encode() + b"\n"))
+            except (OSError, ValueError) as error:
+                with contextlib.suppress(OSError, AttributeError):
+                    self._socket.close()  # type: ignore[union-attr]
+                self._socket = None
+                raise TargetError(f"the link proxy does not answer: {error}; see {self.process.log_path}") from error
+        if "error" in reply:
+            raise TargetError(str(reply["error"]))
+        answer: dict[str, Any] = reply
+        return answer
+
+    def _call(self, line: bytes) -> bytes:
+        if self._socket is None:
+            directory = os.open(self._path.parent, os.O_RDONLY | os.O_DIRECTORY)
+            try:
+                connection = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+                connection.settimeout(ANSWER_WITHIN_S)
+                self._socket = connection
+                connection.connect(bindable(self._path, directory))
+            finally:
+                os.close(directory)
+        self._socket.sendall(line)
+        reply = bytearray()
+        while not reply.endswith(b"\n") and len(reply) < MAX_LINE_BYTES:
+            part = self._socket.recv(64 * 1024)
+            if not part:
+                raise ConnectionError("it closed the control connection")
+            reply += part
+        return bytes(reply)
+
+
+def _sum(counters: Sequence[Counters]) -> Counters:
+    total: Counter[str] = Counter()
+    for one in counters:
+        total.update(one)
+    return total
+
+
+keep_released_names(__name__)

@@ -1,0 +1,78 @@
+"""Which process of a run has made a connection: the one that holds the other end of it, as /proc tells.
+
+Everything that a run starts writes to `nodes/NAME/log`; whatever a process starts is its part, or has the same log.
+"""
+
+import contextlib
+import os
+import socket
+from pathlib import Path
+from typing import Final
+
+from swarmproof.runtime.keeper import all_processes
+
+SOCKETS: Final = (Path("/proc/net/tcp"), Path("/proc/net/tcp6"))
+LOG_NAME: Final = "log"
+
+
+class Callers:
+    """`nodes_dir`: where the folders of the processes are."""
+
+    def __init__(self, nodes_dir: Path) -> None:
+        self._nodes_dir = nodes_dir.resolve()
+
+    def name_of(self, accepted: socket.socket) -> str | None:
+        """The name of the process at the other end; None for any that the run has not started."""
+        try:
+            inode = _inode_of(accepted.getpeername()[1], accepted.getsockname()[1])
+        except OSError:
+            return None
+        if inode is None:
+            return None
+        wanted = f"socket:[{inode}]"
+        return next((name for pid, name in self._names().items() if wanted in _open_files(pid)), None)
+
+    def _names(self) -> dict[int, str]:
+        """Of every process that belongs to the run: by its log, or else by its parent's."""
+        parents = {entry.pid: entry.parent for entry in all_processes()}
+        own = {pid: name for pid in parents if (name := self._name_by_log(pid)) is not None}
+        names = {}
+        for pid in parents:
+            ancestor: int | None = pid
+            while ancestor is not None and ancestor not in own:
+                ancestor = parents.get(ancestor)
+            if ancestor is not None:
+                names[pid] = own[ancestor]
+        return names
+
+    def _name_by_log(self, pid: int) -> str | None:
+        try:
+            log = Path(os.readlink(f"/proc/{pid}/fd/1"))
+        except OSError:
+            return None
+        return log.parent.name if log.name == LOG_NAME and log.parent.parent == self._nodes_dir else None
+
+
+def _inode_of(port: int, remote_port: int) -> str | None:
+    """Of the socket on this machine that goes from `port` to `remote_port`."""
+    ends = f":{port:04X}", f":{remote_port:04X}"
+    for table in SOCKETS:
+        try:
+            lines = table.read_text().splitlines()[1:]
+        except OSError:
+            continue
+        for line in lines:
+            fields = line.split()
+            if fields[1].endswith(ends[0]) and fields[2].endswith(ends[1]):
+                return fields[9]
+    return None
+
+
+def _open_files(pid: int) -> set[str]:
+    folder = f"/proc/{pid}/fd"
+    found = set()
+    with contextlib.suppress(OSError):  # it has ended
+        for name in os.listdir(folder):
+            with contextlib.suppress(OSError):  # it has closed this one meanwhile
+                found.add(os.readlink(f"{folder}/{name}"))
+    return found

@@ -1,0 +1,73 @@
+"""Systems, faults and workloads by name. Built-in ones and plugins are both entry points of an installed package."""
+
+from collections.abc import Iterator, Mapping
+from functools import cached_property
+from importlib.metadata import EntryPoint, entry_points
+from typing import TypeVar
+
+T = TypeVar("T")
+
+
+class PluginError(Exception):
+    """An entry point cannot be used."""
+
+
+class Registry(Mapping[str, T]):
+    """The entry points of one group. Each is imported on first use, so a broken one affects only its own users.
+
+    An entry point names an instance of `expected`, or a subclass that takes no arguments.
+    """
+
+    def __init__(self, group: str, expected: type[T]) -> None:
+        self._group = group
+        self._expected = expected
+        self._loaded: dict[str, T] = {}
+
+    @cached_property
+    def _points(self) -> dict[str, list[EntryPoint]]:
+        found: dict[str, list[EntryPoint]] = {}
+        for point in sorted(entry_points(group=self._group), key=lambda point: point.name):
+            found.setdefault(point.name, []).append(point)
+        if not found:
+            raise PluginError(f"no {self._group} are registered; install swarmproof again (in a checkout: make setup)")
+        return found
+
+    def __getitem__(self, name: str) -> T:
+        """Errors: KeyError for an unknown name, PluginError."""
+        if name not in self._loaded:
+            self._loaded.setdefault(name, self._load(name))
+        return self._loaded[name]
+
+    def __contains__(self, name: object) -> bool:
+        return name in self._points
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._points)
+
+    def __len__(self) -> int:
+        return len(self._points)
+
+    def usable(self) -> dict[str, T]:
+        """Those that can be loaded, for listings and searches. The others raise their error when they are named."""
+        found = {}
+        for name in self:
+            try:
+                found[name] = self[name]
+            except PluginError:
+                continue
+        return found
+
+    def _load(self, name: str) -> T:
+        point, *others = self._points[name]
+        what = f"{name!r} in {self._group}"
+        if others:
+            raise PluginError(f"{what} is registered twice, as {point.value} and {others[0].value}; uninstall one")
+        try:
+            value = point.load()
+            if isinstance(value, type) and issubclass(value, self._expected):
+                value = value()
+        except Exception as error:
+            raise PluginError(f"cannot load {what} from {point.value}: {type(error).__name__}: {error}") from error
+        if not isinstance(value, self._expected):
+            raise PluginError(f"{what} must be a {self._expected.__name__}, and {point.value} is not")
+        return value

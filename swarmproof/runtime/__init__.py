@@ -1,0 +1,1 @@
+"""Starts, watches and stops processes, and leaves nothing behind."""

@@ -1,0 +1,1 @@
+"""The built-in systems under test, one folder each. General code finds them through entry points."""

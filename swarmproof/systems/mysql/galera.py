@@ -1,0 +1,189 @@
+"""MariaDB with Galera as a target: nodes that all take writes, from the programs that the distribution has.
+
+The first data is made once and copied. So all nodes are at the same position, and a file that Galera keeps for the time
+after a power cut tells them that they belong together: they begin as after one, at the same time and without transfers.
+"""
+
+import uuid
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import ClassVar, Final
+
+from swarmproof.network.links import PEERS
+from swarmproof.runtime.errors import TargetError, TargetNotReady, TargetNotStarted
+from swarmproof.runtime.ports import free_ports
+from swarmproof.stores.advice import LOST_UPDATE, NOT_STORED, NOT_SYNCED, STALE_READ, Advice
+from swarmproof.stores.store import Node
+from swarmproof.systems.mysql.galera_node import ROLE, GaleraMember, Views
+from swarmproof.systems.mysql.galera_programs import INSTALLER, SERVER, MariaDbPrograms, options
+from swarmproof.systems.mysql.store import DATABASE, MySqlStore
+from swarmproof.targets.base import LOOPBACK
+from swarmproof.targets.leader_watch import Leadership
+from swarmproof.targets.store_cluster import Setting, StoreTarget, require_library
+
+# On a busy machine; they take five seconds each on a quiet one.
+INSTALLED_WITHIN_S: Final = 120.0
+LEADER_WITHIN_S: Final = 60.0
+FIRST_WRITE_WITHIN_S: Final = 15.0
+# There is room for two connections of each user, within reason.
+CONNECTIONS: Final = range(200, 5001)
+# Galera announces the port that it listens on. With links it listens here, and they have that port at LOOPBACK.
+BEHIND_LINKS: Final = "127.0.0.2"
+
+# While the data is made nobody is known yet. There is no password: root comes in by the socket in the data directory.
+_SCHEMA: Final = f"""
+flush privileges;
+create database {DATABASE};
+create user {ROLE}@'{LOOPBACK}';
+grant create, drop, select, insert, update, delete on {DATABASE}.* to {ROLE}@'{LOOPBACK}';
+"""
+_STATE: Final = "# GALERA saved state\nversion: 2.1\nuuid:    {}\nseqno:   0\nsafe_to_bootstrap: 1\n"
+
+# Best effort, here and for lost updates: Jepsen's analysis of Galera 12.1.2 found both in a cluster.
+_EACH_COMMIT: Final = Advice(
+    "innodb_flush_log_at_trx_commit = 1",
+    "https://mariadb.com/kb/en/innodb-system-variables/#innodb_flush_log_at_trx_commit",
+    given_up_with=("innodb_flush_log_at_trx_commit=1",),
+    best_effort=True,
+    documented="MariaDB documents that a crash can lose commits with other values.",
+)
+
+
+class GaleraTarget(StoreTarget):
+    """Nodes that all take writes. `settings` are those of each server."""
+
+    kind = "galera"
+    words: ClassVar[Mapping[str, str]] = {"put": "INSERT", "append": "UPDATE", "cas": "UPDATE"}
+    advice: ClassVar[Mapping[str, Advice]] = {
+        LOST_UPDATE: Advice(
+            "innodb_snapshot_isolation = ON",
+            "https://mariadb.com/kb/en/innodb-system-variables/#innodb_snapshot_isolation",
+            in_force_with=("innodb_snapshot_isolation",),
+            best_effort=True,
+        ),
+        STALE_READ: Advice(
+            "wsrep_sync_wait = 15",
+            "https://mariadb.com/kb/en/galera-cluster-system-variables/#wsrep_sync_wait",
+            in_force_with=("wsrep_sync_wait=1|3|5|7|9|11|13|15",),  # the lowest bit is for reads
+        ),
+        NOT_STORED: _EACH_COMMIT,
+        NOT_SYNCED: _EACH_COMMIT,
+    }
+
+    def _take_settings(self, settings: Mapping[str, Setting]) -> None:
+        room = min(max(2 * self._around.users, CONNECTIONS[0]), CONNECTIONS[-1])
+        self._settings, self._provider_options = options({"max_connections": room, **settings})
+        require_library("pymysql", self.kind)
+        self._programs = MariaDbPrograms(self._around.guard)
+        self._folder = self._programs.folder_for_data(self._around.nodes_dir, self.kind)
+        self._views = Views()
+
+    @property
+    def members(self) -> Sequence[GaleraMember]:
+        return self._nodes
+
+    def prepare(self) -> None:
+        """Make the first node's data, and copies of it for the others. Errors: TargetError."""
+        super().prepare()
+        first = self.members[0]
+        for member in self.members:
+            self._around.guard.protect(member.data_dir)
+            self._programs.make_data_dir(member.data_dir)
+        schema = first.data_dir / "schema.sql"
+        self._write(schema, _SCHEMA)
+        command: list[str] = [INSTALLER, "--no-defaults", f"--datadir={first.data_dir}", f"--extra-file={schema}"]
+        command += ["--skip-test-db", "--skip-name-resolve", *(one for one in self._settings if "innodb" in one)]
+        try:
+            self._programs.run(first.process.directory, command, INSTALLED_WITHIN_S)
+        except TargetError as error:
+            raise TargetNotStarted(f"cannot start galera: {error}") from error
+        self._write(first.data_dir / "grastate.dat", _STATE.format(uuid.uuid1()))
+        for member in self.members[1:]:
+            copy: list[str] = ["cp", "-a", f"{first.data_dir}/.", str(member.data_dir)]
+            self._programs.run(member.process.directory, copy, INSTALLED_WITHIN_S)
+        self._introduce_in_files()
+
+    def wait_for_leader(self, timeout_s: float = LEADER_WITHIN_S) -> Leadership:
+        return super().wait_for_leader(timeout_s)
+
+    def stop(self) -> None:
+        self._programs.end()
+        for member in self.members:  # at once: nobody will start on this data again
+            member.process.resume()
+            member.process.kill()
+        super().stop()
+        for member in self.members:
+            self._around.guard.remove(member.data_dir)
+
+    def _start_once(self) -> None:
+        super()._start_once()
+        store = MySqlStore()
+        first = self.members[0]
+        try:
+            store.connection = store.connect(Node(1, LOOPBACK, first.port, FIRST_WRITE_WITHIN_S, ROLE))
+            try:
+                store.prepare()
+            finally:
+                store.disconnect()
+        except Exception as error:
+            raise TargetNotReady(f"{first.name} does not make the table of the load: {error}") from error
+
+    def _introduce_in_files(self) -> None:
+        """Each node finds the view that it shall come back to (Galera: "saved primary component state")."""
+        names = [uuid.uuid1(node=member.node_id) for member in self.members]
+        view = [
+            "#vwbeg",
+            f"view_id: 3 {names[0]} 1",
+            "bootstrap: 0",
+            *(f"member: {name} 0" for name in names),
+            "#vwend",
+        ]
+        for member, name in zip(self.members, names, strict=True):
+            self._write(member.data_dir / "gvwstate.dat", "\n".join([f"my_uuid: {name}", *view]) + "\n")
+
+    def _write(self, path: Path, text: str) -> None:
+        path.write_text(text)
+        self._programs.give(path)
+
+    def _make_members(self) -> Sequence[GaleraMember]:
+        ports = self._asked_ports or free_ports(self._count)
+        group_ports = free_ports(self._count)
+        names = self._node_names()
+        client_ports = self._client_ports(names, ports)
+        has_links = PEERS in self._links and self._count > 1
+        if has_links:
+            self._announced_ports(names, group_ports, behind=BEHIND_LINKS)
+        self._nodes: list[GaleraMember] = []
+        for node, (name, port, group_port) in enumerate(zip(names, ports, group_ports, strict=True), start=1):
+            others = [f"{LOOPBACK}:{other}" for other in group_ports if other != group_port]
+            listen = f"{BEHIND_LINKS if has_links else LOOPBACK}:{group_port}"
+            data_dir = self._folder / name / "data"
+            command = [str(self._programs.folder / SERVER), "--no-defaults", f"--datadir={data_dir}", f"--port={port}"]
+            command += [f"--bind-address={LOOPBACK}", "--socket=mysqld.sock", "--pid-file=mysqld.pid"]
+            command += ["--skip-name-resolve", "--binlog-format=ROW", "--innodb-autoinc-lock-mode=2", *self._settings]
+            command += ["--wsrep-on=ON", f"--wsrep-provider={self._programs.provider}", f"--wsrep-node-name={name}"]
+            command += [f"--wsrep-cluster-name={self.name}", f"--wsrep-cluster-address=gcomm://{','.join(others)}"]
+            command += [f"--wsrep-node-address={LOOPBACK}", f"--wsrep-node-incoming-address={LOOPBACK}:{port}"]
+            command += self._transfer_options(listen, group_port)
+            member = GaleraMember(
+                node,
+                name,
+                port=port,
+                peer_port=group_port,
+                command=[*command, *self._arguments],
+                around=self._around,
+                env=self._programs.env,
+                user=self._programs.user,
+            )
+            member.data_dir, member.usual_command = data_dir, member.process.command
+            member.programs, member.views, member.members = self._programs, self._views, self._nodes
+            self._nodes.append(member)
+        self.address = f"mysql://{ROLE}@" + ",".join(f"{LOOPBACK}:{port}" for port in client_ports)
+        return self._nodes
+
+    def _transfer_options(self, listen: str, group_port: int) -> list[str]:
+        """Where the node listens for its group, and for what it has missed."""
+        part, whole = free_ports(2)
+        library = f"base_host={LOOPBACK};base_port={group_port};gmcast.listen_addr=tcp://{listen};"
+        library += f"ist.recv_addr={LOOPBACK}:{part};{self._provider_options}"
+        return [f"--wsrep-provider-options={library}", f"--wsrep-sst-receive-address={LOOPBACK}:{whole}"]

@@ -1,0 +1,136 @@
+"""PostgreSQL under Patroni as a target: Patroni starts the servers, replaces their primary, and lets it rejoin.
+
+It keeps who leads in an etcd of one node beside it, which no fault hits.
+"""
+
+import json
+import re
+import shutil
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import ClassVar, Final
+
+from swarmproof.runtime.errors import TargetNotStarted
+from swarmproof.runtime.ports import free_ports
+from swarmproof.runtime.process import ChildProcess
+from swarmproof.stores.advice import LOST_WRITE, NOT_SYNCED, Advice
+from swarmproof.systems.etcd.target import find_etcd
+from swarmproof.systems.postgres.cluster import ACCESS, PostgresCluster
+from swarmproof.systems.postgres.node import ADMINISTRATOR, PostgresMember
+from swarmproof.systems.postgres.target import NOTHING_UNSYNCED, WAITS_FOR_REPLICAS
+from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, accepts
+from swarmproof.targets.leader_watch import Leadership
+from swarmproof.targets.store_cluster import Setting
+
+PROGRAM: Final = "patroni"
+# Longer than with plain servers: replicas are copied from the primary, and roles are looked at in rounds.
+LEADER_WITHIN_S: Final = 60.0
+# The least that its documentation allows: whoever does not renew the lock for `ttl` seconds is replaced.
+TIMES: Final[Mapping[str, Setting]] = {"ttl": 20, "loop_wait": 5, "retry_timeout": 5}
+# Settings of Patroni itself; all others are PostgreSQL's.
+OF_PATRONI: Final = re.compile(
+    r"ttl|loop_wait|retry_timeout|maximum_lag_on_(failover|syncnode)|max_timelines_history|master_start_timeout|"
+    r"master_stop_timeout|primary_start_timeout|primary_stop_timeout|synchronous_(mode|mode_strict|node_count)|"
+    r"failsafe_mode|check_timeline"
+)
+
+
+class PatroniTarget(PostgresCluster):
+    """A primary and its replicas, each below a Patroni. `settings` are Patroni's (`ttl`, ...) or PostgreSQL's."""
+
+    kind = "patroni"
+    advice: ClassVar[Mapping[str, Advice]] = {
+        LOST_WRITE: Advice(
+            "synchronous_mode: true, synchronous_commit: on",
+            "https://patroni.readthedocs.io/en/latest/replication_modes.html#synchronous-mode",
+            in_force_with=("synchronous_mode",),
+            given_up_with=(WAITS_FOR_REPLICAS,),
+            documented="Patroni documents that a failover in asynchronous mode can lose commits.",
+        ),
+        NOT_SYNCED: NOTHING_UNSYNCED,
+    }
+    _etcd: ChildProcess | None = None
+
+    def prepare(self) -> None:
+        """Start etcd, write each Patroni's configuration. Errors: TargetError."""
+        super().prepare()
+        client_port, peer_port = free_ports(2)
+        urls = [f"http://{LOOPBACK}:{port}" for port in (client_port, peer_port)]
+        home = self._around.nodes_dir / f"{self.name}-etcd"
+        command = [find_etcd(), "--name", "n1", "--data-dir", str(home / "data"), "--initial-cluster", f"n1={urls[1]}"]
+        command += ["--listen-client-urls", urls[0], "--advertise-client-urls", urls[0]]
+        command += ["--listen-peer-urls", urls[1], "--initial-advertise-peer-urls", urls[1]]
+        self._etcd = ChildProcess(home.name, command, directory=home, guard=self._around.guard)
+        self._around.guard.protect(home / "data")
+        self._etcd.start()
+        self._etcd.wait_until(lambda: accepts(LOOPBACK, client_port), READY_WITHIN_S, f"listen on port {client_port}")
+        for member, port, announced in zip(self.members, free_ports(len(self.members)), self._announced, strict=True):
+            text = json.dumps(self._configuration(member, port, announced, client_port), indent=1)  # JSON is YAML
+            path = _configuration_file(member.data_dir)
+            path.parent.mkdir(mode=0o700, exist_ok=True)
+            self._around.guard.protect(path.parent)
+            path.write_text(text)
+            for given in (path.parent, path):
+                self._programs.give(given)
+
+    def wait_for_leader(self, timeout_s: float = LEADER_WITHIN_S) -> Leadership:
+        return super().wait_for_leader(timeout_s)
+
+    def stop(self) -> None:
+        for member in self.members:  # asked to end, it would first hand over to the next one
+            member.process.resume()
+            member.process.kill()
+        super().stop()
+        for member in self.members:
+            self._around.guard.remove(_configuration_file(member.data_dir).parent)
+        if self._etcd is not None:
+            self._etcd.stop()
+            self._around.guard.remove(self._etcd.directory / "data")
+
+    def _command(self, name: str, port: int, data_dir: Path) -> Sequence[str]:
+        program = shutil.which(PROGRAM)
+        if program is None:
+            raise TargetNotStarted(
+                f"cannot start patroni: there is no program {PROGRAM!r}; install the package patroni "
+                "(Debian, Ubuntu: apt-get install patroni)"
+            )
+        return [program, str(_configuration_file(data_dir))]
+
+    def _addresses(self, names: Sequence[str], ports: Sequence[int]) -> Sequence[Mapping[int, int]]:
+        self._announced = self._announced_ports(names, ports)
+        return [dict(enumerate(self._announced, start=1))] * len(names)
+
+    def _configuration(self, member: PostgresMember, rest_port: int, announced: int, etcd_port: int) -> object:
+        own = {name: value for name, value in self._settings.items() if OF_PATRONI.fullmatch(name)}
+        parameters = {name: value for name, value in self._settings.items() if name not in own}
+        login = {"username": ADMINISTRATOR, "password": self._password}
+        return {
+            "scope": self.name,
+            "name": member.name,
+            "restapi": {"listen": f"{LOOPBACK}:{rest_port}", "connect_address": f"{LOOPBACK}:{rest_port}"},
+            "etcd3": {"hosts": f"{LOOPBACK}:{etcd_port}"},
+            "bootstrap": {
+                "dcs": {**TIMES, **own, "postgresql": {"use_pg_rewind": True, "parameters": parameters}},
+                "initdb": [
+                    {"encoding": "UTF8"},
+                    {"locale": "C"},
+                    {"auth": "scram-sha-256"},
+                    "no-sync",
+                    "data-checksums",
+                ],
+            },
+            "postgresql": {
+                "listen": f"{LOOPBACK}:{member.port}",
+                "connect_address": f"{LOOPBACK}:{announced}",
+                "data_dir": str(member.data_dir),
+                "bin_dir": str(self._programs.folder),
+                "pgpass": str(_configuration_file(member.data_dir).with_name("pgpass")),
+                "pg_hba": list(ACCESS),
+                "authentication": {"superuser": login, "replication": login, "rewind": login},
+                "parameters": {"unix_socket_directories": "", **parameters},
+            },
+        }
+
+
+def _configuration_file(data_dir: Path) -> Path:
+    return data_dir.with_name("patroni") / "patroni.yml"

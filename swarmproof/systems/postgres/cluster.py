@@ -1,0 +1,161 @@
+"""What clusters of PostgreSQL servers have in common as targets, whoever replaces their primary.
+
+The load comes as a role that may do nothing but keep its table; everything else takes a password that nobody is told.
+Data is removed in the end.
+"""
+
+import contextlib
+import secrets
+import time
+from abc import abstractmethod
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import ClassVar, Final
+
+from swarmproof.runtime.errors import TargetError, TargetNotReady, TargetNotStarted
+from swarmproof.runtime.ports import free_ports
+from swarmproof.runtime.process import State
+from swarmproof.stores.answering import words_of
+from swarmproof.stores.store import Node
+from swarmproof.systems.postgres.node import PostgresMember
+from swarmproof.systems.postgres.programs import Programs
+from swarmproof.systems.postgres.store import PostgresStore
+from swarmproof.targets.base import LOOPBACK
+from swarmproof.targets.store_cluster import LOOK_AGAIN_S, Setting, StoreTarget
+
+ROLE: Final = "swarmproof"
+FIRST_WRITE_WITHIN_S: Final = 15.0
+# There is room for two connections of each user, within reason: each is a process.
+CONNECTIONS: Final = range(100, 1001)
+
+# Small, and quick to notice a lost neighbour. `mmap` keeps shared memory in the server's folder.
+DEFAULTS: Final[Mapping[str, Setting]] = {
+    "shared_buffers": "32MB",
+    "wal_keep_size": "256MB",
+    "wal_receiver_status_interval": "1s",
+    "wal_receiver_timeout": "3s",
+    "wal_sender_timeout": "3s",
+    "wal_retrieve_retry_interval": "100ms",
+    "dynamic_shared_memory_type": "mmap",
+}
+# With another value nobody would find the server, or its replicas the primary.
+_OURS: Final = frozenset(
+    {"config_file", "data_directory", "hba_file", "listen_addresses", "port", "primary_conninfo"}
+    | {"unix_socket_directories"}
+)
+ACCESS: Final = (
+    f"host  all          {ROLE}  {LOOPBACK}/32  trust",
+    f"host  all          all         {LOOPBACK}/32  scram-sha-256",
+    f"host  replication  all         {LOOPBACK}/32  scram-sha-256",
+)
+
+# Written and flushed at once, whoever else would have to have it.
+_WHOLE_RECORD: Final = (
+    "select set_config('synchronous_commit', 'local', false), pg_logical_emit_message(true, 'swarmproof', '')"
+)
+
+
+class PostgresCluster(StoreTarget):
+    """Abstract: subclasses say how a server is started, and who replaces a primary."""
+
+    words: ClassVar[Mapping[str, str]] = {"put": "INSERT", "append": "UPDATE", "cas": "UPDATE"}
+
+    def _take_settings(self, settings: Mapping[str, Setting]) -> None:
+        for setting in settings:
+            if setting.lower() in _OURS:
+                raise TargetNotStarted(
+                    f"cannot start {self.kind}: its setting {setting!r} is made by swarmproof; leave it out"
+                )
+        room = min(max(2 * self._around.users, CONNECTIONS[0]), CONNECTIONS[-1])
+        self._settings: dict[str, Setting] = {**DEFAULTS, "max_connections": room, **settings}
+        self._password = secrets.token_urlsafe(24)
+        self._programs = Programs(self._around.guard, {"PGPASSWORD": self._password})
+        self._folder = self._programs.folder_for_data(self._around.nodes_dir, "postgres")
+
+    @property
+    def members(self) -> Sequence[PostgresMember]:
+        return self._servers
+
+    @abstractmethod
+    def _command(self, name: str, port: int, data_dir: Path) -> Sequence[str]:
+        """What starts this server."""
+
+    @abstractmethod
+    def _addresses(self, names: Sequence[str], ports: Sequence[int]) -> Sequence[Mapping[int, int]]:
+        """For each node the ports on which it reaches node 1, 2 ..."""
+
+    def prepare(self) -> None:
+        super().prepare()
+        for member in self.members:
+            self._around.guard.protect(member.data_dir)
+            self._programs.make_data_dir(member.data_dir)
+
+    def wait_until_all_answer(self, timeout_s: float, *, skip_the_dead: bool = False) -> list[str]:
+        """Also until all are on one timeline: places in the logs of two cannot be compared."""
+        deadline = time.monotonic() + timeout_s
+        with self.start_watching().urgently():
+            while self._is_divided(skip_the_dead) and time.monotonic() < deadline:
+                time.sleep(LOOK_AGAIN_S)
+        leader = self.leader()
+        if leader is not None:
+            with contextlib.suppress(TargetError):  # the log may end within a record, which no replica can reach
+                self.members[leader.node - 1].ask(_WHOLE_RECORD)
+        return super().wait_until_all_answer(max(deadline - time.monotonic(), 0.0), skip_the_dead=skip_the_dead)
+
+    def _is_divided(self, skip_the_dead: bool) -> bool:
+        watch = self.start_watching()
+        there = [m for m in self.members if not (skip_the_dead and m.process.state is State.EXITED)]
+        seen = [watch.status(member.node_id) for member in there]
+        return len({status.term if status is not None else None for status in seen}) > 1
+
+    def stop(self) -> None:
+        super().stop()
+        for member in self.members:
+            self._around.guard.remove(member.data_dir)
+
+    def _start_once(self) -> None:
+        super()._start_once()
+        self._let_users_in(self.members[self.wait_for_leader().node - 1])
+
+    def _make_members(self) -> Sequence[PostgresMember]:
+        ports = self._asked_ports or free_ports(self._count)
+        names = self._node_names()
+        client_ports = self._client_ports(names, ports)
+        ways = self._addresses(names, ports)
+        self._servers = []
+        for node, (name, port) in enumerate(zip(names, ports, strict=True), start=1):
+            data_dir = self._folder / name / "data"
+            member = PostgresMember(
+                node,
+                name,
+                port=port,
+                peer_port=port,
+                command=[*self._command(name, port, data_dir), *self._arguments],
+                around=self._around,
+                env=self._programs.env,
+                user=self._programs.user,
+            )
+            member.data_dir, member.password, member.programs = data_dir, self._password, self._programs
+            member.ways = ways[node - 1]
+            self._servers.append(member)
+        self.address = f"postgres://{ROLE}@" + ",".join(f"{LOOPBACK}:{port}" for port in client_ports)
+        return self._servers
+
+    def _let_users_in(self, leader: PostgresMember) -> None:
+        """Errors: TargetNotReady when not even this is acknowledged."""
+        store = PostgresStore()
+        try:
+            leader.ask(f"create role {ROLE} login in role pg_monitor", FIRST_WRITE_WITHIN_S)
+            leader.ask(f"grant create on schema public to {ROLE}", FIRST_WRITE_WITHIN_S)
+            store.connection = store.connect(Node(1, LOOPBACK, leader.port, FIRST_WRITE_WITHIN_S, ROLE))
+            try:
+                store.prepare()
+            finally:
+                store.disconnect()
+        except Exception as error:
+            waited_for = self._settings.get("synchronous_standby_names")
+            names = ", ".join(member.name for member in self.members)
+            hint = f"; synchronous_standby_names is {waited_for!r}, and the nodes are {names}" if waited_for else ""
+            raise TargetNotReady(
+                f"{leader.name} does not make the table of the load: {words_of(error)}{hint}"
+            ) from error

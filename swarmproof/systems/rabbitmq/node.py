@@ -1,0 +1,162 @@
+"""One RabbitMQ server of a target: how it is started, and what it says about itself.
+
+Its HTTP interface asks every replica of a quorum queue before it answers, which takes seconds when one of them stands
+still. So each server is started with a few lines of Erlang that answer from what it knows itself.
+"""
+
+import re
+import socket
+import threading
+from typing import Final, NamedTuple
+
+from swarmproof.protocols.kv import KvStatus, Leader
+from swarmproof.runtime.errors import TargetNotStarted
+from swarmproof.stores.answering import words_of
+from swarmproof.stores.store import Store
+from swarmproof.systems.rabbitmq.store import PREFIX, RabbitMqStore
+from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S
+from swarmproof.targets.cluster import ClusterMember
+from swarmproof.targets.kv_client import CALL_TIMEOUT_S, KvUnavailable
+from swarmproof.targets.store_connection import StoreConnection
+
+# Three Erlang machines start at the same time, and the second and third then join the first.
+BOOT_WITHIN_S: Final = 120.0
+HOST: Final = "localhost"  # Erlang's names of nodes end with a host, which must not be a number
+#: With it begin the names of the supervisor's own queues.
+PROBE: Final = "probe-"
+ANSWER_BYTES: Final = 64 * 1024
+# What it says of its configuration when it does not start, far above the end of its log.
+BAD_SETTING: Final = re.compile(r"\[error\] \S+   - (?:Conf file attempted to set )?(.+)$", re.MULTILINE)
+LINES_OF_A_CRASH: Final = 200
+QUORUM: Final = "rabbit_quorum_queue"
+
+# To each caller a line for each queue: its name, its type, and the node that leads it. Nothing while it does not run.
+ANSWERING: Final = """
+spawn(fun() ->
+    {ok, Listener} = gen_tcp:listen(%d, [{ip, {127, 0, 0, 1}}, {active, false}, {reuseaddr, true}]),
+    (fun Serve() ->
+        {ok, Caller} = gen_tcp:accept(Listener),
+        Said = try
+            true = rabbit:is_running(),
+            [[begin
+                Node = case amqqueue:get_pid(Queue) of {_, Where} -> Where; Pid -> node(Pid) end,
+                io_lib:format("~ts ~s ~s~n", [element(4, amqqueue:get_name(Queue)), amqqueue:get_type(Queue), Node])
+            end || Queue <- rabbit_amqqueue:list()], "."]
+        catch _:_ -> "" end,
+        gen_tcp:send(Caller, unicode:characters_to_binary(Said)),
+        gen_tcp:close(Caller),
+        Serve()
+    end)()
+end).
+"""
+
+
+class LedQueue(NamedTuple):
+    """A queue as one server knows it; `leader` is the name of a node."""
+
+    name: str
+    is_quorum: bool
+    leader: str
+
+
+def queues_at(host: str, port: int, timeout_s: float) -> list[LedQueue]:
+    """Our queues, as a server that listens there knows them. Errors: OSError, also while it does not run."""
+    said = b""
+    with socket.create_connection((host, port), timeout_s) as connection:
+        connection.settimeout(timeout_s)
+        while len(said) < ANSWER_BYTES and (part := connection.recv(4096)):
+            said += part
+    if not said.endswith(b"."):
+        raise ConnectionError("it does not run yet, or has stopped itself")
+    lines = [line.rsplit(" ", 2) for line in said.decode("utf-8", "replace").splitlines()[:-1]]
+    return [
+        LedQueue(name, kind == QUORUM, leader.partition("@")[0])
+        for name, kind, leader in lines
+        if name.startswith(PREFIX)
+    ]
+
+
+class Leaderships:
+    """What all servers say of the queue together. Terms are the times at which one of them began to lead.
+
+    RabbitMQ counts them for quorum queues only. A leader that stood still and knows of no successor stays in its term.
+    """
+
+    def __init__(self) -> None:
+        self.is_quorum = True
+        self._terms: dict[str, int] = {}
+        self._last = 0
+        self._lock = threading.Lock()
+
+    def heard(self, node: str, queue: LedQueue) -> int:
+        """The term in which `node` is, who says this of the queue."""
+        with self._lock:
+            self.is_quorum = queue.is_quorum
+            if node != queue.leader:
+                self._terms.pop(node, None)
+            elif node not in self._terms:
+                self._last += 1
+                self._terms[node] = self._last
+            return self._terms.get(queue.leader, self._last)
+
+
+class ProbingStore(RabbitMqStore):
+    """What the supervisor writes are messages to a queue of its own, of the same type as the users'."""
+
+    def put(self, key: str, value: str) -> None:
+        self.send(f"{PROBE}{'quorum' if self.quorum_queues else 'classic'}", value)
+
+
+class RabbitMqConnection(StoreConnection):
+    """One connection to one server, which tells how it stands on a port of its own."""
+
+    store_class = ProbingStore
+
+    def __init__(self, member: "RabbitMqMember", timeout_s: float) -> None:
+        super().__init__(LOOPBACK, member.port, timeout_s)
+        self._member = member
+
+    def status(self) -> KvStatus:
+        """Of the users' queue, or of one of ours while they have none."""
+        try:
+            found = queues_at(self.host, self._member.asking_port, self.timeout_s)
+        except OSError as error:
+            raise KvUnavailable(f"{self.host}:{self.port}: {words_of(error)}") from error
+        if not found:
+            return KvStatus(0, "follower", 0, None, 0, 0, 0, ())
+        queue = min(found, key=lambda queue: (queue.name.startswith(PREFIX + PROBE), queue.name))
+        term = self._member.leaderships.heard(self._member.name, queue)
+        role = "leader" if queue.leader == self._member.name else "follower"
+        return KvStatus(0, role, term, Leader(0, ""), 0, 0, 0, ())
+
+    def _connected(self, timeout_s: float) -> Store:
+        store = super()._connected(timeout_s)
+        vars(store)["quorum_queues"] = self._member.leaderships.is_quorum
+        return store
+
+
+class RabbitMqMember(ClusterMember):
+    """One server."""
+
+    asking_port: int
+    leaderships: Leaderships
+    #: The server whose cluster it joins.
+    first: "RabbitMqMember | None" = None
+
+    def launch(self) -> None:
+        """For the first time when there is a cluster to join: servers that begin one together hinder each other."""
+        if self.first is not None and not self.process.starts:
+            self.first.wait_ready()
+        super().launch()
+
+    def connect(self, timeout_s: float = CALL_TIMEOUT_S) -> RabbitMqConnection:
+        return RabbitMqConnection(self, timeout_s)
+
+    def wait_ready(self, timeout_s: float = READY_WITHIN_S) -> None:
+        try:
+            super().wait_ready(max(timeout_s, BOOT_WITHIN_S))
+        except TargetNotStarted as error:
+            said = BAD_SETTING.findall("\n".join(self.process.last_lines(LINES_OF_A_CRASH)))
+            if not said:
+                raise
+            raise TargetNotStarted(f"cannot start rabbitmq: it does not take its settings: {said[-1]}") from error

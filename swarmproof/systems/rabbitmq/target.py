@@ -1,0 +1,225 @@
+"""RabbitMQ as a target: servers that make one cluster, in which classic queues are mirrored to all of them.
+
+It comes with the distribution. Its servers find each other through a name server of Erlang (epmd), which would stay
+behind as a daemon: they are given one of their own.
+"""
+
+import json
+import re
+import secrets
+import shutil
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import ClassVar, Final
+
+from swarmproof.protocols.kv import OK, PUT, KvRequest
+from swarmproof.runtime.errors import TargetNotStarted
+from swarmproof.runtime.ports import free_ports
+from swarmproof.runtime.process import ChildProcess
+from swarmproof.stores.advice import LOST_WRITE, Advice
+from swarmproof.systems.rabbitmq.node import ANSWERING, HOST, Leaderships, RabbitMqMember
+from swarmproof.systems.rabbitmq.store import ACCOUNT, PREFIX
+from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, accepts
+from swarmproof.targets.cluster import ClusterMember
+from swarmproof.targets.kv_client import KvUnavailable, NodeConnection
+from swarmproof.targets.store_cluster import Setting, StoreTarget, require_library
+
+PROGRAM: Final = "rabbitmq-server"
+SBIN: Final = "/usr/sbin"  # not in the PATH of everybody
+NAME_SERVER: Final = "epmd"
+VERSION: Final = re.compile(r"rabbit-(\d+)\.(\d+)")
+OLDEST: Final = (3, 8)  # the first with quorum queues
+WITHOUT_MIRRORS: Final = 4
+CONFIGURATION: Final = "rabbitmq.conf"
+ADVANCED: Final = "advanced.config"
+PLUGINS: Final = "plugins"
+COOKIE: Final = ".erlang.cookie"
+
+# A lost server is noticed within 5 s instead of 75. Servers that went separate ways become one cluster again; the usual
+# setting leaves that to the operator, and "pause_minority" does not notice a server that stood still.
+DEFAULTS: Final[Mapping[str, Setting]] = {"net_ticktime": 4, "cluster_partition_handling": "autoheal"}
+# What the target decides itself: another value would make it a cluster that nobody finds.
+_OURS: Final = re.compile(
+    r"(listeners|distribution|cluster_formation|log|default_(user|pass|vhost|permissions))\b.*|load_definitions"
+)
+_NAME: Final = re.compile(r"[a-z][\w.$%-]*")
+
+
+def find_rabbitmq() -> tuple[str, tuple[int, int]]:
+    """The program's path and version. Errors: TargetNotStarted when it is missing or too old."""
+    in_path = shutil.which(PROGRAM) or shutil.which(PROGRAM, path=SBIN)
+    path = in_path and _itself(Path(in_path).resolve())
+    if not path or shutil.which(NAME_SERVER) is None:
+        raise TargetNotStarted(
+            f"cannot start rabbitmq: there is no program {PROGRAM if path is None else NAME_SERVER!r}; install the "
+            f"package {PROGRAM} (Debian, Ubuntu: apt-get install {PROGRAM})"
+        )
+    found = [VERSION.match(plugin.name) for plugin in path.parents[1].glob("plugins/rabbit-*")]
+    version = max(((int(one[1]), int(one[2])) for one in found if one), default=OLDEST)
+    if version < OLDEST:
+        raise TargetNotStarted(
+            f"cannot start rabbitmq: {path} is version {version[0]}.{version[1]}; install 3.8 or newer"
+        )
+    return str(path), version
+
+
+def _itself(program: Path) -> Path:
+    """What packages have in PATH is a wrapper, which becomes another user and writes to /var."""
+    folder = program.parents[1]
+    packaged = [folder / "sbin" / PROGRAM, *sorted(folder.glob(f"lib/rabbitmq_server-*/sbin/{PROGRAM}"))]
+    return next((path for path in reversed(packaged) if path.exists()), program)
+
+
+def configuration(settings: Mapping[str, Setting]) -> list[str]:
+    """`settings` of a plan as lines of rabbitmq.conf. Errors: TargetNotStarted for those that are not the plan's."""
+    lines = []
+    for name, value in settings.items():
+        if _OURS.fullmatch(name):
+            raise TargetNotStarted(f"cannot start rabbitmq: its setting {name!r} is made by swarmproof; leave it out")
+        text = str(value).lower() if isinstance(value, bool) else str(value)
+        if not _NAME.fullmatch(name) or not text.isprintable():
+            raise TargetNotStarted(f"cannot start rabbitmq: its setting {name!r} has a character that no line can hold")
+        lines.append(f"{name} = {text}")
+    return lines
+
+
+class RabbitMqTarget(StoreTarget):
+    """A cluster. `settings` go into the configuration of each server."""
+
+    kind = "rabbitmq"
+    has_keys = False
+    advice: ClassVar[Mapping[str, Advice]] = {
+        LOST_WRITE: Advice(
+            "x-queue-type: quorum", "https://www.rabbitmq.com/docs/quorum-queues", in_force_with=("quorum_queues",)
+        ),
+    }
+
+    def _take_settings(self, settings: Mapping[str, Setting]) -> None:
+        self._settings = configuration({**DEFAULTS, **settings})
+        self._leaderships = Leaderships()
+
+    def prepare(self) -> None:
+        """Start the name server, write each server's configuration. Errors: TargetError."""
+        super().prepare()
+        self._home.mkdir(parents=True, exist_ok=True)
+        cookie = self._home / COOKIE
+        self._around.guard.protect(cookie)
+        cookie.unlink(missing_ok=True)
+        cookie.touch(0o600)
+        cookie.write_text(secrets.token_hex())
+        cookie.chmod(0o400)  # else Erlang refuses it
+        (self._home / "definitions.json").write_text(json.dumps(self._definitions()))
+        for name in (PLUGINS, ADVANCED):  # without its own a server reads those of the machine in /etc
+            (self._home / name).write_text("[].\n")
+        for member, port in zip(self._servers, self._distribution_ports, strict=True):
+            member.process.directory.mkdir(parents=True, exist_ok=True)
+            (member.process.directory / CONFIGURATION).write_text("\n".join(self._lines(member, port)) + "\n")
+        self._epmd.start()
+        self._epmd.wait_until(lambda: accepts(LOOPBACK, self._epmd_port), READY_WITHIN_S, "accept connections")
+
+    def stop(self) -> None:
+        for member in self.members:  # asked to end, each would first hand over its queues
+            member.process.resume()
+            member.process.kill()
+        super().stop()
+        self._epmd.stop()
+        self._around.guard.remove(self._home / COOKIE)
+
+    def _ports(self) -> list[int]:
+        return [*super()._ports(), self._epmd_port, *(member.asking_port for member in self._servers)]
+
+    def _introduce(self) -> None:
+        """Make a queue, which proves that they are one cluster: before that nobody leads any."""
+        with self._servers[0].connect() as connection:
+            message = KvRequest(PUT, "", "hello")
+            self._servers[0].process.wait_until(
+                lambda: _is_taken(connection, message), READY_WITHIN_S, "take a message"
+            )
+
+    def _definitions(self) -> object:
+        everything = {"configure": ".*", "write": ".*", "read": ".*"}
+        mirrored = {"vhost": "/", "name": "mirrored", "pattern": f"^{re.escape(PREFIX)}", "apply-to": "queues"}
+        return {
+            "vhosts": [{"name": "/"}],
+            "users": [{"name": ACCOUNT, "password": ACCOUNT, "tags": "administrator"}],
+            "permissions": [{"user": ACCOUNT, "vhost": "/", **everything}],
+            "policies": [{**mirrored, "priority": 0, "definition": {"ha-mode": "all"}}] if self._has_mirrors else [],
+        }
+
+    def _lines(self, member: RabbitMqMember, distribution_port: int) -> list[str]:
+        if member.first is None:
+            beginning = [f"load_definitions = {(self._home / 'definitions.json').absolute()}"]
+        else:
+            beginning = [
+                "cluster_formation.peer_discovery_backend = classic_config",
+                f"cluster_formation.classic_config.nodes.1 = {member.first.name}@{HOST}",
+                f"cluster_formation.classic_config.nodes.2 = {member.name}@{HOST}",
+            ]
+        return [
+            f"listeners.tcp.1 = {LOOPBACK}:{member.port}",
+            f"distribution.listener.interface = {LOOPBACK}",
+            f"distribution.listener.port_range.min = {distribution_port}",
+            f"distribution.listener.port_range.max = {distribution_port}",
+            *beginning,
+            "log.console = true",
+            "log.file = false",
+            *self._settings,
+        ]
+
+    def _make_members(self) -> Sequence[ClusterMember]:
+        require_library("amqp", self.kind)
+        program, version = find_rabbitmq()
+        self._has_mirrors = version[0] < WITHOUT_MIRRORS
+        self._home = self._around.nodes_dir / f"{self.name}-{NAME_SERVER}"
+        ports = self._asked_ports or free_ports(self._count)
+        self._distribution_ports, asking_ports = free_ports(self._count), free_ports(self._count)
+        self._epmd_port = free_ports(1)[0]
+        environment = {
+            "HOME": str(self._home.absolute()),  # of the cookie
+            "ERL_EPMD_PORT": str(self._epmd_port),
+            "ERL_EPMD_ADDRESS": LOOPBACK,
+            "ERL_CRASH_DUMP_SECONDS": "0",  # it would be written to where the user stands
+        }
+        command = [NAME_SERVER, "-port", str(self._epmd_port), "-address", LOOPBACK]
+        self._epmd = ChildProcess(
+            self._home.name, command, directory=self._home, guard=self._around.guard, env=environment
+        )
+        names = self._node_names()
+        self._servers: list[RabbitMqMember] = []
+        for place, (name, port, asking_port) in enumerate(zip(names, ports, asking_ports, strict=True)):
+            folder = (self._around.nodes_dir / name).absolute()
+            own = {
+                "RABBITMQ_NODENAME": f"{name}@{HOST}",
+                "RABBITMQ_CONFIG_FILE": str(folder / CONFIGURATION),
+                "RABBITMQ_CONF_ENV_FILE": "/dev/null",
+                "RABBITMQ_ADVANCED_CONFIG_FILE": str(self._home.absolute() / ADVANCED),
+                "RABBITMQ_ENABLED_PLUGINS_FILE": str(self._home.absolute() / PLUGINS),
+                "RABBITMQ_MNESIA_BASE": str(folder / "data"),
+                "RABBITMQ_LOG_BASE": str(folder / "logs"),
+                "RABBITMQ_GENERATED_CONFIG_DIR": str(folder / "generated"),
+                "RABBITMQ_PID_FILE": str(folder / "pid"),
+                "RABBITMQ_DIST_PORT": str(self._distribution_ports[place]),
+                "RUNNING_UNDER_SYSTEMD": "true",  # without a shell above it
+            }
+            member = RabbitMqMember(
+                place + 1,
+                name,
+                port=port,
+                peer_port=self._distribution_ports[place],
+                command=[program, "-eval", ANSWERING % asking_port, *self._arguments],
+                around=self._around,
+                env=environment | own,
+            )
+            member.asking_port = asking_port
+            member.leaderships = self._leaderships
+            member.first = self._servers[0] if self._servers else None
+            self._servers.append(member)
+        self.address = "amqp://" + ",".join(f"{LOOPBACK}:{port}" for port in self._client_ports(names, ports))
+        return self._servers
+
+
+def _is_taken(connection: NodeConnection, message: KvRequest) -> bool:
+    try:
+        return connection.call(message).result == OK
+    except KvUnavailable:
+        return False

@@ -1,0 +1,217 @@
+"""Redis as a target: a master with its replicas, and three Sentinels (sentinel.py) that replace it when it is gone.
+
+The program comes with the distribution (package `redis-server`). Each node has a configuration file of its own, which
+Sentinel rewrites when roles change, as on any machine: a node that is started again follows what its file says.
+"""
+
+import bisect
+import functools
+import re
+import shutil
+import threading
+from collections.abc import Mapping, Sequence
+from typing import ClassVar, Final
+
+from swarmproof.protocols.kv import KvStatus
+from swarmproof.runtime.errors import TargetNotStarted
+from swarmproof.runtime.ports import free_ports
+from swarmproof.runtime.versions import ask_version
+from swarmproof.stores.advice import LOST_WRITE, NOT_STORED, NOT_SYNCED, Advice
+from swarmproof.systems.redis.sentinel_target import SentinelTarget, common_lines
+from swarmproof.systems.redis.store import RedisStore
+from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, Target
+from swarmproof.targets.cluster import ClusterMember
+from swarmproof.targets.kv_client import CALL_TIMEOUT_S
+from swarmproof.targets.store_cluster import Setting, StoreTarget, require_library
+from swarmproof.targets.store_connection import StoreConnection
+
+PROGRAM: Final = "redis-server"
+VALKEY: Final = "valkey-server"  # the same with another name, on systems that have no Redis any more
+PACKAGE: Final = "redis-server"
+CONFIGURATION: Final = "redis.conf"
+OLDEST: Final = (5, 0)  # the first that knows `replicaof`
+VERSION: Final = re.compile(r"\bv=(\d+)\.(\d+)(\S*)")
+# What Redis says of a line in its configuration that it does not understand; from version 8 on partly in its log.
+BAD_SETTING: Final = re.compile(r"^(?:.* # )?>>> '(.*)'\n(?:.* # )?(.+)$", re.MULTILINE)
+
+# What the target decides itself: another value would make it a cluster that nobody finds.
+_OURS: Final = (
+    *("bind", "port", "protected-mode", "dir", "daemonize", "replicaof", "slaveof"),
+    *("requirepass", "masterauth", "masteruser", "cluster-enabled"),
+)
+
+
+@functools.cache
+def find_redis() -> str:
+    """The program's path. Errors: TargetNotStarted when it is missing, does not say its version, or is too old."""
+    path = shutil.which(PROGRAM) or shutil.which(VALKEY)
+    if path is None:
+        raise TargetNotStarted(
+            f"cannot start redis: there is no program {PROGRAM!r}; install the package {PACKAGE} "
+            f"(Debian, Ubuntu: apt-get install {PACKAGE})"
+        )
+    found = ask_version("redis", path, VERSION, "Redis")
+    if (int(found[1]), int(found[2])) < OLDEST:
+        raise TargetNotStarted(
+            f"cannot start redis: {path} is version {found[1]}.{found[2]}{found[3]}; install 5.0 or newer"
+        )
+    return path
+
+
+def configuration(settings: Mapping[str, Setting]) -> list[str]:
+    """`settings` of a plan as lines of redis.conf. Errors: TargetNotStarted for those that are not the plan's."""
+    lines = []
+    for name, value in settings.items():
+        if name.lower() in _OURS:
+            raise TargetNotStarted(f"cannot start redis: its setting {name!r} is made by swarmproof; leave it out")
+        text = {True: "yes", False: "no"}[value] if isinstance(value, bool) else str(value)
+        line = " ".join([name, text or '""'])
+        if not line.isprintable():
+            raise TargetNotStarted(f"cannot start redis: its setting {name!r} has a character that no line can hold")
+        lines.append(line)
+    return lines
+
+
+class Failovers:
+    """Numbers the terms of RedisStore, which are places in a stream, by their order: people read 1, 2, 3."""
+
+    def __init__(self) -> None:
+        self._known: list[int] = []
+        self._lock = threading.Lock()
+
+    def number(self, term: int) -> int:
+        with self._lock:
+            place = bisect.bisect_left(self._known, term)
+            if place == len(self._known) or self._known[place] != term:
+                self._known.insert(place, term)
+            return place + 1
+
+
+class RedisConnection(StoreConnection):
+    """One connection to one node."""
+
+    store_class = RedisStore
+
+    def __init__(self, host: str, port: int, timeout_s: float, failovers: Failovers) -> None:
+        super().__init__(host, port, timeout_s)
+        self._failovers = failovers
+
+    def status(self) -> KvStatus:
+        found = super().status()
+        return found._replace(term=self._failovers.number(found.term))
+
+
+class RedisMember(ClusterMember):
+    """One node, on one port for clients and replicas alike."""
+
+    logs = "**/*.aof"
+    failovers: Failovers
+    #: Where replicas and Sentinels find it.
+    announced_port: int
+    connection_class: ClassVar[type[RedisConnection]] = RedisConnection
+
+    def connect(self, timeout_s: float = CALL_TIMEOUT_S) -> RedisConnection:
+        return self.connection_class(LOOPBACK, self.port, timeout_s, self.failovers)
+
+    def wait_ready(self, timeout_s: float = READY_WITHIN_S) -> None:
+        try:
+            super().wait_ready(timeout_s)
+        except TargetNotStarted as error:
+            found = BAD_SETTING.search("\n".join(self.process.last_lines()))
+            if found is None:
+                raise
+            raise TargetNotStarted(f"cannot start redis: it does not take {found[1]!r}: {found[2]}") from error
+
+
+# Also against kills: with `everysec` Redis postpones writing its log while a slow sync is in progress.
+_EACH_WRITE = Advice(
+    "appendonly yes, appendfsync always",
+    "https://redis.io/docs/latest/operate/oss_and_stack/management/persistence/",
+    in_force_with=("appendfsync=always",),
+    also_needs=("appendonly",),
+    documented="Redis documents that its other persistence settings can lose the latest writes.",
+)
+
+
+class RedisTarget(StoreTarget):
+    """A master, its replicas, and Sentinels beside them. `settings` go into the configuration of each node."""
+
+    kind = "redis"
+    member_class: ClassVar[type[RedisMember]] = RedisMember
+    words: ClassVar[Mapping[str, str]] = {"put": "SET", "append": "APPEND", "delete": "DEL", "get": "GET"}
+    advice: ClassVar[Mapping[str, Advice]] = {
+        LOST_WRITE: Advice(
+            "WAIT 1 500 after each write",
+            "https://redis.io/docs/latest/commands/wait/",
+            in_force_with=("wait_replicas",),
+            best_effort=True,
+            documented="Redis documents that a failover can lose acknowledged writes, even with WAIT.",
+        ),
+        NOT_STORED: _EACH_WRITE,
+        NOT_SYNCED: _EACH_WRITE,
+    }
+
+    def _take_settings(self, settings: Mapping[str, Setting]) -> None:
+        self._settings = configuration(settings)
+        self._failovers = Failovers()
+
+    @functools.cached_property
+    def _watchers(self) -> Target | None:
+        return self._make_watchers() if self._count > 1 else None
+
+    @property
+    def members(self) -> Sequence[RedisMember]:
+        return self._nodes
+
+    @property
+    def companions(self) -> Sequence[Target]:
+        return [self._watchers] if self._watchers is not None else []
+
+    @property
+    def client_options(self) -> Mapping[str, str]:
+        return {"sentinels": self._watchers.address.partition("://")[2]} if self._watchers is not None else {}
+
+    def prepare(self) -> None:
+        """Write each node's configuration."""
+        super().prepare()
+        for member in self.members:
+            member.data_dir.mkdir(parents=True, exist_ok=True)
+            lines = [*common_lines(member.port, member.data_dir), "repl-diskless-sync-delay 0"]
+            lines += [*self._lines(member), *self._settings]
+            (member.process.directory / CONFIGURATION).write_text("\n".join(lines) + "\n")
+
+    def _lines(self, member: RedisMember) -> list[str]:
+        """The first is the master, the others follow it."""
+        lines = [f"replicaof {LOOPBACK} {self.members[0].announced_port}"] if member.node_id > 1 else []
+        if member.announced_port != member.port:
+            lines += [f"replica-announce-ip {LOOPBACK}", f"replica-announce-port {member.announced_port}"]
+        return lines
+
+    def _make_watchers(self) -> Target:
+        return SentinelTarget(self, self._around, find_redis())
+
+    def _make_members(self) -> Sequence[ClusterMember]:
+        require_library("redis", self.kind)
+        program = find_redis()
+        ports = self._asked_ports or free_ports(self._count)
+        names = self._node_names()
+        client_ports = self._client_ports(names, ports)
+        announced = self._announced_ports(names, ports)
+        self._nodes: list[RedisMember] = []
+        for node, (name, port) in enumerate(zip(names, ports, strict=True), start=1):
+            member = self.member_class(
+                node,
+                name,
+                port=port,
+                peer_port=self._peer_port(port),
+                command=[program, str(self._around.nodes_dir / name / CONFIGURATION), *self._arguments],
+                around=self._around,
+            )
+            member.failovers, member.announced_port = self._failovers, announced[node - 1]
+            self._nodes.append(member)
+        self.address = f"{self.kind}://" + ",".join(f"{LOOPBACK}:{port}" for port in client_ports)
+        return self._nodes
+
+    def _peer_port(self, port: int) -> int:
+        """Where the other nodes find it."""
+        return port

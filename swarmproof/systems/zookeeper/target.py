@@ -1,0 +1,197 @@
+"""A ZooKeeper ensemble as a target. It comes with the distribution, and needs Java beside it."""
+
+import re
+import shutil
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import ClassVar, Final
+
+from swarmproof.network.links import PEERS, LinkPlan, link_name
+from swarmproof.protocols.kv import KvStatus, Leader
+from swarmproof.runtime.errors import TargetNotStarted
+from swarmproof.runtime.ports import free_ports
+from swarmproof.stores.advice import NOT_SYNCED, STALE_READ, Advice
+from swarmproof.systems.zookeeper.store import ZooKeeperStore, standing_of
+from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S
+from swarmproof.targets.cluster import ClusterMember
+from swarmproof.targets.kv_client import KvUnavailable, NodeConnection
+from swarmproof.targets.store_cluster import Setting, StoreTarget, require_library
+from swarmproof.targets.store_connection import StoreConnection
+
+JAVA: Final = "java"
+LIBRARY: Final = Path("/usr/share/java/zookeeper.jar")
+# Writes the server's errors to its output; without it nobody hears of them. `LIBRARY` cannot be installed without it.
+LOGGER: Final = LIBRARY.with_name("slf4j-simple.jar")
+MAIN: Final = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
+HOSTS: Final = "hosts"
+INSTALL: Final = "(Debian, Ubuntu: apt-get install zookeeper default-jre-headless)"
+# Small and quick to start; three of them share a machine with the load.
+JAVA_OPTIONS: Final = (
+    *("-Xmx96m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"),
+    "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
+)
+
+# Short ticks notice a lost server within a second. A killed process loses nothing that the system has cached, so
+# nothing need be forced to the disk, unless that can lose its power.
+DEFAULTS: Final[Mapping[str, Setting]] = {
+    "tickTime": 200,
+    "initLimit": 25,
+    "syncLimit": 5,
+    "maxSessionTimeout": 10_000,
+    "maxClientCnxns": 0,
+    "admin.enableServer": False,
+    "4lw.commands.whitelist": "srvr",
+    "forceSync": "no",
+}
+# `...ConfigException: Error processing .../zoo.cfg`, and then `Caused by: ...: ...` when there is more to say.
+_REFUSAL: Final = re.compile(r"^(?:\S+ConfigException|Caused by: \S+): (.+)$", re.MULTILINE)
+_NO_NUMBER: Final = re.compile(r"For input string: (\".*\")")
+REFUSAL_LINES: Final = 40
+_OURS: Final = ("dataDir", "dataLogDir", "clientPort", "clientPortAddress", "dynamicConfigFile")
+
+
+class ZooKeeperConnection(StoreConnection):
+    """One session at one server; its status is asked without one, which a server without a quorum would refuse."""
+
+    store_class = ZooKeeperStore
+
+    def status(self) -> KvStatus:
+        try:
+            leads, term, position, _ = standing_of(self.host, self.port, self.timeout_s)
+        except OSError as error:
+            raise KvUnavailable(f"{self.host}:{self.port}: {error}") from error
+        return KvStatus(0, "leader" if leads else "follower", term, Leader(0, ""), position, position, position, ())
+
+
+class ZooKeeperMember(ClusterMember):
+    """One server."""
+
+    logs = "version-2/log.*"
+    connection_class: ClassVar[type[NodeConnection]] = ZooKeeperConnection
+
+    def wait_ready(self, timeout_s: float = READY_WITHIN_S) -> None:
+        try:
+            super().wait_ready(timeout_s)
+        except TargetNotStarted as error:
+            said = _REFUSAL.findall("\n".join(self.process.last_lines(REFUSAL_LINES)))
+            if not said:
+                raise
+            reason = _NO_NUMBER.sub(r"\1 is not a number that it can use", said[-1])
+            raise TargetNotStarted(f"cannot start zookeeper: it refuses its settings: {reason}") from error
+
+
+class ZooKeeperTarget(StoreTarget):
+    """An ensemble. `settings` are lines of zoo.cfg, for every server."""
+
+    kind = "zookeeper"
+    advice: ClassVar[Mapping[str, Advice]] = {
+        STALE_READ: Advice(
+            "sync before each read",
+            "https://zookeeper.apache.org/doc/current/zookeeperInternals.html#sc_consistency",
+            in_force_with=("sync_reads",),
+            best_effort=True,
+            documented="ZooKeeper documents that reads can be stale, and that sync asks no quorum.",
+        ),
+        NOT_SYNCED: Advice(
+            "forceSync=yes",
+            "https://zookeeper.apache.org/doc/current/zookeeperAdmin.html#Unsafe+Options",
+            given_up_with=("forceSync",),
+            documented="ZooKeeper documents forceSync=no as unsafe.",
+        ),
+    }
+
+    def _take_settings(self, settings: Mapping[str, Setting]) -> None:
+        synced = {"forceSync": "yes"} if self._around.disk is not None else {}
+        self._settings = _lines({**DEFAULTS, **synced, **settings})
+
+    def prepare(self) -> None:
+        """Write each server's configuration and number."""
+        super().prepare()
+        for member in self.members:
+            member.data_dir.mkdir(parents=True, exist_ok=True)
+            (member.data_dir / "myid").write_text(f"{member.node_id}\n")
+            lines = [f"dataDir={member.data_dir.absolute()}", *self._settings, *self._servers]
+            (member.process.directory / "zoo.cfg").write_text("\n".join(lines) + "\n")
+            if self._has_peer_links:
+                (member.process.directory / HOSTS).write_text("\n".join(_hosts(member.node_id, self._count)) + "\n")
+
+    def _make_members(self) -> Sequence[ClusterMember]:
+        require_library("kazoo", self.kind)
+        java = shutil.which(JAVA)
+        if java is None or not LIBRARY.exists():
+            lacking = "there is no program 'java'" if java is None else f"there is no {LIBRARY}"
+            raise TargetNotStarted(f"cannot start zookeeper: {lacking}; install both packages {INSTALL}")
+        ports = self._asked_ports or free_ports(self._count)
+        peer_ports, election_ports = free_ports(self._count), free_ports(self._count)
+        names = self._node_names()
+        self._has_peer_links = PEERS in self._links and self._count > 1
+        self._servers = [
+            f"server.{number}={host_name(number) if self._has_peer_links else LOOPBACK}:{peer}:{election}"
+            f";{LOOPBACK}:{port}"
+            for number, (peer, election, port) in enumerate(zip(peer_ports, election_ports, ports, strict=True), 1)
+        ]
+        members = []
+        for number, name in enumerate(names, start=1):
+            folder = self._around.nodes_dir / name
+            command = [java, *JAVA_OPTIONS, f"-Dzookeeper.log.dir={folder}", *self._arguments]
+            if self._has_peer_links:
+                command.append(f"-Djdk.net.hosts.file={folder / HOSTS}")
+            command += ["-cp", f"/etc/zookeeper/conf:{LIBRARY}:{LOGGER}", MAIN, str(folder / "zoo.cfg")]
+            port, peer_port = ports[number - 1], peer_ports[number - 1]
+            members.append(
+                ZooKeeperMember(number, name, port=port, peer_port=peer_port, command=command, around=self._around)
+            )
+        self.address = "zookeeper://" + ",".join(f"{LOOPBACK}:{port}" for port in self._client_ports(names, ports))
+        if self._has_peer_links:
+            self._link_plans += _peer_links(names, peer_ports, election_ports)
+        return members
+
+
+def host_name(number: int) -> str:
+    """What the servers call each other when there are links between them."""
+    return f"server{number}"
+
+
+def _address(source: int, destination: int) -> str:
+    """Where the link from one server to another listens."""
+    return f"127.1.{source}.{destination}"
+
+
+def _hosts(number: int, count: int) -> list[str]:
+    """The names of all servers as this one finds them: itself, and the links to the others.
+
+    Servers tell each other their own addresses and dial them, so that no configuration could lead them over links.
+    The names that they tell are the same everywhere, and mean something else for each.
+    """
+    others = [other for other in range(1, count + 1) if other != number]
+    return [
+        f"{LOOPBACK} localhost {host_name(number)}",
+        *(f"{_address(number, other)} {host_name(other)}" for other in others),
+    ]
+
+
+def _peer_links(names: Sequence[str], peer_ports: Sequence[int], election_ports: Sequence[int]) -> list[LinkPlan]:
+    plans = []
+    for source, source_name in enumerate(names, start=1):
+        for number, name in enumerate(names, start=1):
+            if number == source:
+                continue
+            link, host = link_name(source_name, name), _address(source, number)
+            for part, port in (("", peer_ports[number - 1]), ("election", election_ports[number - 1])):
+                plans.append(LinkPlan(link, port, port, part=part, host=host))
+    return plans
+
+
+def _lines(settings: Mapping[str, Setting]) -> list[str]:
+    """Errors: TargetNotStarted for settings that are not the plan's."""
+    lines = []
+    for name, value in settings.items():
+        if name in _OURS or name.startswith("server."):
+            raise TargetNotStarted(f"cannot start zookeeper: its setting {name!r} is made by swarmproof; leave it out")
+        line = f"{name}={str(value).lower() if isinstance(value, bool) else value}"
+        if not line.isprintable():
+            raise TargetNotStarted(
+                f"cannot start zookeeper: its setting {name!r} has a character that no line can hold"
+            )
+        lines.append(line)
+    return lines

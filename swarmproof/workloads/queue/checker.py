@@ -1,0 +1,175 @@
+"""A queue that delivers at least once: ``send`` a message, ``receive`` one, ``drain`` the rest (a list).
+
+``enqueue`` and ``dequeue`` are other names for it. Every acknowledged message must arrive if the queue was drained. The
+same message may arrive again; for the first time it must come in the order in which its producer sent it.
+"""
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from operator import attrgetter
+from typing import Any, Final
+
+from swarmproof.judge.foreign.error_names import EMPTY, error_name
+from swarmproof.judge.foreign.events import LARGEST, Event, mixed
+from swarmproof.judge.loss_counts import Losses
+from swarmproof.judge.models.answers import Answers, by_key
+from swarmproof.judge.verdict import INVALID, Check, grouped, plural
+from swarmproof.records.operations import FAIL, INFO, OK, HistoryError
+from swarmproof.workloads.sets.checker import element
+
+SENDS: Final = ("send", "enqueue")
+RECEIVES: Final = ("receive", "dequeue", "drain")
+
+
+def check(events: Sequence[Event], *, in_order: bool = True, start_ns: int | None = None) -> Check:
+    """`in_order`: whether the queue promises that. Lost messages are told first.
+
+    Errors: HistoryError for a message that was sent twice: nobody could tell which one arrived.
+    """
+    answers = Answers("queue", events, (*SENDS, *RECEIVES), start_ns)
+    sent: dict[Any, Event] = {}
+    for event in events:
+        if event.what in SENDS:
+            message = element(event.value)
+            if message in sent:
+                raise HistoryError(f"the message {event.value!r} was sent twice: each must be of its own")
+            sent[message] = event
+    received: dict[Any, Event] = {}
+    disorder: Check | None = None
+    last: dict[tuple[Any, Any], Any] = {}  # of each consumer and producer the newest message
+    # A message that such a receive took comes again, and later than in its turn.
+    unanswered_ns = min((one.call_ns for one in events if one.what in RECEIVES and one.status == INFO), default=LARGEST)
+    for receive, message in _received(events):
+        send = sent.get(message)
+        said = f"client {receive.client} received {message!r} {answers.at(receive.call_ns)}"
+        if send is None:
+            if reason := mixed(message, sent):
+                raise HistoryError(reason)
+            return answers.wrong("phantom message", f"{said}, which nobody had sent", receive)
+        if send.status == FAIL:
+            return answers.wrong("refused message", f"{said}, whose send had failed", send, receive)
+        if receive.return_ns is not None and send.call_ns > receive.return_ns:
+            return answers.wrong("message from the future", f"{said}, which was sent only later", receive, send)
+        if message in received:
+            continue
+        received[message] = receive
+        if send.status != OK:
+            continue  # whoever got no answer may have been heard much later
+        pair = receive.client, send.client
+        before = last.get(pair)
+        surely = before is not None and (receive.return_ns or receive.call_ns) < unanswered_ns and None not in pair
+        if (
+            in_order
+            and not disorder
+            and surely
+            and _had_ended(send, sent[before])
+            and _came_before(received[before], receive)
+        ):
+            sentence = f"{said} after {before!r}, which client {send.client} had sent later"
+            disorder = answers.wrong("out of order", sentence, send, sent[before], received[before], receive)
+        last[pair] = message
+    found = _lost(answers, events)
+    if in_order and unanswered_ns != LARGEST:
+        found.not_checked = ("the order of messages after the first receive without an answer",)
+    return disorder if disorder is not None and found.verdict != INVALID else found
+
+
+def losses(events: Sequence[Event]) -> Losses:
+    """Of all queues together. Each receive without an answer may have taken one of the missing messages."""
+    found = Losses("message", 0)
+    never_received = 0
+    for of_queue in by_key(events).values():
+        acknowledged, missing, unknown, undecided = _missing(of_queue)
+        found.acknowledged += acknowledged
+        found.undecided = found.undecided or undecided
+        if missing and not undecided:
+            never_received += len(missing)
+            found.lost += len(missing) - unknown
+            found.at_least |= bool(unknown)
+    if never_received:
+        found.reason = _never_received(never_received, found.acknowledged)
+        if taken := never_received - found.lost:
+            found.reason += f"; receives without an answer may have taken {grouped(taken)} of them"
+        found.evidence = {"acknowledged_messages": found.acknowledged, "lost_messages": never_received}
+    return found
+
+
+def redelivered(events: Sequence[Event]) -> int:
+    """How many messages arrived more than once."""
+    return sum(times > 1 for times in Counter((one.key, message) for one, message in _received(events)).values())
+
+
+def _had_ended(one: Event, other: Event) -> bool:
+    """Whether the first was over when the second began."""
+    return one.return_ns is not None and one.return_ns <= other.call_ns
+
+
+def _came_before(one: Event, other: Event) -> bool:
+    """Whether a consumer surely had the message of the first before; a drain gives several in order."""
+    return one is other or _had_ended(one, other)
+
+
+def _lost(answers: Answers, events: Sequence[Event]) -> Check:
+    acknowledged, missing, _, undecided = _missing(events)
+    if undecided:
+        return answers.undecided(undecided)
+    if not missing:
+        return answers.right(f"{plural(acknowledged, 'acknowledged message')} all received")
+    first = min(missing, key=lambda send: send.call_ns)
+    thing = "message was" if len(missing) == 1 else "messages were"
+    sentence = f"{len(missing)} acknowledged {thing} never received, {element(first.value)!r} first"
+    found = answers.wrong("lost messages", sentence, first)
+    found.reason = _never_received(len(missing), acknowledged)
+    found.evidence = {"acknowledged_messages": acknowledged, "lost_messages": len(missing)}
+    return found
+
+
+def _never_received(missing: int, acknowledged: int) -> str:
+    were = "was" if missing == 1 else "were"
+    return f"{grouped(missing)} of {plural(acknowledged, 'acknowledged message')} {were} never received"
+
+
+def _missing(events: Sequence[Event]) -> tuple[int, list[Event], int, str]:
+    """Of one queue: acknowledged sends, those never received, unanswered receives, and why that decides nothing."""
+    received = {message for _, message in _received(events)}
+    acknowledged = [event for event in events if event.what in SENDS and event.status == OK]
+    missing = [send for send in acknowledged if element(send.value) not in received]
+    unknown = [event.what for event in events if event.what in RECEIVES and event.status == INFO]
+    undecided, taken = "", f"without an answer may have taken {plural(len(missing), 'message')}"
+    if not acknowledged:
+        undecided = "no message was acknowledged"
+    elif not _was_drained(events):
+        undecided = "the queue was not drained: nobody knows what is still in it"
+    elif missing and "drain" in unknown:
+        undecided = f"a drain {taken}"
+    elif 0 < len(missing) <= len(unknown):
+        undecided = f"{plural(len(unknown), 'receive')} {taken}"
+    return len(acknowledged), missing, len(unknown), undecided
+
+
+def _received(events: Sequence[Event]) -> Iterator[tuple[Event, Any]]:
+    """Every delivery, in the order of each consumer."""
+    answered = [event for event in events if event.what in RECEIVES and event.status == OK and event.told]
+    for event in sorted(answered, key=attrgetter("call_ns")):
+        for message in event.value if event.what == "drain" else (event.value,):
+            yield event, element(message)
+
+
+def _was_drained(events: Sequence[Event]) -> bool:
+    """Whether somebody found it empty after the last message had been sent.
+
+    Where the rest was received at the end (`final`), at one node after the other, the last of these receives tells.
+    """
+    last_ns = max((event.return_ns or event.call_ns for event in events if event.what in SENDS), default=0)
+    final = [event for event in events if event.final and event.what in RECEIVES]
+    return any(
+        event.call_ns >= last_ns
+        and ((event.what == "drain" and event.status == OK) or (event.what in RECEIVES and _found_nothing(event)))
+        for event in ([max(final, key=lambda event: event.call_ns)] if final else events)
+    )
+
+
+def _found_nothing(event: Event) -> bool:
+    if event.status == FAIL:
+        return EMPTY.fullmatch(error_name(event.error)) is not None
+    return event.status == OK and not event.told
