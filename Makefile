@@ -4,13 +4,23 @@ VENV   := .venv
 BIN    := $(VENV)/bin
 STAMP  := $(VENV)/.installed
 
-.PHONY: setup demo test zoo lint format soak soak-truth soak-judge soak-disk soak-power soak-fleet clean help
+# Without cached bytecode, every process that a test starts would compile the package again.
+unexport PYTHONDONTWRITEBYTECODE
+
+# The tests wait about half of the time, so two cores keep four workers busy.
+JOBS ?= 4
+
+# Offline tests of the codecs, records, plans, checkers and reports.
+QUICK := $(addprefix tests/,judge/checks outages plan protocols records report)
+
+.PHONY: setup demo quick test zoo lint format soak soak-truth soak-judge soak-disk soak-power soak-fleet clean help
 
 help:
 	@echo "make demo   run the main job: all protocols under load, the Raft leader killed twice, percentiles and a verdict"
-	@echo "make test   run the whole test suite"
+	@echo "make quick  run the fast offline tests"
+	@echo "make test   run all tests except those marked stores or soak, in JOBS=4 processes; TESTS=tests/judge selects some"
 	@echo "make zoo    plant every known bug, 20 seeds each with healthy twins, and see whether the judge notices (hours; SEEDS=2 is short)"
-	@echo "make lint   ruff, mypy --strict, import arrows"
+	@echo "make lint   ruff, mypy --strict, import layers"
 	@echo "make soak   play SEEDS=20000 simulated Raft clusters and check every invariant after every step, then run all tests marked soak"
 	@echo "make soak-truth   compare verdicts and counts with the log of a misbehaving server: every case, offline and end to end"
 	@echo "make soak-judge   compare the judge with exhaustive ones on HISTORIES=100000 random histories of each model"
@@ -37,9 +47,11 @@ $(STAMP): requirements.lock pyproject.toml
 demo: setup
 	@$(BIN)/swarmproof run demo
 
-# In portions, three at a time; `make test TESTS=tests/judge` runs a part in one process.
+quick: setup
+	@$(BIN)/python -m pytest -q -n 2 -m 'not slow and not stores and not soak' --hypothesis-profile=quick $(QUICK)
+
 test: setup
-	@$(BIN)/python -m $(if $(TESTS),pytest $(TESTS),tests.side_by_side)
+	@$(BIN)/python -m pytest $(or $(TESTS),-q -n $(JOBS) -m 'not stores and not soak' --durations=20)
 
 zoo: setup
 	@$(BIN)/swarmproof zoo run --seeds $(or $(SEEDS),20)

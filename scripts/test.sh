@@ -49,11 +49,12 @@ while (($#)); do
     shift
 done
 
+unset PYTHONDONTWRITEBYTECODE # see the Makefile
 make --silent setup
 python=.venv/bin/python
 mkdir -p test-reports
 if [[ $html ]]; then
-    options+=("--junitxml=test-reports/$name.xml")
+    options+=("--junitxml=test-reports/$name.xml" "--html=test-reports/$name.html" --self-contained-html)
 fi
 
 status=0
@@ -79,8 +80,5 @@ if [[ $coverage ]]; then
     rm -f "$COVERAGE_FILE"*
 else
     $python -m pytest "${tests[@]}" "${options[@]}" || status=$?
-fi
-if [[ $html ]]; then
-    $python scripts/html_report.py "test-reports/$name.xml" "test-reports/$name.html"
 fi
 exit $status

@@ -13,6 +13,8 @@ import locust  # noqa: F401
 
 del os.environ["LOCUST_SKIP_MONKEY_PATCH"]
 
+import gc
+import signal
 from typing import Any
 
 import pytest
@@ -24,6 +26,29 @@ from tests import performance
 if not os.environ.get("CI"):  # there hypothesis has a profile of its own, which has no deadline either
     settings.register_profile("unhurried", deadline=None)
     settings.load_profile("unhurried")
+settings.register_profile("quick", deadline=None, max_examples=15)
+
+#: Workers take these first, so that no long file is left running alone at the end.
+LONGEST_FIRST = (
+    "running/test_run.py",
+    "fleet/",
+    "load/timing/",
+    "documents/",
+    "load/engine/",
+    "end_to_end/",
+    "ground_truth/",
+    "locustfiles/",
+    "running/",
+    "faults/",
+    "dishonest/",
+    "users/",
+    "new/",
+    "seeds/",
+    "zoo/",
+    "targets/",
+    "servers/",
+    "test_",
+)
 
 
 @pytest.fixture(autouse=True)
@@ -33,7 +58,20 @@ def no_remembered_secrets() -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    # A shell starts background jobs with SIGINT ignored, and the processes under test would inherit that.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
     performance.begin(config)
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    if hasattr(config, "workerinput"):
+        items.sort(key=lambda item: [not item.nodeid.startswith(f"tests/{prefix}") for prefix in LONGEST_FIRST])
+
+
+def pytest_collection_finish() -> None:
+    # Scanning thousands of collected tests would make garbage collection pauses long enough to fail timing tests.
+    gc.collect()
+    gc.freeze()
 
 
 def pytest_sessionfinish(session: pytest.Session) -> None:

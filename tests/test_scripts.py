@@ -1,6 +1,7 @@
-"""The test scripts are thin doors to the same pytest, with the seed's options."""
+"""The test scripts pass their options on to pytest."""
 
 import os
+import re
 import subprocess
 from pathlib import Path
 
@@ -23,8 +24,8 @@ def test_a_few_unit_tests_with_everything_switched_on() -> None:
     assert "PASSED" in done.stdout
     assert "TOTAL" in done.stdout
     page = (REPORTS / "unit.html").read_text(encoding="utf-8")
-    assert "passed" in page
-    assert "http" not in page.replace("http1", "").replace("test_http", ""), "the page loads nothing"
+    assert "test_frames.py::" in page
+    assert not re.search(r"<link |<script[^>]* src=", page), "the page loads nothing"
     assert Path(REPORTS / "coverage-unit" / "index.html").is_file()
 
 
