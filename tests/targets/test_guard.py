@@ -148,7 +148,7 @@ def test_a_released_program_is_not_killed(guard: Guard) -> None:
 
 
 def test_a_child_whose_parent_is_gone_before_the_launcher_looks_does_not_start(tmp_path: Path) -> None:
-    launcher = ROOT / "swarmproof" / "targets" / "launcher.py"
+    launcher = ROOT / "swarmproof" / "runtime" / "launcher.py"
     stranger = str(os.getppid())
     marker = tmp_path / "started"
     done = subprocess.run([sys.executable, str(launcher), stranger, "touch", str(marker)], check=False)
