@@ -14,7 +14,7 @@ from swarmproof.faults.active import ActiveFault
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.commands import Commands
 from swarmproof.faults.fault import Strike
-from swarmproof.faults.preconditions import check_live, hit_by
+from swarmproof.faults.preconditions import check_live
 from swarmproof.faults.probe import Probe
 from swarmproof.faults.schedule import MAX_SCHEDULED, FaultSpec, ScheduledFault, check_spec, refuse_command
 from swarmproof.faults.selection import (
@@ -24,6 +24,7 @@ from swarmproof.faults.selection import (
     check_target,
     choose,
     find_member,
+    hit_by,
     normal_target,
     split_target,
 )

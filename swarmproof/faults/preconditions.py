@@ -17,7 +17,7 @@ from swarmproof.faults.fault import (
     default_links,
 )
 from swarmproof.faults.schedule import FaultMistake, FaultSpec
-from swarmproof.faults.selection import CLUSTER_SELECTORS, find_member, split_target
+from swarmproof.faults.selection import hit_by, split_target
 from swarmproof.network.links import CLIENTS, LinkControl
 from swarmproof.network.proxy.toxics import merge_toxics, needs_frames
 from swarmproof.targets.base import Target
@@ -109,8 +109,8 @@ def check_fit(spec: FaultSpec, victims: Sequence[Victim], cluster: Victim | None
 
 def check_live(spec: FaultSpec, targets: Sequence[Target], link_control: LinkControl | None) -> None:
     """Whether the fault can be done to targets that run, with the links that they have. Errors: FaultMistake."""
-    clusters = [target for target in targets if isinstance(target, ClusterTarget)]
     hit = hit_by(spec.target, targets)
+    clusters = [target for target in (*hit, *targets) if isinstance(target, ClusterTarget)]
     victims = [
         Victim(target.kind, len(target.members), all(member.data is not None for member in target.members), target.name)
         for target in hit
@@ -150,18 +150,6 @@ def _check_disks(spec: FaultSpec, target: Target, wanted: Names | None) -> None:
         f"{spec.kind} {spec.target}: the data of {target.name} is on no disk that it can reach; start it with {how} in "
         f"[[target]]{live}"
     )
-
-
-def hit_by(text: str, targets: Sequence[Target]) -> Sequence[Target]:
-    """The targets that a fault aimed at `text` hits; `text` is known to be good (check_target)."""
-    wanted, name = split_target(text)
-    clusters = [target for target in targets if isinstance(target, ClusterTarget) and name in (None, target.name)]
-    if wanted in CLUSTER_SELECTORS:
-        return clusters[:1]
-    if wanted == "all":
-        return clusters[:1] or targets
-    member = find_member(targets, text)
-    return [target for target in targets if member in target.members]
 
 
 keep_released_names(__name__)

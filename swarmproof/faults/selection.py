@@ -1,4 +1,4 @@
-"""Whom a fault hits: `leader`, `follower`, `node 2`, `majority`, `all`, or a server by name, and why."""
+"""Which nodes a fault affects: `leader`, `follower of db`, `node 2`, `majority`, `all`, or a name."""
 
 import random
 import re
@@ -11,7 +11,8 @@ from swarmproof.targets.cluster import ClusterTarget
 
 _NODE = re.compile(r"(?:node\s*|n)?(\d+)")
 _OF_A_CLUSTER = re.compile(r"(leader|follower|majority|halves|bridge|all|(?:node\s*|n)?\d+) of (\S+)", re.IGNORECASE)
-CLUSTER_SELECTORS = frozenset({"leader", "follower", "majority", "halves", "bridge"})
+LEADER_SELECTORS = frozenset({"leader", "follower"})
+CLUSTER_SELECTORS = LEADER_SELECTORS | {"majority", "halves", "bridge"}
 
 
 class NotNow(Exception):
@@ -24,6 +25,16 @@ class Choice(NamedTuple):
     members: Sequence[Member]
     why: str
     cluster: ClusterTarget | None
+
+
+class Service(NamedTuple):
+    """What selectors need to know about a target, whether it is planned or running."""
+
+    name: str
+    nodes: Sequence[str]
+    is_cluster: bool = False
+    has_leader: bool = False
+    companions: Sequence[str] = ()
 
 
 def normal_target(text: str) -> str:
@@ -58,52 +69,65 @@ def full_name(wanted: str, names: Mapping[str, Sequence[str]], cluster: str | No
         raise NoSuchTarget(f"{cluster} has no {wanted}; its nodes are: {', '.join(known.get(cluster, ()))}")
     if len(fitting) > 1:
         forms = ", ".join(f"{wanted} of {name}" for name in fitting)
-        raise NoSuchTarget(f"{wanted} may be of several clusters; say which: {forms}")
+        raise NoSuchTarget(f"{wanted} is ambiguous; use one of: {forms}")
     return next(iter(fitting.values()), wanted)
 
 
-def find_member(targets: Sequence[Target], text: str) -> Member:
-    """The one process that `text` names: `envelope`, `n2`, `node 2 of store`. Errors: NoSuchTarget."""
+def resolve(services: Sequence[Service], text: str) -> tuple[list[int], str | None]:
+    """The positions of the services that `text` selects, and the node if it names one. Errors: NoSuchTarget."""
     wanted, name = split_target(text)
+    clusters = {service.name: service.nodes for service in services if service.is_cluster}
+    if wanted == "all" and name is None and not clusters:
+        return list(range(len(services))), None
+    if wanted in CLUSTER_SELECTORS or wanted == "all":
+        return [services.index(_cluster(services, wanted, name))], None
+    homes = {node: place for place, one in enumerate(services) for node in (*one.nodes, *one.companions)}
     if name is not None:
-        _cluster(targets, wanted, name)
-    clusters = {
-        target.name: [member.name for member in target.members]
-        for target in targets
-        if isinstance(target, ClusterTarget)
-    }
-    alone = {member.name for target in targets if target.name not in clusters for member in target.members}
-    if name is None and wanted in alone:
-        return member_named(targets, wanted)
-    return member_named(targets, full_name(wanted, clusters, name))
+        node = full_name(wanted, clusters, _cluster(services, wanted, name).name)
+    else:
+        singles = {service.name: service.nodes[0] for service in services if len(service.nodes) == 1}
+        node = wanted if wanted in homes else singles.get(wanted) or full_name(wanted, clusters)
+    if node in homes:
+        return [homes[node]], node
+    hint = f"; {node} is a cluster, so select one of its nodes or `all of {node}`" if node in clusters else ""
+    raise NoSuchTarget(f"there is no {node!r} here; there are: {', '.join(homes) or 'no targets'}{hint}")
+
+
+def hit_by(text: str, targets: Sequence[Target]) -> Sequence[Target]:
+    """The running targets that `text` selects. Errors: NoSuchTarget."""
+    return [targets[place] for place in resolve([_service(target) for target in targets], text)[0]]
+
+
+def find_member(targets: Sequence[Target], text: str) -> Member:
+    """The one process that `text` names: `app`, `n2`, `node 2 of store`. Errors: NoSuchTarget."""
+    places, node = resolve([_service(target) for target in targets], text)
+    return member_named([targets[place] for place in places], node or text)
 
 
 def check_target(targets: Sequence[Target], text: str) -> None:
-    """Whether the name can ever be hit here. Errors: NoSuchTarget with what there is."""
-    wanted, name = split_target(text)
-    if wanted in CLUSTER_SELECTORS or (wanted == "all" and name is not None):
-        _cluster(targets, wanted, name)
-    elif wanted == "all":
-        _all(targets)
-    else:
-        find_member(targets, text)
+    """Errors: NoSuchTarget if `text` can never select anything here."""
+    hit_by(text, targets)
 
 
 def choose(targets: Sequence[Target], text: str, rng: random.Random) -> Choice:
     """The members that `text` means now. Errors: NoSuchTarget (never here), NotNow (wait for it)."""
-    wanted, name = split_target(text)
-    if wanted in CLUSTER_SELECTORS:
-        return _choose_in_cluster(_cluster(targets, wanted, name), wanted, rng)
+    wanted, hit = split_target(text)[0], hit_by(text, targets)
+    cluster = next((target for target in hit if isinstance(target, ClusterTarget)), None)
     if wanted == "all":
-        cluster = _cluster(targets, wanted, name) if name is not None else _all(targets)
-        chosen = cluster.members if cluster else [member for target in targets for member in target.members]
-        return Choice(chosen, "all of them were asked for", cluster)
-    member = find_member(targets, text)
-    home = next(target for target in targets if member in target.members)
-    return Choice([member], "asked for by name", home if isinstance(home, ClusterTarget) else None)
+        return Choice([member for target in hit for member in target.members], "all of them were asked for", cluster)
+    if wanted in CLUSTER_SELECTORS and cluster is not None:
+        return (_choose_by_role if _service(cluster).has_leader else _choose_at_random)(cluster, wanted, rng)
+    return Choice([find_member(targets, text)], "asked for by name", cluster)
 
 
-def _choose_in_cluster(cluster: ClusterTarget, wanted: str, rng: random.Random) -> Choice:
+def _choose_at_random(cluster: ClusterTarget, wanted: str, rng: random.Random) -> Choice:
+    size = len(cluster.members)
+    count = {"bridge": 1, "halves": size // 2, "majority": size // 2 + 1}[wanted]
+    chosen = sorted(rng.sample(list(cluster.members), count), key=lambda member: member.node_id)
+    return Choice(chosen, f"{wanted}: {count} of {size} nodes, chosen at random", cluster)
+
+
+def _choose_by_role(cluster: ClusterTarget, wanted: str, rng: random.Random) -> Choice:
     found = cluster.leader()
     if found is None:
         raise NotNow("the cluster had no leader")
@@ -130,24 +154,24 @@ def _choose_in_cluster(cluster: ClusterTarget, wanted: str, rng: random.Random) 
     return Choice([leader, *rng.sample(followers, count - 1)], why, cluster)
 
 
-def _cluster(targets: Sequence[Target], wanted: str, name: str | None) -> ClusterTarget:
-    """The cluster of that name, or the only one. Errors: NoSuchTarget."""
-    clusters = [target for target in targets if isinstance(target, ClusterTarget)]
-    fitting = [cluster for cluster in clusters if name in (None, cluster.name)]
+def _service(target: Target) -> Service:
+    is_cluster = isinstance(target, ClusterTarget)
+    return Service(target.name, [member.name for member in target.members], is_cluster, is_cluster)
+
+
+def _cluster(services: Sequence[Service], wanted: str, name: str | None) -> Service:
+    """The cluster with this name, or the only one to which `wanted` applies. Errors: NoSuchTarget."""
+    clusters = [service for service in services if service.is_cluster]
+    named = [cluster for cluster in clusters if name in (None, cluster.name)]
+    fitting = [cluster for cluster in named if cluster.has_leader or wanted not in LEADER_SELECTORS]
     if len(fitting) == 1:
         return fitting[0]
-    if not clusters:
-        names = ", ".join(member.name for target in targets for member in target.members)
-        raise NoSuchTarget(
-            f"there is no {wanted} without a Raft cluster among the targets; there are: {names or 'none'}"
-        )
-    forms = ", ".join(f"{wanted} of {cluster.name}" for cluster in clusters)
+    forms = ", ".join(f"{wanted} of {cluster.name}" for cluster in fitting or clusters)
     if fitting:
-        raise NoSuchTarget(f"{wanted} may be of several clusters; say which: {forms}")
-    raise NoSuchTarget(f"there is no cluster {name!r}; there is: {forms}")
-
-
-def _all(targets: Sequence[Target]) -> ClusterTarget | None:
-    """The cluster that `all` means beside single servers; None without one. Errors: NoSuchTarget for several."""
-    has_cluster = any(isinstance(target, ClusterTarget) for target in targets)
-    return _cluster(targets, "all", None) if has_cluster else None
+        raise NoSuchTarget(f"{wanted} is ambiguous; use one of: {forms}")
+    if named:
+        raise NoSuchTarget(f"{named[0].name} has no leader; select `node N`, `majority` or `all`")
+    if clusters:
+        raise NoSuchTarget(f"there is no cluster {name!r}; use one of: {forms}")
+    nodes = ", ".join(node for service in services for node in service.nodes)
+    raise NoSuchTarget(f"{wanted} requires a cluster; the targets are: {nodes or 'none'}")

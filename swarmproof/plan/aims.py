@@ -3,13 +3,12 @@
 from collections.abc import Sequence
 from typing import Any
 
-from swarmproof.faults.catalogue import CATALOGUE, SELECTORS
-from swarmproof.faults.commands import COMMAND
-from swarmproof.faults.fault import CLUSTER_KINDS
+from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.preconditions import Victim, check_fit, needed_disk, needed_links
 from swarmproof.faults.schedule import FaultMistake
-from swarmproof.faults.selection import CLUSTER_SELECTORS, full_name, split_target
+from swarmproof.faults.selection import Service, resolve
 from swarmproof.plan.fault_table import FaultTable
+from swarmproof.runtime.errors import NoSuchTarget
 from swarmproof.targets.cluster import node_names
 from swarmproof.targets.disks import STRICT, Names
 from swarmproof.targets.tables import ClusterTable, CommandTable, TargetTable
@@ -21,64 +20,40 @@ class Aims:
     def __init__(self, targets: Sequence[TargetTable]) -> None:
         self._targets = targets
         self._clusters = [table for table in targets if isinstance(table, ClusterTable)]
-        self._singles = [table for table in targets if not isinstance(table, ClusterTable)]
-        self._nodes = {
-            _name(table): node_names(_name(table), table.nodes, table.kind)
-            for table in targets
-            if isinstance(table, ClusterTable)
-        }
+        self._services = [self._service(table) for table in targets]
 
     def check_names(self) -> None:
-        """Errors: ValueError when two clusters, or two processes of one name, would start."""
-        if len(self._clusters) > 1:
-            raise ValueError(
-                f"a run has one history, so it can have one cluster, not {' and '.join(map(_name, self._clusters))}; "
-                "give each a plan of its own, and see them side by side with `swarmproof compare`"
-            )
-        names = self._processes()
+        """Errors: ValueError if two processes would have the same name."""
+        names = [name for service in self._services for name in (*service.nodes, *service.companions)]
         for name in names:
             if names.count(name) > 1:
                 raise ValueError(f"two targets would have a process {name!r}; give one of them another `name`")
 
     def check(self, fault: FaultTable) -> None:
-        """Whether it has something to hit, and can be done to that. Errors: FaultMistake."""
-        if fault.kind == COMMAND:
+        """Errors: FaultMistake if the fault selects nothing, or its targets do not support it."""
+        if not CATALOGUE[fault.kind].hits_members:
             return
-        wanted, cluster = split_target(fault.target)
-        what = f"{fault.kind} {wanted}"
-        if cluster is not None and cluster not in self._nodes:
-            raise FaultMistake(f"{what} of {cluster}: there is no cluster {cluster!r} here")
-        if wanted in CLUSTER_SELECTORS and not self._clusters:
-            raise FaultMistake(f"{what} needs a [[target]] of kind {' or '.join(CLUSTER_KINDS)}")
-        if wanted not in CLUSTER_SELECTORS and wanted != "all" and not self.hit_by(fault):
-            names = self._processes()
-            if not names:
-                raise FaultMistake(
-                    f"{what} has nothing to hit: no server is started here; name its command in a [[target]], as "
-                    "`swarmproof new plan` does"
-                )
-            words = ", ".join([*(SELECTORS if self._clusters else ["all"]), *names])
-            raise FaultMistake(f"{what} has nothing to hit; the targets here are: {words}")
-        cluster_hit = _victim(self._clusters[0]) if self._clusters else None
-        check_fit(fault.spec(), [_victim(table) for table in self.hit_by(fault)], cluster_hit)
-        if any(wanted in table.companions for table in self._clusters):
-            self._check_companion(fault, wanted)
+        if not self._targets:
+            raise FaultMistake(
+                f"{fault.kind} {fault.target}: the plan starts no server; add a [[target]] with its command, as "
+                "`swarmproof new plan` does"
+            )
+        try:
+            _, node = resolve(self._services, fault.target)
+        except NoSuchTarget as error:
+            raise FaultMistake(f"{fault.kind} {fault.target}: {error}") from error
+        hit = self.hit_by(fault)
+        clusters = [table for table in hit if isinstance(table, ClusterTable)] or self._clusters
+        check_fit(fault.spec(), [_victim(table) for table in hit], _victim(clusters[0]) if len(clusters) == 1 else None)
+        if node is not None and node in hit[0].companions:
+            self._check_companion(fault, node)
 
     def hit_by(self, fault: FaultTable) -> Sequence[TargetTable]:
-        """The targets that it hits."""
-        wanted, _ = split_target(fault.target)
-        if wanted in CLUSTER_SELECTORS:
-            return self._clusters[:1]
-        if wanted == "all":
-            return self._clusters[:1] or self._targets
-        if alone := [table for table in self._singles if wanted == _name(table)]:
-            return alone
-        if helped := [table for table in self._clusters if wanted in table.companions]:
-            return helped
-        node = full_name(wanted, self._nodes)
-        return [table for table in self._clusters if node in self._nodes[_name(table)]] or [
-            table for table in self._clusters if table.nodes == 1 and wanted == _name(table)
-        ]
+        """The targets that it selects; none if its `target` is only a label, as for a `command` fault."""
+        try:
+            return [self._targets[place] for place in resolve(self._services, fault.target)[0]]
+        except NoSuchTarget:
+            return []
 
     def with_links(self, faults: Sequence[FaultTable]) -> list[TargetTable]:
         """The targets, those with links that have a fault which needs them. Nobody else pays for a proxy."""
@@ -112,11 +87,11 @@ class Aims:
             tables.append(linked.model_copy(update={**disk, **clock}))
         return tables
 
-    def _processes(self) -> list[str]:
-        """The names of all that would start."""
-        names = [_name(table) for table in self._singles]
-        names += [name for nodes in self._nodes.values() for name in nodes]
-        return names + [name for table in self._clusters for name in table.companions]
+    def _service(self, table: TargetTable) -> Service:
+        if not isinstance(table, ClusterTable):
+            return Service(_name(table), [_name(table)], companions=table.companions)
+        nodes = node_names(_name(table), table.nodes, "" if len(self._clusters) > 1 else table.kind)
+        return Service(_name(table), nodes, True, True, table.companions)
 
     def _links_for(self, fault: FaultTable) -> str | None:
         """Which links a fault acts on; None for most."""
