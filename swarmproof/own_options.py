@@ -7,6 +7,14 @@ They are added last. If the locustfile has defined `--rate`, ours is called `--s
 from collections.abc import Callable
 from typing import Any, Final
 
+from swarmproof.locust_adapter.parsers import (
+    actions_by_flag,
+    actions_of,
+    after_parser_listeners,
+    empty_like,
+    merge_options,
+)
+
 PREFIX: Final = "--swarmproof-"
 #: Among the parsed options: the attributes that Locust and the locustfile use.
 _TAKEN: Final = "run_taken_names"
@@ -16,37 +24,25 @@ _listeners: list[Callable[[Any], None]] = []
 
 def add_own_options(listener: Callable[[Any], None]) -> Callable[[Any], None]:
     """Call `listener` with a parser, after all listeners of `init_command_line_parser`."""
-    from locust import events  # not at the top: the supervisor must not be patched by gevent
-
     if not _listeners:
-        hook: Any = events.init_command_line_parser
-        fire = hook.fire
-
-        def fire_then_add(*, parser: Any, **more: Any) -> None:
-            fire(parser=parser, **more)
-            _add_to(parser)
-
-        hook.fire = fire_then_add
+        after_parser_listeners(_add_to)
     _listeners.append(listener)
     return listener
 
 
 def _add_to(parser: Any) -> None:
-    taken = sorted({action.dest for action in parser._actions})
-    ours = type(parser)(add_help=False)
-    ours._optionals.title = parser._optionals.title
+    taken = sorted({action.dest for action in actions_of(parser)})
+    flags, ours = actions_by_flag(parser), empty_like(parser)
     for listener in _listeners:
         listener(ours)
-    for action in ours._actions:
+    for action in actions_of(ours):
         action.is_swarmproofs = True
         action.option_strings = [
-            PREFIX + flag[2:] if flag in parser._option_string_actions or action.dest in taken else flag
-            for flag in action.option_strings
+            PREFIX + flag[2:] if flag in flags or action.dest in taken else flag for flag in action.option_strings
         ]
         if action.dest in taken:
             action.dest = f"swarmproof_{action.dest}"
-        action.default = parser._defaults.get(action.dest, action.default)  # the locustfile's `set_defaults`
-    parser._add_container_actions(ours)
+    merge_options(parser, ours)
     parser.set_defaults(**{_TAKEN: taken})
 
 

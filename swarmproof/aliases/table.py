@@ -71,6 +71,7 @@ NAMES: Final[dict[str, Renamed]] = {
     "load.engine.fast_path": {"Express": ":FastPath"},
     "load.engine.lifecycle": {"ExchangeLife": ":Lifecycle", **_in(_ADAPTERS, "live new_exchange")},
     "load.engine.stream": {"StreamExchange": ":StreamConnection"},
+    "load.timing.pace": {"never_thinks": "locust_adapter.users"},
     "load.payloads": {"Place": ":Cursor", "shared_place": ":shared_cursor"},
     "load.recording.breaker": {"forget_the_last_run": "load.recording.breakers"},
     "plan": {

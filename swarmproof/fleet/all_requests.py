@@ -18,8 +18,10 @@ from gevent import GreenletExit, get_hub, getcurrent
 from locust.runners import MasterRunner
 
 from swarmproof.fleet.blocked_users import note_activity
-from swarmproof.fleet.in_flight import mark_reported, track_stock_clients
 from swarmproof.fleet.name_limit import renamed_error
+from swarmproof.locust_adapter.frames import STATISTICS_LISTENER, caught_by_locust
+from swarmproof.locust_adapter.in_flight import mark_reported, track_stock_clients
+from swarmproof.locust_adapter.statistics import intercept_logging
 from swarmproof.records.evidence import note_loss, shortage_in
 from swarmproof.records.latency import FAILED, OK
 from swarmproof.records.recorder import Recorded, recorder
@@ -33,7 +35,7 @@ _ROUNDING_NS: Final = 1_000
 _TOLD_WITHIN_NS: Final = 60_000_000_000
 #: Callers of Locust's statistics whose requests are recorded elsewhere, and how far up they are looked for: a plugin
 #: may have wrapped the method.
-_RECORDING_CALLERS: Final = frozenset({"Runner.__init__.<locals>.on_request", "Tally.record_few", "Recording.stray"})
+_RECORDING_CALLERS: Final = frozenset({STATISTICS_LISTENER, "Tally.record_few", "Recording.stray"})
 _CALLERS_SEARCHED: Final = 4
 
 
@@ -61,7 +63,7 @@ class OthersRequests:
         mark_reported()
         handled = sys.exception()
         is_stopped = isinstance(handled, GreenletExit)
-        in_on_stop = is_stopped and _caught_by_locust(handled)
+        in_on_stop = is_stopped and caught_by_locust(handled)
         if not in_on_stop:
             note_activity(now_ns)
         if _was_recorded(f"{request_type} {name}", took_ns):
@@ -89,11 +91,6 @@ class OthersRequests:
         recorder.latency.newest = None
 
 
-def _caught_by_locust(error: BaseException | None) -> bool:
-    traceback = error.__traceback__ if error is not None else None
-    return traceback is not None and str(traceback.tb_frame.f_globals.get("__name__")).startswith("locust.user.")
-
-
 class LoggedRequests:
     """Records direct calls of `stats.log_request` and `stats.log_error`, and limits the names of all calls.
 
@@ -103,8 +100,7 @@ class LoggedRequests:
     def __init__(self, stats: Any) -> None:
         self._requests: list[tuple[str, int | None, int]] = []
         self._errors: Counter[str] = Counter()
-        self._log_request, self._log_error = stats.log_request, stats.log_error
-        stats.log_request, stats.log_error = self.log_request, self.log_error
+        self._log_request, self._log_error = intercept_logging(stats, self.log_request, self.log_error)
         recorder.gatherers.add(self)
 
     def log_request(self, method: Any, name: Any, response_time: Any, content_length: Any) -> None:

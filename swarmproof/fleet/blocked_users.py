@@ -12,10 +12,11 @@ from types import FrameType
 from typing import Any, Final
 
 import gevent
-from locust.user.task import LOCUST_STATE_WAITING
 
-from swarmproof.fleet.in_flight import waiting_greenlets
 from swarmproof.fleet.user_code import is_ours, is_users
+from swarmproof.locust_adapter.frames import calls_tasks
+from swarmproof.locust_adapter.in_flight import waiting_greenlets
+from swarmproof.locust_adapter.users import WAITING, state_of
 from swarmproof.records.evidence import BLOCKED_AFTER_S
 from swarmproof.records.recorder import recorder
 
@@ -23,8 +24,6 @@ from swarmproof.records.recorder import recorder
 THINKING_FROM_S: Final = 1.0
 #: Greenlets followed from the one that makes a request towards its user.
 _ANCESTORS: Final = 4
-#: The functions of Locust that call tasks and `on_start`.
-_TASK_CALLERS: Final = frozenset({"execute_task", "execute_next_task", "run"})
 
 
 def lineage(greenlet: Any) -> Iterator[Any]:
@@ -80,7 +79,7 @@ class BlockedUsers:
     def _inspect(self, greenlet: Any, user: Any) -> None:
         now_ns = self.users_seen_ns = time.monotonic_ns()
         wait = self._waits.pop(greenlet, None)
-        if user._state == LOCUST_STATE_WAITING or not (frames := _untracked_call(greenlet.gr_frame)):
+        if state_of(user) == WAITING or not (frames := _untracked_call(greenlet.gr_frame)):
             return
         # Our own clients fire no event for a success; their pace knows when the last request ended.
         reported_ns = max(getattr(greenlet, "reported_ns", 0), getattr(getattr(user, "pace", None), "ready_ns", 0))
@@ -101,18 +100,12 @@ class BlockedUsers:
 def _untracked_call(frame: FrameType | None) -> list[FrameType]:
     """The frames from a wait up to its task; [] for think time, and for clients that record their own waits."""
     frames: list[FrameType] = []
-    while frame is not None and not _calls_tasks(frame):
+    while frame is not None and not calls_tasks(frame):
         if is_ours(frame) or _thinks(frame):
             return []
         frames.append(frame)
         frame = frame.f_back
     return frames
-
-
-def _calls_tasks(frame: FrameType) -> bool:
-    if frame.f_code.co_name not in _TASK_CALLERS:
-        return False
-    return str(frame.f_globals.get("__name__")).startswith(("locust.user.", "swarmproof.load.tasks"))
 
 
 def _thinks(frame: FrameType) -> bool:

@@ -15,6 +15,8 @@ from typing import Any, Final
 from gevent import get_hub
 from locust import runners
 
+from swarmproof.locust_adapter.runners import set_cpu_usage, set_cpu_warning_threshold
+
 _yield_processor: Callable[[], None] = getattr(os, "sched_yield", lambda: None)
 
 _NEVER: Final = 1_000_000  # percent
@@ -64,7 +66,7 @@ class BusyPoll:
         self._round, self._last_ns = self._loop.iteration, thread_time_ns()
         self._watcher = self._loop.idle()
         self._watcher.start(self._turn)
-        runners.CPU_WARNING_THRESHOLD = _NEVER  # it takes all of a core now, which is no reason to warn
+        set_cpu_warning_threshold(_NEVER)  # it takes all of a core now, which is no reason to warn
 
     def stop(self) -> None:
         if self.is_on:
@@ -76,9 +78,9 @@ class BusyPoll:
         before_ns, since_ns = self._told
         self._told = self._idle_ns, monotonic_ns()
         idle = (self._idle_ns - before_ns) / max(1, self._told[1] - since_ns)
-        environment.runner.current_cpu_usage = max(0.0, cpu_usage - 100 * idle)
+        set_cpu_usage(environment.runner, max(0.0, cpu_usage - 100 * idle))
         if not self.is_on:  # what it looked at just now may have been of the time before the stop
-            runners.CPU_WARNING_THRESHOLD = self._warns_from
+            set_cpu_warning_threshold(self._warns_from)
 
     def _turn(self) -> None:
         """Called by the loop in every round in which it found nothing."""

@@ -15,7 +15,6 @@ from swarmproof.exit_codes import EXIT_HARNESS, EXIT_INVALID
 from swarmproof.fleet import clocks, reach, thresholds
 from swarmproof.fleet.abort import Watch
 from swarmproof.fleet.console import print_summary, stream_of
-from swarmproof.fleet.final_csv import complete_csv_files
 from swarmproof.fleet.health import Health
 from swarmproof.fleet.last_reports import Outstanding, wait_for_last_reports
 from swarmproof.fleet.launch import is_planned
@@ -34,6 +33,8 @@ from swarmproof.fleet.run_home import RunHome, mark
 from swarmproof.fleet.shipping import HELLO, REPORT_KEY, RESEND, Receiver
 from swarmproof.fleet.unreported import Unreported
 from swarmproof.judge.verdict import Check
+from swarmproof.locust_adapter.final_csv import complete_csv_files
+from swarmproof.locust_adapter.listeners import prepend_listener
 from swarmproof.own_options import own_name, own_option
 from swarmproof.records.clock import read_clock
 from swarmproof.records.latency import Delta, LatencyStore
@@ -105,7 +106,7 @@ class Commander(RunExtension):
         complete_csv_files()
         self.environment.events.worker_report.add_listener(self._on_worker_report)
         self.environment.events.quitting.add_listener(self._on_quitting)
-        self.environment.events.quitting._handlers.insert(0, self._conclude)  # Locust calls them in reverse order
+        prepend_listener(self.environment.events.quitting, self._conclude)  # Locust calls them in reverse order
 
     # -- a test begins ----------------------------------------------------------------------------------------
 

@@ -19,16 +19,16 @@ from swarmproof.exit_codes import EXIT_HARNESS
 from swarmproof.fleet import busy_poll, name_limit, thresholds
 from swarmproof.fleet.all_requests import record_all_requests
 from swarmproof.fleet.commander import Commander
-from swarmproof.fleet.default_options import remember_default_options
-from swarmproof.fleet.html_report import extend_html_report
 from swarmproof.fleet.interrupts import interrupt_in_main_greenlet
-from swarmproof.fleet.late_join import hold_spawning_until_init
-from swarmproof.fleet.locust_csv import escape_locust_csv
 from swarmproof.fleet.metrics import add_options as add_metrics_options
 from swarmproof.fleet.redacted_output import redact_locust_output
 from swarmproof.fleet.user_code import watch_user_code
 from swarmproof.fleet.web_hosts import add_options as add_host_options
 from swarmproof.fleet.worker import Worker
+from swarmproof.locust_adapter.default_options import remember_default_options
+from swarmproof.locust_adapter.html_report import extend_html_report
+from swarmproof.locust_adapter.late_join import hold_spawning_until_init
+from swarmproof.locust_adapter.locust_csv import escape_locust_csv
 from swarmproof.own_options import add_own_options
 
 logger = logging.getLogger(__name__)

@@ -14,7 +14,7 @@ from locust.argument_parser import DEFAULT_CONFIG_FILES, get_empty_argument_pars
 
 from swarmproof.exit_codes import EXIT_HARNESS
 from swarmproof.fleet.launch import is_planned
-from swarmproof.fleet.locust_help import asks_for_help
+from swarmproof.locust_adapter.locust_help import asks_for_help
 from swarmproof.runtime.own_python import own_environment, own_program
 from swarmproof.targets.base import LOOPBACK
 

@@ -3,15 +3,12 @@
 Locust only logs them. Listeners also run where no recorder does: before a test, after it, and in a master.
 """
 
-import logging
-import traceback
 from collections.abc import Callable
 from typing import Any, Final
 
-from locust import log
-from locust.event import EventHook
-
-from swarmproof.fleet.user_code import ENDINGS, is_ours, on_user_error, place_of
+from swarmproof.fleet.user_code import is_ours, on_user_error, place_of
+from swarmproof.locust_adapter.frames import is_locusts
+from swarmproof.locust_adapter.listeners import report_listener_errors
 from swarmproof.records.evidence import Evidence
 from swarmproof.records.recorder import recorder
 
@@ -33,7 +30,7 @@ class ListenerErrors:
         called = error.__traceback__.tb_next if error.__traceback__ else None
         if called is not None:  # None: the listener does not accept the event's arguments
             frame = called.tb_frame
-            if is_ours(frame) or str(frame.f_globals.get("__name__")).startswith("locust."):
+            if is_ours(frame) or is_locusts(frame):
                 return
         if recorder.run:
             on_user_error(exception=error, tb=called)
@@ -53,18 +50,5 @@ class ListenerErrors:
 listener_errors: Final = ListenerErrors()
 
 
-def _fire(self: EventHook, *, reverse: bool = False, **arguments: Any) -> None:
-    """Replaces `EventHook.fire`, which has no hook for errors. Its log line and exit code are kept."""
-    for listener in self._handlers[:: -1 if reverse else 1]:
-        try:
-            listener(**arguments)
-        except ENDINGS:
-            raise
-        except Exception as error:
-            logging.getLogger().error("Uncaught exception in event handler: \n%s", traceback.format_exc())
-            log.unhandled_greenlet_exception = True
-            listener_errors.add(error)
-
-
 # On import, because listeners of `init` may run before ours.
-EventHook.fire = _fire  # type: ignore[method-assign]
+report_listener_errors(listener_errors.add)

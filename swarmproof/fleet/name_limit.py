@@ -11,6 +11,7 @@ from locust.stats import StatsError
 
 from swarmproof.judge.checks.limits import ThresholdError, read_limit
 from swarmproof.judge.checks.thresholds import limits_of
+from swarmproof.locust_adapter.listeners import prepend_listener
 from swarmproof.own_options import own_option
 from swarmproof.records.recorder import recorder
 from swarmproof.records.request_names import ADVICE, FLEET_FACTOR, MAX_NAMES, OTHER_NAMES, RequestNames
@@ -43,7 +44,7 @@ class NameLimit:
         self._environment = environment
         self._of_fleet = RequestNames()
         environment.events.test_start.add_listener(self._on_test_start)
-        environment.events.worker_report._handlers.insert(0, self._on_worker_report)  # before Locust adds it up
+        prepend_listener(environment.events.worker_report, self._on_worker_report)  # before Locust adds it up
 
     def _on_test_start(self, **_: Any) -> None:
         runner, options = self._environment.runner, self._environment.parsed_options

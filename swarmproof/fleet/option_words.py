@@ -8,6 +8,9 @@ import argparse
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final
 
+from swarmproof.locust_adapter.parsers import (
+    actions_by_flag,
+)
 from swarmproof.own_options import PREFIX, is_own
 
 #: Followed by the number of arguments after it that `pack` has made.
@@ -41,7 +44,7 @@ def pack(options: Mapping[str, Any]) -> list[str]:
 
 def fit(arguments: Sequence[str], parser: Any, *, for_worker: bool = False) -> list[str]:
     """The arguments as `parser` needs them. A worker gets swarmproof's options from its master instead."""
-    flags = parser._option_string_actions
+    flags = actions_by_flag(parser)
     words = [_own_flag(word, flags) for word in arguments]
     start = next((at for at, word in enumerate(words) if word.startswith(_MARK)), None)
     if start is None:
@@ -60,7 +63,7 @@ def fit(arguments: Sequence[str], parser: Any, *, for_worker: bool = False) -> l
 
 def find_flag(parser: Any, name: str) -> str | None:
     """The parser's spelling of an option, with hyphens or underscores."""
-    flags = parser._option_string_actions
+    flags = actions_by_flag(parser)
     return name if name in flags else next((flag for flag in flags if key_of(flag) == key_of(name)), None)
 
 

@@ -19,6 +19,12 @@ from typing import Any, Final
 
 from swarmproof.fleet.option_words import fit
 from swarmproof.fleet.script_output import marking_script_output
+from swarmproof.locust_adapter.parsers import (
+    actions_by_flag,
+    actions_of,
+    intercept_parsing,
+)
+from swarmproof.locust_adapter.startup import load_without_working_directory
 from swarmproof.own_options import PREFIX, is_complete, is_own
 from swarmproof.redaction import redact
 from swarmproof.stores.address import PASSWORD_VARIABLE
@@ -105,53 +111,26 @@ class Settings:
 
 def install(settings: Settings, *, writes_files: bool = True) -> None:
     """Let all of Locust's parsers ask `settings`."""
-    from locust import argument_parser
 
-    arguments_parser: Any = argument_parser.LocustArgumentParser
-    file_parser: Any = argument_parser.LocustConfigParser
-    parse: Callable[..., Any] = arguments_parser.parse_known_args
-    read: Callable[..., Mapping[str, Any]] = file_parser.parse
-
-    def parse_known_args(self: Any, *arguments: Any, **options: Any) -> Any:
-        if is_complete(self):
-            sys.argv[1:] = fit(sys.argv[1:], self, for_worker="--worker" in sys.argv)
-            settings.leave_to_script(self._option_string_actions)
-        options["env_vars"] = settings.environment(self._actions, options.get("env_vars", os.environ))
-        self.set_defaults(run_planned=True)  # see `launch.is_planned`
-        parsed, unknown = parse(self, *arguments, **options)
+    def parse_known_args(parser: Any, parse: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
+        if is_complete(parser):
+            sys.argv[1:] = fit(sys.argv[1:], parser, for_worker="--worker" in sys.argv)
+            settings.leave_to_script(actions_by_flag(parser))
+        options["env_vars"] = settings.environment(actions_of(parser), options.get("env_vars", os.environ))
+        parser.set_defaults(run_planned=True)  # see `launch.is_planned`
+        parsed, unknown = parse(parser, *arguments, **options)
         if not writes_files:
             vars(parsed).update(_NO_FILES, print_stats=False, autostart=False, autoquit=-1)
         return parsed, unknown
 
-    def read_file(self: Any, stream: Any) -> dict[str, Any]:
-        return {key: value for key, value in read(self, stream).items() if settings.applies(key, stream.name)}
-
-    def error(self: Any, message: str) -> Any:
+    def error(message: str) -> None:
         from swarmproof.fleet.own_locustfile import why_unrecognized
 
         settings.refuse(why_unrecognized(message) or message)
 
-    arguments_parser.error = error
-    arguments_parser.parse_known_args = parse_known_args
-    file_parser.parse = read_file
+    intercept_parsing(parse_known_args, settings.applies, error)
     if _CLASSES_VARIABLE in os.environ and not settings.applies("user-classes", _CLASSES_VARIABLE):
         del os.environ[_CLASSES_VARIABLE]
-
-
-def load_without_working_directory() -> None:
-    """Locust puts the working directory before everything else on the path when it loads a scenario."""
-    locust_main: Any = import_module("locust.main")
-    load: Callable[[str], Any] = locust_main.load_locustfile
-
-    def load_from_its_folder(path: str) -> Any:
-        here = os.getcwd()
-        os.chdir(os.path.dirname(path))
-        try:
-            return load(path)
-        finally:
-            os.chdir(here)
-
-    locust_main.load_locustfile = load_from_its_folder
 
 
 def _suit(settings: Settings, told: str) -> None:

@@ -1,15 +1,14 @@
 """Passes Locust's own output through `swarmproof.redaction`: log, console, failures, exceptions and the start form."""
 
-import functools
-from collections.abc import Callable
 from typing import Any
 
 from flask import Response, jsonify, request
 from locust import events
-from locust.runners import Runner
-from locust.stats import StatsError
 from werkzeug.datastructures import ImmutableMultiDict
 
+from swarmproof.locust_adapter.listeners import prepend_listener
+from swarmproof.locust_adapter.output import edit_template_arguments, filter_errors
+from swarmproof.locust_adapter.parsers import secret_names
 from swarmproof.redaction import HIDDEN, redact, redact_data, remember, remember_process, remember_secret
 from swarmproof.redaction.streams import redact_streams
 
@@ -20,28 +19,16 @@ _parser: Any = None
 def redact_locust_output() -> None:
     """Call it once, before Locust fires `init`."""
     remember_process()
-    parse_error, to_name, log_exception = StatsError.parse_error, StatsError.to_name, Runner.log_exception
-
-    def log_redacted(self: Runner, node_id: str, msg: str, formatted_tb: str) -> None:
-        log_exception(self, node_id, redact(msg), redact(formatted_tb))
-
-    StatsError.parse_error = staticmethod(lambda error: redact(parse_error(error)))  # type: ignore[method-assign]
-    StatsError.to_name = lambda self: _with_redacted_reason(self, to_name(self))  # type: ignore[method-assign]
-    Runner.log_exception = log_redacted  # type: ignore[method-assign]
+    filter_errors(redact)
     events.init_command_line_parser.add_listener(_keep_parser)
     # Before the locustfile's listeners, which may print.
-    events.init._handlers.insert(0, _on_init)
-    events.test_start._handlers.insert(0, _remember_options)
+    prepend_listener(events.init, _on_init)
+    prepend_listener(events.test_start, _remember_options)
 
 
 def _keep_parser(parser: Any, **_: Any) -> None:
     global _parser
     _parser = parser
-
-
-def _with_redacted_reason(error: StatsError, text: str) -> str:
-    start = f"{error.method} {error.name}: "
-    return start + redact(text.removeprefix(start))
 
 
 def _on_init(environment: Any, **_: Any) -> None:
@@ -56,25 +43,21 @@ def _remember_options(environment: Any, **_: Any) -> None:
     options = getattr(environment.parsed_options, "__dict__", {})
     remember(options)
     remember({"hosts": [environment.host, *(user.host for user in environment.user_classes)]})
-    for action in getattr(_parser, "_actions", ()):
-        if getattr(action, "is_secret", False):
-            remember_secret(str(options.get(action.dest) or ""))
+    for name in secret_names(_parser) if _parser else ():
+        remember_secret(str(options.get(name) or ""))
 
 
 class StartForm:
     """The form shows `***` for a secret. A field that comes back unchanged gets its real value again."""
 
     def __init__(self, web_ui: Any) -> None:
-        self._web_ui = web_ui
         #: (field, as shown) -> its real values
         self._real: dict[tuple[str, str], list[str]] = {}
-        web_ui.update_template_args = functools.partial(self._update, web_ui.update_template_args)
+        edit_template_arguments(web_ui, self._update)
         web_ui.app.before_request(self._restore)
         web_ui.app.after_request(self._redact_reply)
 
-    def _update(self, update: Callable[[], None]) -> None:
-        update()
-        shown = self._web_ui.template_args
+    def _update(self, shown: dict[str, Any]) -> None:
         shown["host"] = self._hide("host", shown["host"])
         for name, option in shown["extra_options"].items():
             if not option["choices"]:

@@ -19,12 +19,14 @@ from locust.runners import WorkerRunner
 
 from swarmproof.aliases import keep_released_names
 from swarmproof.fleet.blocked_users import BlockedUsers
-from swarmproof.fleet.in_flight import cancel_remaining
 from swarmproof.fleet.listener_errors import listener_errors
 from swarmproof.fleet.loading import Loading
 from swarmproof.fleet.pauses import take_pauses_now
 from swarmproof.fleet.stop_from_task import StopFromTask
 from swarmproof.fleet.turns import at_once, in_turns
+from swarmproof.locust_adapter.in_flight import cancel_remaining
+from swarmproof.locust_adapter.listeners import prepend_listener
+from swarmproof.locust_adapter.runners import send_report
 from swarmproof.records.clock import read_clock
 from swarmproof.records.latency import LatencyLog
 from swarmproof.records.recorder import recorder
@@ -56,7 +58,7 @@ class RunExtension:
         if self.loading:
             StopFromTask(self.environment.runner)
         # First of all: what the other listeners raise belongs to the test that begins, not to the one before it.
-        events.test_start._handlers.insert(0, lambda **_: listener_errors.write_to(None))
+        prepend_listener(events.test_start, lambda **_: listener_errors.write_to(None))
         events.test_start.add_listener(self._on_test_start)
         events.test_stopping.add_listener(self._on_test_stopping)
         events.test_stop.add_listener(self._on_test_stop)
@@ -122,7 +124,7 @@ class RunExtension:
         """Locust sends no last report when a test is stopped in the web UI, or when a worker quits by itself."""
         if isinstance(self.environment.runner, WorkerRunner):
             with contextlib.suppress(RPCError):  # the master is gone, or will count this worker as lost
-                self.environment.runner._send_stats()
+                send_report(self.environment.runner)
 
     def _write_evidence(self, run: RunDirectory, evidence: dict[str, Any]) -> None:
         """Add to the records of a run without the recorder."""

@@ -12,6 +12,7 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any, Final, TextIO
 
+from swarmproof.locust_adapter.startup import wrap_logging_setup
 from swarmproof.redaction import redact
 
 MARK: Final = "script  "
@@ -49,15 +50,14 @@ class _MarkedStream:
 @contextlib.contextmanager
 def marking_script_output() -> Iterator[None]:
     """Around Locust's `main`. Standard output stays marked afterwards, for the script's `atexit` functions."""
-    locust_main: Any = import_module("locust.main")
-    setup_logging, plain = locust_main.setup_logging, sys.stderr
+    locust_folder = import_module("locust").__path__[0] + os.sep
+    plain = sys.stderr
     out, err = _MarkedStream(sys.stdout), _MarkedStream(sys.stderr)
-    locust_folder = os.path.dirname(locust_main.__file__) + os.sep
 
     def is_scripts(record: logging.LogRecord) -> bool:
         return not (record.name.startswith("swarmproof.") or record.pathname.startswith(locust_folder))
 
-    def setup(*arguments: Any) -> None:
+    def setup(setup_logging: Callable[..., None], *arguments: Any) -> None:
         with contextlib.redirect_stderr(plain):
             setup_logging(*arguments)
         for console in [handler for handler in logging.root.handlers if handler.name == "console"]:
@@ -68,7 +68,7 @@ def marking_script_output() -> Iterator[None]:
             logging.root.addHandler(marked)
             logging.getLogger("locust").addHandler(marked)
 
-    locust_main.setup_logging = setup
+    wrap_logging_setup(setup)
     sys.stdout, sys.stderr = out, err
     try:
         yield

@@ -5,6 +5,7 @@ written, so the shutdown gets a greenlet of its own.
 """
 
 from collections.abc import Callable
+from functools import partial
 from typing import Any, Final
 
 import gevent
@@ -12,6 +13,7 @@ from gevent.lock import Semaphore
 from locust.runners import STATE_CLEANUP
 
 from swarmproof.fleet.blocked_users import lineage
+from swarmproof.locust_adapter.runners import wrap_shutdown
 
 _POLL_S: Final = 0.01
 
@@ -23,10 +25,8 @@ class StopFromTask:
         self._runner = runner
         self._one_at_a_time = Semaphore()
         self._stopping: Any = None  # the greenlet
-        stop, quit_ = runner.stop, runner.quit
         # As in Locust, a user returns from `stop`, so that it can call `quit` next, and does not return from `quit`.
-        runner.stop = lambda: self._call(stop, user_returns=True)
-        runner.quit = lambda: self._call(quit_, user_returns=False)
+        wrap_shutdown(runner, partial(self._call, user_returns=True), partial(self._call, user_returns=False))
 
     def _call(self, method: Callable[[], None], *, user_returns: bool) -> None:
         users, current = self._runner.user_greenlets, gevent.getcurrent()

@@ -19,6 +19,7 @@ from swarmproof.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EX
 from swarmproof.judge.checks import thresholds
 from swarmproof.judge.checks.limits import ThresholdError, split_limits
 from swarmproof.judge.verdict import INVALID, MISSED, UNKNOWN, VALID, Check
+from swarmproof.locust_adapter.listeners import listeners_of, prepend_listener
 from swarmproof.own_options import own_option
 from swarmproof.records.faults import read_faults
 from swarmproof.records.latency import LatencyStore
@@ -190,10 +191,10 @@ def _on_quitting(environment: Any, **_: Any) -> None:
 
 def decide_last(environment: Any) -> None:
     """Locust calls the listeners of `quitting` backwards: ours goes first in the list, wherever it was imported."""
-    listeners = environment.events.quitting._handlers
-    if _on_quitting in listeners:
-        listeners.remove(_on_quitting)
-        listeners.insert(0, _on_quitting)
+    quitting = environment.events.quitting
+    if _on_quitting in listeners_of(quitting):
+        quitting.remove_listener(_on_quitting)
+        prepend_listener(quitting, _on_quitting)
 
 
 events.quitting.add_listener(_on_quitting)

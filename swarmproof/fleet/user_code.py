@@ -14,15 +14,13 @@ from typing import Any, Final
 
 from gevent import getcurrent
 from locust import TaskSet, User
-from locust.exception import InterruptTaskSet, RescheduleTask, RescheduleTaskImmediately, StopTest, StopUser
 
+from swarmproof.locust_adapter.listeners import ENDINGS
 from swarmproof.records.evidence import Place, loss_of
 from swarmproof.records.recorder import recorder
 
 _NS_PER_S: Final = 1_000_000_000
 
-#: How Locust ends users and tasks.
-ENDINGS: Final = (StopUser, StopTest, InterruptTaskSet, RescheduleTask, RescheduleTaskImmediately)
 #: An assert in one of these, called by our clients, is about the codec and not about the server.
 _OF_CODECS: Final = frozenset({"encode", "_encode", "receive_data"})
 

@@ -18,6 +18,7 @@ from swarmproof.fleet.reach import unreachable_ports
 from swarmproof.fleet.run_extension import RunExtension
 from swarmproof.fleet.run_home import is_same_directory
 from swarmproof.fleet.shipping import HELLO, REPORT_KEY, RESEND, Shipper
+from swarmproof.locust_adapter.runners import send_report
 from swarmproof.own_options import own_option
 from swarmproof.records.latency import Delta
 from swarmproof.records.recorder import recorder
@@ -66,9 +67,9 @@ class Worker(RunExtension):
         """Send all remaining records now, in as many reports as it takes: the final reads wait for them."""
         self._has_ended = True
         with contextlib.suppress(RPCError):  # the master then counts this worker as lost
-            self.environment.runner._send_stats()
+            send_report(self.environment.runner)
             while self._shipper and self._shipper.is_behind:
-                self.environment.runner._send_stats()
+                send_report(self.environment.runner)
 
     def _tick(self) -> Iterator[None]:
         if self._master_watch.has_died():

@@ -12,6 +12,10 @@ from dataclasses import dataclass, field
 from typing import Any, Final, NoReturn
 
 from swarmproof.fleet.option_words import find_flag, fit, key_of, pack, read_options, spelled, takes_one_value
+from swarmproof.locust_adapter.parsers import (
+    actions_by_flag,
+    secret_names,
+)
 from swarmproof.own_options import PREFIX, is_own
 
 #: Options that mean the same to Locust and to `swarmproof run`.
@@ -113,7 +117,7 @@ class _Sorter:
     def __init__(self, question: Question, parser: Any) -> None:
         self._question = question
         self._parser = parser
-        self._actions: dict[str, Any] = parser._option_string_actions
+        self._actions = actions_by_flag(parser)
         self._answer = Answer()
         self._for_run: list[tuple[str, list[str]]] = []
         self._options: list[str] = []  # NAME=VALUE
@@ -138,7 +142,7 @@ class _Sorter:
         answer.for_run += [word for flag, values in self._for_run for word in (flag, *values)]
         answer.for_run += [word for text in self._options for word in ("-o", text)]
         answer.launch |= {"classes": self._positional, "passed": self._passed, "stop_timeout_s": parsed.stop_timeout}
-        secret = [action.dest for action in self._parser._actions if getattr(action, "is_secret", False)]
+        secret = secret_names(self._parser)
         answer.secrets = [str(value) for name in secret if (value := getattr(parsed, name, None))]
         if self._question.reads_settings:
             answer.launch["from_settings"] = list(TRANSLATED)

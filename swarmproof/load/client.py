@@ -26,7 +26,7 @@ from swarmproof.load.connections.transport import Endpoint
 from swarmproof.load.recording.failures import CheckFailed, ConnectFailed, RequestFailure, ServerRefused
 from swarmproof.load.recording.requests import Recording
 from swarmproof.load.timing import open_load
-from swarmproof.load.timing.pace import never_thinks
+from swarmproof.locust_adapter.users import never_thinks
 
 options.offer("receive_times")
 

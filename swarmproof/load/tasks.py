@@ -1,73 +1,10 @@
-"""Locust's task loop, without what plain tasks do not need.
-
-Locust's own loop puts each task into a queue, takes it out again, and asks after nested task sets and the think time
-in methods of their own: a third of what a round trip costs when the task is one call. Here tasks that are plain
-functions and the waits between them follow each other directly. Everything else is left to Locust: its loop runs
-around this one, and whatever a task raises goes to it. If a plugin has replaced one of the methods that would be
-skipped, as locust-plugins does for `--iterations`, nothing is skipped.
-"""
-
-import random
-from types import FunctionType
-from typing import Any, Final
-
-from locust.exception import StopUser
-from locust.user.task import LOCUST_STATE_RUNNING, LOCUST_STATE_STOPPING, LOCUST_STATE_WAITING, DefaultTaskSet
+"""The task loop of our users."""
 
 from swarmproof.load.timing.pace import Pace
-
-_choose: Final = random.choice
-_SKIPPED: Final = ("execute_next_task", "execute_task", "get_next_task", "schedule_task", "wait", "wait_time")
+from swarmproof.locust_adapter.task_loop import TaskLoop
 
 
-def _is_patched() -> bool:
-    # By where the function was defined: a plugin may be imported first, and functools.wraps copies the names.
-    return any(
-        getattr(getattr(DefaultTaskSet, name), "__globals__", {}).get("__name__") != DefaultTaskSet.__module__
-        for name in _SKIPPED
-    )
+class Tasks(TaskLoop):
+    """The root task set of a `ProtocolUser`."""
 
-
-class Tasks(DefaultTaskSet):
-    """The root task set of a `ProtocolUser`: behaves as Locust's."""
-
-    def __init__(self, parent: Any) -> None:
-        super().__init__(parent)
-        self._is_patched: bool | None = None  # known at the first task: on_start may still patch
-
-    def execute_next_task(self) -> None:
-        """The next task, and those after it for as long as each one waits for a reply."""
-        if self._is_patched is None:
-            self._is_patched = _is_patched()
-        if self._is_patched:
-            super().execute_next_task()  # type: ignore[no-untyped-call]
-            return
-        user: Any = self.user
-        queue, pace = self._task_queue, user.pace
-        # Whether there is a `wait_time` is asked once: finding it costs as much as calling it.
-        goes_on = isinstance(pace, Pace) and user.wait_time is not None
-        is_open = type(pace) is not Pace
-        task = queue.popleft()
-        while True:
-            if type(task) is FunctionType:
-                task(user)
-            else:
-                self.execute_task(task)  # type: ignore[no-untyped-call]
-            if not goes_on or not pace.has_yielded or queue or user._state == LOCUST_STATE_STOPPING:
-                return
-            seconds = user.wait_time()
-            if seconds > 0 or is_open:  # as Locust's `wait`
-                user._state = LOCUST_STATE_WAITING
-                self._sleep(seconds)  # type: ignore[no-untyped-call]
-                if user._state == LOCUST_STATE_STOPPING:
-                    raise StopUser
-                user._state = LOCUST_STATE_RUNNING
-                if queue:
-                    task = queue.popleft()
-                    continue
-            else:
-                pace.has_yielded = False  # waiting for the reply has given the others their turn
-            tasks = user.tasks
-            if not tasks:
-                return
-            task = tasks[0] if len(tasks) == 1 else _choose(tasks)
+    pace_class = Pace

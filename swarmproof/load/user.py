@@ -19,7 +19,6 @@ import gevent
 from gevent import GreenletExit
 from locust import User, events
 from locust.exception import StopTest, StopUser
-from locust.user.task import LOCUST_STATE_RUNNING, LOCUST_STATE_STOPPING, LOCUST_STATE_WAITING
 from locust.user.wait_time import constant
 
 from swarmproof.aliases import keep_released_names
@@ -37,6 +36,7 @@ from swarmproof.load.tasks import Tasks
 from swarmproof.load.timing import open_load, sharing  # noqa: F401  (sharing: the master and its workers agree)
 from swarmproof.load.timing.pace import Pace
 from swarmproof.load.timing.ramp_up import RampUpFreezer
+from swarmproof.locust_adapter.users import RUNNING, STOPPING, WAITING, set_greenlet, set_state, set_task_set, state_of
 from swarmproof.own_options import own_option
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.host import Host, parse_host
@@ -143,7 +143,7 @@ class ProtocolUser(User):
         on_start, on_stop = self.on_start, self.on_stop
 
         def start_and_fan_out() -> None:
-            self._taskset_instance = Tasks(self)
+            set_task_set(self, Tasks(self))
             on_start()
             if self.engine_connection is not None:
                 self._live_in_engine(self.engine_connection)
@@ -167,13 +167,13 @@ class ProtocolUser(User):
 
     def _live_in_engine(self, connection: EngineConnection) -> None:
         # A waiting user is stopped at once, a running one is given its stop timeout (`stop`).
-        self._state = LOCUST_STATE_RUNNING if self.environment.stop_timeout else LOCUST_STATE_WAITING
+        set_state(self, RUNNING if self.environment.stop_timeout else WAITING)
         connection.run()
         raise GreenletExit  # as a stopped user ends: on to on_stop, without running tasks
 
     def stop(self, force: bool = False) -> bool:
         """Locust's; in engine mode requests under way get the stop timeout to end."""
-        self.is_being_killed = force or self._state == LOCUST_STATE_WAITING
+        self.is_being_killed = force or state_of(self) == WAITING
         stopped: bool = super().stop(force)
         if self.engine_connection is not None and not stopped:
             self.engine_connection.finish()
@@ -183,7 +183,7 @@ class ProtocolUser(User):
         recording = Recording(self.environment, self.client_class.request_type, "", self.context)
         failure = ConnectFailed(self.mistake)
         recorder.evidence.add_idle(f"{type(self).__name__}: {self.mistake}")
-        self._state = LOCUST_STATE_WAITING  # it may be stopped at any time
+        set_state(self, WAITING)  # it may be stopped at any time
         try:
             while True:
                 now_ns = monotonic_ns()
@@ -200,26 +200,28 @@ class ProtocolUser(User):
             for name in ("on_start", "on_stop", "_lanes"):
                 lane.__dict__.pop(name, None)
             lane.client = self.client.for_lane(lane)
-            lane.lane_greenlet = lane._greenlet = gevent.spawn(lane._run_lane)
+            lane.lane_greenlet = gevent.spawn(lane._run_lane)
+            set_greenlet(lane, lane.lane_greenlet)
             self._lanes.append(lane)
 
     def _run_lane(self) -> None:
-        self._state = LOCUST_STATE_RUNNING
-        self._taskset_instance = Tasks(self)
+        set_state(self, RUNNING)
+        tasks = Tasks(self)
+        set_task_set(self, tasks)
         try:
-            self._taskset_instance.run()  # type: ignore[no-untyped-call]
+            tasks.run()  # type: ignore[no-untyped-call]
         except (GreenletExit, StopUser, StopTest):
             pass
 
     def _fan_in(self) -> None:
         """The user stops. Its lanes finish their tasks if it ended by itself or has a stop timeout."""
         ended_itself = isinstance(sys.exc_info()[1], StopUser)
-        if ended_itself or (self.environment.stop_timeout and self._state == LOCUST_STATE_STOPPING):
+        if ended_itself or (self.environment.stop_timeout and state_of(self) == STOPPING):
             for lane in self._lanes:
-                if lane._state == LOCUST_STATE_WAITING:
+                if state_of(lane) == WAITING:
                     lane.lane_greenlet.kill(block=False)
                 else:
-                    lane._state = LOCUST_STATE_STOPPING
+                    set_state(lane, STOPPING)
             gevent.joinall([lane.lane_greenlet for lane in self._lanes])
         self._kill_lanes()
 

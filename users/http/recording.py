@@ -6,6 +6,7 @@ from typing import Any, Final
 
 from swarmproof.load.connections.call import Call
 from swarmproof.load.recording.requests import _EPOCH_OFFSET_S, Recording
+from swarmproof.locust_adapter.listeners import prepend_listener
 from swarmproof.records.latency import FAILED, OK
 from swarmproof.records.recorder import Recorded, recorder
 from swarmproof.users.http.caches import CacheWatch
@@ -34,7 +35,7 @@ class HttpRecording(Recording):
         if self.request_type != "GET":
             return self.for_method("GET").caches
         watch = CacheWatch()
-        self._environment.events.test_stop._handlers.insert(0, watch.settle)  # before the last records are written
+        prepend_listener(self._environment.events.test_stop, watch.settle)  # before the last records are written
         return watch
 
     def count(self, name: str, intended_ns: int, call_ns: int, return_ns: int, length: int) -> bool:

@@ -25,8 +25,8 @@ from swarmproof.load.engine.connection import EngineConnection
 from swarmproof.load.engine.loop import engine_of_this_thread
 from swarmproof.load.engine.turns import turns_of
 from swarmproof.load.timing import open_load
-from swarmproof.load.timing.pace import never_thinks
 from swarmproof.load.user import ProtocolUser
+from swarmproof.locust_adapter.users import never_thinks
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.host import BadHost
 from swarmproof.users.http.connecting import Terms

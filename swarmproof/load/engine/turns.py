@@ -12,7 +12,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Protocol
 
 from swarmproof.aliases import keep_released_names
-from swarmproof.load.timing.pace import never_thinks
+from swarmproof.locust_adapter.users import never_thinks
 from swarmproof.records.recorder import recorder
 
 if TYPE_CHECKING:

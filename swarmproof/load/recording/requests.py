@@ -21,13 +21,13 @@ from time import monotonic_ns
 from typing import Any, Final
 
 from gevent import getcurrent
-from locust.exception import InterruptTaskSet, RescheduleTask, RescheduleTaskImmediately, StopTest, StopUser
 
 from swarmproof.load.connections.call import Call
 from swarmproof.load.connections.session import Stray
 from swarmproof.load.recording.breakers import breaker_of
 from swarmproof.load.recording.failures import RequestFailure, UserCodeRaised
 from swarmproof.load.recording.statistics import Statistics, Tally, statistics_of
+from swarmproof.locust_adapter.listeners import ENDINGS, feeds_statistics, listeners_of
 from swarmproof.records import violations
 from swarmproof.records.evidence import note_loss, shortage_in
 from swarmproof.records.latency import FAILED, OK, UNKNOWN
@@ -40,8 +40,6 @@ _NS_PER_S: Final = 1e9
 # slow requests needs no better.
 _EPOCH_OFFSET_S: Final = time.time() - monotonic_ns() / _NS_PER_S
 
-# How Locust ends users and tasks.
-_ENDINGS: Final = (StopUser, StopTest, InterruptTaskSet, RescheduleTask, RescheduleTaskImmediately)
 
 CONNECT: Final = "connect"  # an attempt to connect is part of some call
 UNASKED: Final = "unasked reply"
@@ -59,7 +57,7 @@ class Recording:
         self._url = url
         self._context = context
         self._fire = environment.events.request.fire
-        self._listeners: list[Any] = environment.events.request._handlers
+        self._listeners: list[Any] = listeners_of(environment.events.request)
         self._locust_alone = [listener for listener in self._listeners if _is_locusts_own(listener, environment)]
         self._tallies: dict[str, tuple[Tally, Callable[[int], None], Callable[[int], None], Callable[[int], None]]] = {}
         self._record = recorder.latency.record
@@ -241,15 +239,10 @@ class Recording:
 
 def ends_a_user(error: BaseException) -> bool:
     """Whether this exception is how a user, a task or a wait is ended, and no mistake of anybody's."""
-    return not isinstance(error, Exception) or isinstance(error, _ENDINGS)
+    return not isinstance(error, Exception) or isinstance(error, ENDINGS)
 
 
 def _is_locusts_own(listener: Any, environment: Any) -> bool:
     """Whether this listener of the request event need not hear of what we count in batches: the runner's own, which
     feeds Locust's statistics, and one that records what others send."""
-    if getattr(listener, "skips_recorded", False):
-        return True
-    if getattr(listener, "__module__", "") != "locust.runners":
-        return False
-    cells = [cell.cell_contents for cell in getattr(listener, "__closure__", None) or ()]
-    return environment.runner is not None and environment.runner in cells
+    return getattr(listener, "skips_recorded", False) or feeds_statistics(listener, environment.runner)

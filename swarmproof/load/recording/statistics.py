@@ -27,6 +27,7 @@ from numpy.typing import NDArray
 
 from swarmproof.load.timing.due_timer import somebody_is_awaited
 from swarmproof.load.timing.loop_watchers import before_poll
+from swarmproof.locust_adapter.statistics import log_batch
 from swarmproof.records.recorder import recorder
 
 LOOK_EVERY_S: Final = 0.25
@@ -156,23 +157,16 @@ def feed(entries: Any, intended_ns: Ints, return_ns: Ints, counts: Ints | None, 
     buckets = weigh(_bucket(response_ms), counts)
     # One epoch offset for the batch: Locust counts by the second.
     seconds = weigh((return_ns / _NS_PER_S + (time.time() - monotonic_ns() / _NS_PER_S)).astype(np.int64), counts)
-    last_s = time.time()
-    for entry in entries:
-        before_s = entry.last_request_timestamp
-        if entry.use_response_times_cache and before_s and int(last_s) > int(before_s):
-            entry._cache_response_times(int(last_s) - 1)
-        entry.num_requests += total
-        entry.total_response_time += total_ms
-        entry.min_response_time = (
-            shortest_ms if entry.min_response_time is None else min(entry.min_response_time, shortest_ms)
-        )
-        entry.max_response_time = max(entry.max_response_time, longest_ms)
-        entry.total_content_length += lengths_sum
-        entry.last_request_timestamp = last_s
-        for second, number in seconds:
-            entry.num_reqs_per_sec[second] += number
-        for bucket, number in buckets:
-            entry.response_times[bucket] += number
+    log_batch(
+        entries,
+        total,
+        total_ms=total_ms,
+        shortest_ms=shortest_ms,
+        longest_ms=longest_ms,
+        lengths_sum=lengths_sum,
+        seconds=seconds,
+        buckets=buckets,
+    )
 
 
 def weigh(values: Ints, counts: Ints | None) -> list[tuple[int, int]]:

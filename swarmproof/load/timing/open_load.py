@@ -16,13 +16,13 @@ from typing import Any, Final
 
 import gevent
 from gevent import get_hub, getcurrent
-from locust.user.task import LOCUST_STATE_RUNNING, LOCUST_STATE_WAITING
 
 from swarmproof.load import options
 from swarmproof.load.timing.arrivals import Arrivals, Schedule, Share
 from swarmproof.load.timing.due_timer import DueTimer
 from swarmproof.load.timing.own_work import MIN_WORK_NS
 from swarmproof.load.timing.pace import Pace
+from swarmproof.locust_adapter.users import wait_interruptibly
 from swarmproof.records.rates import parse_stages
 from swarmproof.records.recorder import recorder
 
@@ -207,14 +207,7 @@ class OpenPace(Pace):
         taken = self._load.take()
         if taken:
             return taken[0]
-        # It may be stopped while it waits, as in think time: it has nothing under way.
-        user = self._user
-        was_running = user._state == LOCUST_STATE_RUNNING
-        if was_running:
-            user._state = LOCUST_STATE_WAITING
-        due_ns = self._load.wait()
-        if was_running:
-            user._state = LOCUST_STATE_RUNNING
+        due_ns: int = wait_interruptibly(self._user, self._load)
         return due_ns
 
 

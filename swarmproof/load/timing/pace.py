@@ -26,10 +26,11 @@ from typing import Any, Final
 
 import gevent
 from gevent import getcurrent
-from locust.user.task import TaskSet
 
+from swarmproof.aliases import keep_released_names
 from swarmproof.load.timing import due_sleep
 from swarmproof.load.timing.own_work import MIN_WORK_NS, work_clock
+from swarmproof.locust_adapter.users import Sleep, wrap_sleep
 from swarmproof.records.recorder import recorder
 
 # gevent's timers count milliseconds: a task that sleeps is woken so late on an idle machine. What is more is the
@@ -195,23 +196,7 @@ class Pace:
         self._begin_work()
 
 
-def never_thinks(user_class: Any) -> bool:
-    """Whether it has no `wait_time` or Locust's `constant(0)`: the number is in the closure of what `constant` made."""
-    wait_time = getattr(user_class, "wait_time", None)
-    if wait_time is None:
-        return True
-    if not getattr(wait_time, "__qualname__", "").startswith("constant.<locals>"):
-        return False
-    return [cell.cell_contents for cell in wait_time.__closure__ or ()] == [0]
-
-
-def _measure_think_time() -> None:
-    # Every wait of Locust, whatever decides its length (User.wait_time, a TaskSet's own, self.wait() in a task),
-    # ends in this one method; there is no event for it.
-    locust_sleep: Any = TaskSet._sleep
-    if getattr(locust_sleep, "measures_think_time", False):
-        return
-
+def _measuring_think_time(locust_sleep: Sleep) -> Sleep:
     def _sleep(self: Any, seconds: float) -> None:
         user = self.user
         pace = getattr(user, "pace", None)
@@ -228,8 +213,8 @@ def _measure_think_time() -> None:
             # would cost a tenth of a round trip and take this caller's request out of the common send.
             pace.has_yielded = False
 
-    _sleep.measures_think_time = True  # type: ignore[attr-defined]
-    TaskSet._sleep = _sleep  # type: ignore[method-assign]
+    return _sleep
 
 
-_measure_think_time()
+wrap_sleep(_measuring_think_time)
+keep_released_names(__name__)
