@@ -15,6 +15,21 @@ def _engine(protocol: str) -> Renamed:
 
 _ADAPTERS: Final = "aliases.adapters"
 _WIRE: Final = _in("protocols.hostile_wire", "CONNECT_TIMEOUT_S RECEIVE_BYTES")
+_TABLES: Final = {
+    "ServerTable": "systems.reference.config",
+    "RaftTable": "systems.raft.config",
+    "EtcdTable": "systems.etcd.config",
+    "PySyncObjTable": "systems.pysyncobj.config",
+    "PostgresTable": "systems.postgres.config",
+    "PatroniTable": "systems.patroni.config",
+    "RedisTable": "systems.redis.config",
+    "RedisClusterTable": "systems.redis.config",
+    "ZooKeeperTable": "systems.zookeeper.config",
+    "NatsTable": "systems.nats.config",
+    "GaleraTable": "systems.mysql.config",
+    "RabbitMqTable": "systems.rabbitmq.config",
+    "CommandTable": "systems.command.config",
+}
 
 #: Names of a module. "module" has moved, ":name" was renamed, "module:name" is both.
 NAMES: Final[dict[str, Renamed]] = {
@@ -88,6 +103,10 @@ NAMES: Final[dict[str, Renamed]] = {
     },
     "servers.metrics": {"metrics_door": ":serve_metrics_port"},
     "servers.worker_metrics": {"WorkersDoor": ":WorkersMetrics"},
+    "plan.text": {"with_home": "targets.tables"},
+    "targets.tables": {**_TABLES, "AnyClusterTable": ":ClusterTable"},
+    "plan.schema": {**_TABLES, "ClusterTable": "targets.tables"},
+    "targets.base": {"Surroundings": ":Context"},
     "systems.etcd.target": {"VERSION_WITHIN_S": "runtime.versions:ANSWER_WITHIN_S"},
     "network.links": {"LinkBoard": ":LinkControl"},
     "users.envelope.engine": _engine("Envelope"),
@@ -123,7 +142,7 @@ ATTRIBUTES: Final[dict[str, dict[str, Renamed]]] = {
         "Columns": {"express_of": "fast_path_of", "expresses": "fast_paths", "places": "sizes"},
     },
     "load.engine.stream": {"StreamConnection": {"_express": "_fast_path", "settle_down": "move_to_pending"}},
-    "targets.base": {"Surroundings": _BOARD},
+    "targets.base": {"Context": _BOARD},
     "users.websocket.rpc_engine": {"WebSocketRpcFastPath": {"learned": "_learn"}},
 }
 
@@ -154,5 +173,5 @@ ARGUMENTS: Final[dict[str, dict[str, Renamed]]] = {
         for owner in ("ClosedTurns", "OpenTurns")
         for method in ("first", "freed", "stopped")
     },
-    "targets.base": {"Surroundings.__new__": _BOARD},
+    "targets.base": {"Context.__new__": _BOARD},
 }

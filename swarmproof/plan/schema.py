@@ -5,13 +5,15 @@ Every mistake becomes one sentence that names the file, the line, the key and wh
 
 import os
 import re
+from collections import ChainMap
 from collections.abc import Mapping
 from importlib import resources
 from pathlib import Path
-from typing import Annotated, Any
+from typing import Annotated, Any, cast
 
 from pydantic import BaseModel, BeforeValidator, Field, ValidationError, field_validator, model_validator
 
+from swarmproof.aliases import keep_released_names
 from swarmproof.faults.schedule import FaultMistake, FaultSpec
 from swarmproof.judge.checks.limits import read_limit
 from swarmproof.judge.claims import ESTABLISHED_BY, KEYS, LINEARIZABLE, AnyClaim, why_uncheckable
@@ -24,26 +26,8 @@ from swarmproof.plan.text import read_plan_text
 from swarmproof.plan.toml import parse_toml
 from swarmproof.plan.variables import with_variables
 from swarmproof.redaction import remember
-from swarmproof.targets.cluster import NODE_COUNTS
-from swarmproof.targets.tables import (  # noqa: F401  programs import the tables from here
-    STRICT,
-    TABLES,
-    ClusterTable,
-    CommandTable,
-    EtcdTable,
-    GaleraTable,
-    NatsTable,
-    PatroniTable,
-    PostgresTable,
-    PySyncObjTable,
-    RabbitMqTable,
-    RaftTable,
-    RedisClusterTable,
-    RedisTable,
-    ServerTable,
-    TargetTable,
-    ZooKeeperTable,
-)
+from swarmproof.stores.systems import SYSTEMS
+from swarmproof.targets.tables import STRICT, TABLES, TargetTable
 
 BUILT_IN_PACKAGE = "swarmproof.plans"
 SUFFIX = ".toml"
@@ -145,24 +129,25 @@ def _workloads_of(load: LoadTable) -> list[str] | None:
     return [workload] if workload in ESTABLISHED_BY and (is_built_in or workload != KEYS) else None
 
 
-_MODELS: Mapping[str, type[BaseModel]] = {
-    "": Plan,
-    "load": LoadTable,
-    "stage": StageTable,
-    "fault": FaultTable,
-    **TABLES,
-}
+_MODELS: Mapping[str, type[BaseModel]] = ChainMap(
+    {"": Plan, "load": LoadTable, "stage": StageTable, "fault": FaultTable}, cast(Any, TABLES)
+)
 TARGET_KINDS = tuple(TABLES)
-assert set(NODE_COUNTS) == {1, 3, 5}, "ClusterTable.nodes repeats them for the type checker"
+
+
+def plan_files() -> dict[str, Path]:
+    """The plans that can be run by name: those of each system, and those that span several."""
+    folders = [*(system.plans for system in SYSTEMS.usable().values()), Path(str(resources.files(BUILT_IN_PACKAGE)))]
+    found = {path.stem: path for folder in dict.fromkeys(folders) if folder for path in folder.glob(f"*{SUFFIX}")}
+    return dict(sorted(found.items()))
 
 
 def built_in_plans() -> dict[str, str]:
-    """Name -> title of the plans that come with the program."""
+    """Name -> title of the plans that can be run by name."""
     found: dict[str, str] = {}
-    for entry in sorted(resources.files(BUILT_IN_PACKAGE).iterdir(), key=lambda item: item.name.removesuffix(SUFFIX)):
-        if entry.name.endswith(SUFFIX):
-            title = re.search(r'^title\s*=\s*"(.*)"', entry.read_text("utf-8"), re.MULTILINE)
-            found[entry.name.removesuffix(SUFFIX)] = title[1] if title else ""
+    for name, path in plan_files().items():
+        title = re.search(r'^title\s*=\s*"(.*)"', path.read_text("utf-8"), re.MULTILINE)
+        found[name] = title[1] if title else ""
     return found
 
 
@@ -172,9 +157,9 @@ def load_plan(name_or_path: str) -> tuple[str, Plan, str]:
     A locustfile by path gets a plan that only runs it.
     """
     path = Path(name_or_path)
-    built_in = built_in_plans()
+    built_in = plan_files()
     if name_or_path in built_in and not path.is_file():
-        text = (resources.files(BUILT_IN_PACKAGE) / (name_or_path + SUFFIX)).read_text("utf-8")
+        text = built_in[name_or_path].read_text("utf-8")
         return name_or_path, parse_plan(text, f"plan {name_or_path}"), text
     if not path.is_file():
         if path.suffix == LOCUSTFILE_SUFFIX:
@@ -206,3 +191,6 @@ def check_plan(values: Mapping[str, Any], text: str, where: str) -> Plan:
         raise PlanError(sentence_for(error, _MODELS, TARGET_KINDS, text, where)) from error
     except FaultMistake as error:  # pragma: no cover - pydantic wraps it; kept so that no traceback can escape
         raise PlanError(f"{where}: {error}") from error
+
+
+keep_released_names(__name__)

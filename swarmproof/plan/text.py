@@ -1,17 +1,14 @@
 """The text of a plan as its author saved it: UTF-8 or UTF-16, with or without a byte-order mark, any line ends."""
 
 import codecs
-import os
-import re
 from pathlib import Path
 
+from swarmproof.aliases import keep_released_names
 from swarmproof.plan.errors import PlanError
 
 MAX_PLAN_BYTES = 256 * 1024
 
 _MARKS = {codecs.BOM_UTF8: "utf-8-sig", codecs.BOM_UTF16_LE: "utf-16", codecs.BOM_UTF16_BE: "utf-16"}
-# `~/runs`, and `--data=~/runs`, which no shell expands.
-_HOME = re.compile(r"((?:[\w.-]+=)*)~(?=/|$)")
 
 
 def read_plan_text(path: Path) -> str:
@@ -39,7 +36,4 @@ def decode_plan(data: bytes) -> str:
     return data.decode(encoding).replace("\r\n", "\n").replace("\r", "\n")
 
 
-def with_home(text: str) -> str:
-    """`~/` at the begin of a path, or of the value of an option, as the home folder."""
-    found = _HOME.match(text)
-    return f"{found[1]}{os.path.expanduser('~')}{text[found.end() :]}" if found else text
+keep_released_names(__name__)

@@ -7,8 +7,6 @@ from swarmproof.faults.schedule import FaultSpec, ScheduledFault
 from swarmproof.judge.checks.limits import RECOVERY, read_limit
 from swarmproof.plan.schema import Plan
 from swarmproof.records.periods import show_s
-from swarmproof.runtime.errors import TargetNotStarted
-from swarmproof.systems.etcd.target import STALE_AFTER_PAUSE_PAGE, fixed_for_pauses, installed
 from swarmproof.targets.tables import ClusterTable
 
 #: What a process has open beside the connections of its users: its modules, records and watchers.
@@ -20,22 +18,17 @@ def warnings(plan: Plan, schedule: Sequence[ScheduledFault]) -> list[str]:
     return [
         *_never_reached(plan, schedule),
         *_too_few_descriptors(plan),
-        *_known_stale_reads(plan),
         *_no_peers(plan),
-        *_eviction(plan),
+        *_of_systems(plan),
     ]
 
 
-def _eviction(plan: Plan) -> list[str]:
+def _of_systems(plan: Plan) -> list[str]:
     found = []
-    for table in (one for one in plan.target if one.kind.startswith("redis")):
-        settings = {name.lower(): str(value).lower() for name, value in getattr(table, "settings", {}).items()}
-        policy = settings.get("maxmemory-policy", "")
-        if policy.startswith("allkeys") and settings.get("maxmemory", "").strip("0kmgb"):
-            found.append(
-                f"{table.name or table.kind}: {policy} evicts keys at maxmemory, and they count as lost writes"
-            )
-    return found
+    for table in plan.target:
+        faults = [fault for fault in reversed(plan.fault) if table.kind in plan.kinds_hit_by(fault)]
+        found += table.warnings({fault.kind: fault.spec().describe() for fault in faults})
+    return list(dict.fromkeys(found))
 
 
 def _no_peers(plan: Plan) -> list[str]:
@@ -75,24 +68,6 @@ def _never_reached(plan: Plan, schedule: Sequence[ScheduledFault]) -> list[str]:
 
 def _first_s(spec: FaultSpec) -> float:
     return spec.at_s if spec.at_s is not None else spec.every_s or 0.0
-
-
-def _known_stale_reads(plan: Plan) -> list[str]:
-    """A known bug of the installed etcd that the plan's faults may bring about."""
-    pauses = [fault for fault in plan.fault if fault.kind == "pause" and "etcd" in plan.kinds_hit_by(fault)]
-    if not pauses:
-        return []
-    try:
-        _, version = installed()
-    except TargetNotStarted:
-        return []  # the start will say it
-    fixed = fixed_for_pauses(version)
-    if fixed is None:
-        return []
-    return [
-        f"{pauses[0].spec().describe()}: etcd {'.'.join(map(str, version))} can answer reads with old values when a "
-        f"process is paused; {fixed} does not ({STALE_AFTER_PAUSE_PAGE})"
-    ]
 
 
 def _too_few_descriptors(plan: Plan) -> list[str]:

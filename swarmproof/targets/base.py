@@ -6,9 +6,11 @@ that faults can hit, each by its own name (`envelope`, `n1`).
 
 import socket
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence, Set
+from functools import cached_property
 from pathlib import Path
 from typing import ClassVar, NamedTuple
+from urllib.parse import urlsplit
 
 from swarmproof.aliases import keep_released_names
 from swarmproof.disks.disk import Disk
@@ -18,6 +20,7 @@ from swarmproof.runtime.errors import NoSuchTarget, TargetError
 from swarmproof.runtime.guard import Guard
 from swarmproof.runtime.process import ChildProcess, State
 from swarmproof.stores.advice import Advice
+from swarmproof.stores.systems import CLOCK, SYSTEMS
 from swarmproof.targets.clocks import NodeClock
 from swarmproof.targets.disks import Names, remove_disks, settle_disks
 
@@ -84,6 +87,16 @@ class Target(ABC):
     #: Operations in the store's own words, such as {"put": "SET"}.
     words: ClassVar[Mapping[str, str]] = {}
 
+    @cached_property
+    def capabilities(self) -> Set[str]:
+        """What faults can require of it: those of its table, or else of its kind."""
+        return SYSTEMS[self.kind].capabilities if self.kind in SYSTEMS else {CLOCK}
+
+    def references(self) -> Mapping[str, str]:
+        """The values of `{name.url}` and the like, through its client links if it has any. Final once started."""
+        url = urlsplit(self.address)
+        return {"url": self.address, "host": url.hostname or "", "port": str(url.port or "")}
+
     @property
     def links(self) -> Mapping[int, int]:
         """Of a program whose users may know its port: that port -> the port of the link in front of it."""
@@ -134,7 +147,7 @@ class Target(ABC):
         ]
 
 
-class Surroundings(NamedTuple):
+class Context(NamedTuple):
     """What a target needs from whoever starts it. `nodes_dir` gets one folder per member."""
 
     guard: Guard

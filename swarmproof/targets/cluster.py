@@ -7,21 +7,24 @@ A store (raft.py, etcd.py, pysyncobj.py) says how one node is started (`_make_me
 import shutil
 import time
 from abc import abstractmethod
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence, Set
+from functools import cached_property
 from pathlib import Path
 from typing import ClassVar
+from urllib.parse import urlsplit
 
 from swarmproof.network.links import CLIENTS, OTHERS, PEERS, LinkPlan, link_name
 from swarmproof.runtime.errors import TargetNotReady, TargetNotStarted
 from swarmproof.runtime.ports import free_ports, is_free
 from swarmproof.runtime.process import ChildProcess, State
+from swarmproof.stores.systems import LEADER, REPLICATED, SYSTEMS
 from swarmproof.targets.base import (
     LOOPBACK,
     READY_WITHIN_S,
     START_ATTEMPTS,
+    Context,
     Member,
     MemberRow,
-    Surroundings,
     Target,
 )
 from swarmproof.targets.clocks import give_clocks
@@ -48,7 +51,7 @@ class ClusterMember(Member):
         port: int,
         peer_port: int,
         command: Sequence[str],
-        around: Surroundings,
+        around: Context,
         env: Mapping[str, str] | None = None,
         user: str | None = None,
     ) -> None:
@@ -106,7 +109,7 @@ class ClusterTarget(Target):
     def __init__(
         self,
         nodes: int,
-        around: Surroundings,
+        around: Context,
         *,
         name: str = "",
         ports: Sequence[int] | None = None,
@@ -127,6 +130,21 @@ class ClusterTarget(Target):
     @abstractmethod
     def _make_members(self) -> Sequence[ClusterMember]:
         """The nodes, on ports that are free now; sets `address`."""
+
+    @cached_property
+    def capabilities(self) -> Set[str]:
+        return SYSTEMS[self.kind].capabilities if self.kind in SYSTEMS else REPLICATED
+
+    @property
+    def has_leader(self) -> bool:
+        return LEADER in self.capabilities
+
+    def references(self) -> Mapping[str, str]:
+        """`nodes` lists every host:port. `host` and `port` are those of the current leader, or of the first node."""
+        nodes = urlsplit(self.address).netloc.rpartition("@")[2]
+        leader = self.leader()
+        host, _, port = nodes.split(",")[leader.node - 1 if leader else 0].rpartition(":")
+        return {"url": self.address, "host": host, "port": port, "nodes": nodes}
 
     def _node_names(self) -> list[str]:
         return node_names(self.name, self._count, "" if self._around.has_other_clusters else self.kind)

@@ -8,7 +8,7 @@ from typing import Final
 
 from swarmproof.runtime.errors import TargetNotStarted
 from swarmproof.runtime.process import State
-from swarmproof.targets.base import Surroundings
+from swarmproof.targets.base import Context
 from swarmproof.targets.cluster import ClusterTarget
 from swarmproof.targets.leader_watch import LEADER
 
@@ -27,7 +27,7 @@ class StoreTarget(ClusterTarget):
     def __init__(
         self,
         nodes: int,
-        around: Surroundings,
+        around: Context,
         *,
         name: str = "",
         ports: Sequence[int] | None = None,

@@ -1,19 +1,42 @@
-"""What a plan may say about its targets: one class for each kind of [[target]]."""
+"""The base classes of [[target]] tables. Each system has its own subclass, found through the registry."""
 
-from collections.abc import Mapping
-from typing import Annotated, Literal, get_args
+import os
+import re
+from collections.abc import Iterator, Mapping, Set
+from typing import Annotated, Any, Final, Literal
 
-from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field, model_validator
+from pydantic import (
+    AfterValidator,
+    BaseModel,
+    BeforeValidator,
+    ConfigDict,
+    Field,
+    SerializeAsAny,
+    TypeAdapter,
+    model_validator,
+)
+from pydantic_core import PydanticKnownError
 
-from swarmproof.faults.fault import CLIENT_LINKS, PEER_LINKS
-from swarmproof.plan.text import with_home
+from swarmproof.aliases import keep_released_names
+from swarmproof.network.links import CLIENTS, PEERS
 from swarmproof.records.periods import parse_duration_s
-from swarmproof.systems.redis.cluster_target import other_masters
-from swarmproof.systems.redis.sentinel_target import sentinel_names
+from swarmproof.registry import PluginError
+from swarmproof.stores.systems import SYSTEMS, load_class
+from swarmproof.targets.base import Context, Target
 from swarmproof.targets.disks import JOURNAL, Names
 from swarmproof.targets.disks import STRICT as STRICT_NAMES
 
-# Of all tables of a plan: what they do not know, they refuse.
+# `~/runs`, and `--data=~/runs`, which no shell expands.
+_HOME = re.compile(r"((?:[\w.-]+=)*)~(?=/|$)")
+
+
+def with_home(text: str) -> str:
+    """`~/` at the begin of a path, or of the value of an option, as the home folder."""
+    found = _HOME.match(text)
+    return f"{found[1]}{os.path.expanduser('~')}{text[found.end() :]}" if found else text
+
+
+# Every table of a plan rejects unknown keys.
 STRICT = ConfigDict(extra="forbid", frozen=True)
 Duration = Annotated[float, BeforeValidator(parse_duration_s)]
 Port = Annotated[int, Field(ge=1, le=65535)]
@@ -26,18 +49,42 @@ def _as_number(value: object) -> object:
     return int(value) if isinstance(value, str) and value.strip().isdecimal() else value
 
 
+OneThreeOrFive = Annotated[Literal[1, 3, 5], BeforeValidator(_as_number)]
+
+
 class TargetTableBase(BaseModel):
     """`links`: its connections go through links that faults can change; faults that need them ask for them."""
 
     model_config = STRICT
 
+    kind: str
     name: str | None = Field(None, pattern=r"^[A-Za-z0-9][A-Za-z0-9_.-]{0,62}$")
     """What faults and logs call it; `kind` by default. Needed when two targets have one kind."""
+    depends_on: list[str] | None = None
+    """Targets that must be ready before it starts."""
     links: bool | Literal["peers", "clients"] = False
     """Put a link proxy before the clients, between the nodes, or both (`true`); faults that need one bring it."""
 
     clock: bool = False
     """Give each of its processes a wall clock that faults can set, also live ones; faults of a plan bring it."""
+
+    def build(self, context: Context) -> Target:
+        """The target, not started yet. Errors: TargetError."""
+        raise PluginError(f"{type(self).__name__} must define build(context)")
+
+    def warnings(self, faults: Mapping[str, str]) -> list[str]:
+        """Shown before the run. `faults`: kind -> description of the first fault of that kind on this target."""
+        return []
+
+    @property
+    def capabilities(self) -> Set[str]:
+        """What faults can require of it; see `swarmproof.stores.systems`."""
+        return SYSTEMS[self.kind].capabilities
+
+    @property
+    def reference_fields(self) -> tuple[str, ...]:
+        """The keys of its target's `references()`."""
+        return ("url", "host", "port")
 
     @property
     def disk_names(self) -> Names | None:
@@ -48,7 +95,7 @@ class TargetTableBase(BaseModel):
     def link_kinds(self) -> frozenset[str]:
         """Which of its connections: {"peers", "clients"}."""
         if isinstance(self.links, bool):
-            return frozenset({PEER_LINKS, CLIENT_LINKS}) if self.links else frozenset()
+            return frozenset({PEERS, CLIENTS}) if self.links else frozenset()
         return frozenset({self.links})
 
     @property
@@ -70,30 +117,10 @@ class DataTable(TargetTableBase):
         return JOURNAL if self.disk else None
 
 
-class ServerTable(TargetTableBase):
-    """A reference server."""
-
-    kind: Literal[
-        "envelope",
-        "f00d",
-        "structures",
-        "websocket_echo",
-        "websocket_rpc",
-        "websocket_tools",
-        "websocket_performance",
-        "websocket_load",
-        "websocket_security",
-    ]
-    port: Port | None = None
-    """Where it listens; a free port by default."""
-    arguments: list[PathText] = []
-    """More options for the server's command line."""
-
-
 class ClusterTable(DataTable):
     """What all replicated stores have. `ports` are the nodes' client ports."""
 
-    nodes: Annotated[Literal[1, 3, 5], BeforeValidator(_as_number)] = 3
+    nodes: int = Field(3, ge=1, le=64)
     """How many nodes the cluster has."""
     ports: list[Port] | None = None
     """The nodes' client ports, one for each; free ports by default."""
@@ -106,23 +133,21 @@ class ClusterTable(DataTable):
             raise ValueError(f"ports must hold {self.nodes} numbers, one per node, not {len(self.ports)}")
         return self
 
+    @property
+    def reference_fields(self) -> tuple[str, ...]:
+        return (*super().reference_fields, "nodes")
 
-class RaftTable(ClusterTable):
-    """A Raft cluster of reference nodes."""
-
-    kind: Literal["raft"]
-
-
-class EtcdTable(ClusterTable):
-    """An etcd cluster; the program comes with the distribution."""
-
-    kind: Literal["etcd"]
-
-
-class PySyncObjTable(ClusterTable):
-    """A store on PySyncObj, which is known to lose writes: the judge must convict it."""
-
-    kind: Literal["pysyncobj"]
+    def build(self, context: Context, **options: Any) -> Target:
+        target: Target = load_class(SYSTEMS[self.kind].target, Target)(
+            self.nodes,
+            context,
+            name=self.name or self.kind,
+            ports=self.ports,
+            arguments=self.arguments,
+            links=self.link_kinds,
+            **options,
+        )
+        return target
 
 
 class StoreTable(ClusterTable):
@@ -131,103 +156,49 @@ class StoreTable(ClusterTable):
     settings: dict[str, str | int | float | bool] = {}
     """Settings of the store itself, as its own configuration names them."""
 
-
-class PostgresTable(StoreTable):
-    """PostgreSQL: a primary and its streaming replicas."""
-
-    kind: Literal["postgres"]
+    def build(self, context: Context, **options: Any) -> Target:
+        return super().build(context, settings=self.settings, **options)
 
 
-class PatroniTable(StoreTable):
-    """PostgreSQL under Patroni, which replaces its primary; with an etcd beside it."""
+class _Tables(Mapping[str, type[TargetTableBase]]):
+    def __getitem__(self, kind: str) -> type[TargetTableBase]:
+        table: type[TargetTableBase] = load_class(SYSTEMS[kind].table, TargetTableBase)
+        return table
 
-    kind: Literal["patroni"]
+    def __contains__(self, kind: object) -> bool:
+        return kind in SYSTEMS
 
+    def __iter__(self) -> Iterator[str]:
+        return iter(SYSTEMS)
 
-class RedisTable(StoreTable):
-    """Redis: a master and its replicas, with a Sentinel for each."""
-
-    kind: Literal["redis"]
-
-    @property
-    def companions(self) -> list[str]:
-        return sentinel_names(self.name or self.kind, self.kind) if self.nodes > 1 else []
-
-
-class RedisClusterTable(StoreTable):
-    """Redis in cluster mode: a master and its replicas, with two masters more."""
-
-    kind: Literal["redis-cluster"]
-
-    @property
-    def companions(self) -> list[str]:
-        return other_masters(self.name or self.kind, self.kind) if self.nodes > 1 else []
+    def __len__(self) -> int:
+        return len(SYSTEMS)
 
 
-class ZooKeeperTable(StoreTable):
-    """A ZooKeeper ensemble."""
-
-    kind: Literal["zookeeper"]
+#: The table of each kind of target, imported on first use.
+TABLES: Final[Mapping[str, type[TargetTableBase]]] = _Tables()
 
 
-class NatsTable(StoreTable):
-    """NATS with JetStream: a key-value bucket with a replica on each server."""
-
-    kind: Literal["nats"]
-
-
-class GaleraTable(StoreTable):
-    """MariaDB with Galera: every node takes writes."""
-
-    kind: Literal["galera"]
-
-
-class RabbitMqTable(StoreTable):
-    """RabbitMQ: a cluster whose classic queues are mirrored."""
-
-    kind: Literal["rabbitmq"]
-
-
-class CommandTable(DataTable):
-    """A program of the user's. `{port}` in command, env, ready and host stands for the port."""
-
-    kind: Literal["command"]
-    command: str | list[str]
-    """The program with its arguments. `{port}` stands for the port."""
-    ready: str = "tcp"
-    """When the load may begin: `"tcp"`, `"tcp:HOST:PORT"`, `"http://HOST:PORT/PATH"` or `"log:REGULAR EXPRESSION"`."""
-    port: Port | None = None
-    """The port that `{port}` stands for; a free one by default."""
-    host: str | None = None
-    """The address for the users, when it is not this machine and the port, `http://` if `ready` is, else `tcp://`."""
-    env: dict[str, PathText] = {}
-    """More environment variables. `{port}` stands for the port."""
-    cwd: PathText | None = None
-    """The folder in which it starts; the plan's by default."""
-    ready_within: Duration = 30.0
-    """How long it may take to be ready."""
-    data: PathText | None = None
-    """The folder in which it keeps its data, seen from where it starts; faults of the disk need it."""
+def _by_kind(value: object) -> object:
+    """Validates like a discriminated union, with the same errors, but imports only the kind that is named."""
+    if isinstance(value, TargetTableBase):
+        return value
+    if not isinstance(value, Mapping):
+        raise PydanticKnownError("dict_type")
+    if "kind" not in value:
+        raise PydanticKnownError("union_tag_not_found", {"discriminator": "kind"})
+    kind = str(value["kind"])
+    if kind not in TABLES:
+        details = {"discriminator": "kind", "tag": kind, "expected_tags": ", ".join(TABLES)}
+        raise PydanticKnownError("union_tag_invalid", details)
+    try:
+        table: Any = TABLES[kind]
+    except PluginError as error:
+        raise ValueError(str(error)) from error
+    return TypeAdapter(dict[str, table]).validate_python({kind: value})[kind]
 
 
-AnyClusterTable = (
-    RaftTable
-    | EtcdTable
-    | PySyncObjTable
-    | PostgresTable
-    | PatroniTable
-    | RedisTable
-    | RedisClusterTable
-    | ZooKeeperTable
-    | NatsTable
-    | GaleraTable
-    | RabbitMqTable
-)
-TargetTable = Annotated[ServerTable | AnyClusterTable | CommandTable, Field(discriminator="kind")]
+TargetTable = Annotated[SerializeAsAny[TargetTableBase], BeforeValidator(_by_kind)]
 
-#: The table of each kind of target.
-TABLES: Mapping[str, type[ServerTable | AnyClusterTable | CommandTable]] = {
-    kind: table
-    for table in (ServerTable, *get_args(AnyClusterTable), CommandTable)
-    for kind in get_args(table.model_fields["kind"].annotation)
-}
+
+keep_released_names(__name__)

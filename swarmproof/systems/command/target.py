@@ -15,13 +15,13 @@ from urllib.parse import urlsplit
 
 from swarmproof.network.linked_hosts import through_links
 from swarmproof.network.links import CLIENTS, LinkPlan, link_name
-from swarmproof.plan.text import with_home
 from swarmproof.runtime.errors import TargetError, TargetNotStarted
 from swarmproof.runtime.ports import free_ports, is_free
 from swarmproof.runtime.process import ChildProcess
 from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, Member, Surroundings, Target, accepts
 from swarmproof.targets.clocks import give_clocks, refuse_without_clocks
 from swarmproof.targets.disks import check_disk, is_dead, put_on_disks, settle_disks
+from swarmproof.targets.tables import with_home
 
 READY_FORMS = '"tcp", "tcp:PORT", "tcp:HOST:PORT", "http://HOST:PORT/PATH", or "log:REGULAR EXPRESSION"'
 #: A server that accepts and then says nothing is asked again.

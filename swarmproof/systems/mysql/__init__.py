@@ -1,0 +1,18 @@
+"""MySQL and MariaDB, and Galera clusters."""
+
+from pathlib import Path
+
+from swarmproof.stores.systems import REPLICATED, Scheme, System
+
+# As in the URLs of SQLAlchemy. Other suffixes, such as +srv, change what a URL means.
+_DRIVERS = "pymysql|mysqldb|mysqlconnector|mariadbconnector|aiomysql|asyncmy|cymysql"
+
+GALERA = System(
+    f"{__name__}.galera:GaleraTarget",
+    f"{__name__}.config:GaleraTable",
+    capabilities=REPLICATED,
+    schemes=(
+        Scheme("mysql", f"{__name__}.store:MySqlStore", 3306, "pymysql", aliases=f"(mysql|mariadb)([+]({_DRIVERS}))?"),
+    ),
+    plans=Path(__file__).with_name("plans"),
+)

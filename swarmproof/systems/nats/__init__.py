@@ -1,0 +1,23 @@
+"""NATS with JetStream."""
+
+from pathlib import Path
+
+from swarmproof.stores.systems import CLOCK, REPLICATED, Scheme, System
+
+NATS = System(
+    f"{__name__}.target:NatsTarget",
+    f"{__name__}.config:NatsTable",
+    capabilities=REPLICATED - {CLOCK},
+    schemes=(
+        Scheme(
+            "nats",
+            f"{__name__}.store:NatsStore",
+            4222,
+            "nats",
+            "nats-py",
+            tls_aliases="tls|nats[+]tls",
+            token_login=True,
+        ),
+    ),
+    plans=Path(__file__).with_name("plans"),
+)

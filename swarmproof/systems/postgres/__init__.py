@@ -1,0 +1,30 @@
+"""PostgreSQL with streaming replication."""
+
+from pathlib import Path
+
+from swarmproof.stores.systems import REPLICATED, Scheme, System
+
+_ASYNCPG_SSL = {
+    ("ssl", mode): "sslmode" for mode in ("disable", "allow", "prefer", "require", "verify-ca", "verify-full")
+}
+
+POSTGRES = System(
+    f"{__name__}.target:PostgresTarget",
+    f"{__name__}.config:PostgresTable",
+    capabilities=REPLICATED,
+    schemes=(
+        *(
+            Scheme(
+                name,
+                f"{__name__}.store:PostgresStore",
+                5432,
+                "psycopg",
+                "psycopg[binary]",
+                aliases=rf"{name}\+(psycopg\w*|asyncpg|pg8000)",
+                parameter_aliases=_ASYNCPG_SSL,
+            )
+            for name in ("postgres", "postgresql")
+        ),
+    ),
+    plans=Path(__file__).with_name("plans"),
+)

@@ -1,0 +1,24 @@
+"""RabbitMQ."""
+
+from pathlib import Path
+
+from swarmproof.stores.systems import PEER_LINKS, REPLICATED, Scheme, System
+
+RABBITMQ = System(
+    f"{__name__}.target:RabbitMqTarget",
+    f"{__name__}.config:RabbitMqTable",
+    capabilities=REPLICATED - {PEER_LINKS},
+    schemes=(
+        Scheme(
+            "amqp",
+            f"{__name__}.store:RabbitMqStore",
+            5672,
+            "amqp",
+            aliases="pyamqp",
+            tls_aliases="amqps",
+            tls_port=5671,
+        ),
+    ),
+    plans=Path(__file__).with_name("plans"),
+    protocol="queue",
+)

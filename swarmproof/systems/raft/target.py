@@ -11,7 +11,7 @@ from collections.abc import Collection, Sequence
 
 from swarmproof.runtime.own_python import own_environment, own_program
 from swarmproof.runtime.ports import free_ports
-from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, Surroundings, room_for
+from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, Context, room_for
 from swarmproof.targets.cluster import ClusterMember, ClusterTarget
 
 STARTUP_LINE = re.compile(r"^raft listening on (\S+):(\d+)", re.MULTILINE)
@@ -39,7 +39,7 @@ class RaftTarget(ClusterTarget):
     def __init__(
         self,
         nodes: int,
-        around: Surroundings,
+        around: Context,
         *,
         name: str = "raft",
         ports: Sequence[int] | None = None,

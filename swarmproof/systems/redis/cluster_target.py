@@ -15,11 +15,12 @@ from swarmproof.runtime.ports import free_ports
 from swarmproof.runtime.process import ChildProcess
 from swarmproof.stores.answering import words_of
 from swarmproof.stores.store import Node
+from swarmproof.stores.systems import CLOCK
 from swarmproof.systems.redis.cluster_store import RedisClusterStore
 from swarmproof.systems.redis.sentinel_target import common_lines
 from swarmproof.systems.redis.store import RedisStore
 from swarmproof.systems.redis.target import CONFIGURATION, RedisConnection, RedisMember, RedisTarget, find_redis
-from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, Member, MemberRow, Surroundings, Target
+from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, Context, Member, MemberRow, Target
 from swarmproof.targets.cluster import ClusterMember
 
 # A node that is silent for so long is replaced. The default is 15 s.
@@ -44,7 +45,7 @@ class RedisClusterMember(RedisMember):
 class OtherMaster(Member):
     """A master without our keys."""
 
-    def __init__(self, name: str, around: Surroundings) -> None:
+    def __init__(self, name: str, around: Context) -> None:
         self.name = name
         self.port, self.bus_port, self.announced_bus_port = free_ports(3)
         self.configuration = around.nodes_dir / name / CONFIGURATION
@@ -69,8 +70,9 @@ class OtherMasters(Target):
 
     kind = "redis-cluster"
 
-    def __init__(self, redis: "RedisClusterTarget", around: Surroundings) -> None:
+    def __init__(self, redis: "RedisClusterTarget", around: Context) -> None:
         self.name = f"{redis.name}-masters"
+        self.capabilities = {CLOCK}
         self._redis = redis
         self._members = [OtherMaster(name, around) for name in other_masters(redis.name, redis.kind)]
         self.address = "redis-cluster://" + ",".join(f"{LOOPBACK}:{member.port}" for member in self._members)

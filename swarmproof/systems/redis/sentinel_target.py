@@ -14,7 +14,7 @@ from swarmproof.runtime.ports import free_ports
 from swarmproof.runtime.process import ChildProcess
 from swarmproof.stores.store import Node
 from swarmproof.systems.redis.store import RedisStore
-from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, Member, MemberRow, Surroundings, Target
+from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, Context, Member, MemberRow, Target
 
 if TYPE_CHECKING:
     from swarmproof.systems.redis.target import RedisTarget
@@ -33,7 +33,7 @@ ANSWER_WITHIN_S: Final = 1.0
 class SentinelMember(Member):
     """One Sentinel."""
 
-    def __init__(self, name: str, port: int, program: str, around: Surroundings) -> None:
+    def __init__(self, name: str, port: int, program: str, around: Context) -> None:
         self.name = name
         self.port = port
         self.configuration = around.nodes_dir / name / "sentinel.conf"
@@ -67,7 +67,7 @@ class SentinelTarget(Target):
 
     kind = "sentinel"
 
-    def __init__(self, redis: "RedisTarget", around: Surroundings, program: str) -> None:
+    def __init__(self, redis: "RedisTarget", around: Context, program: str) -> None:
         self.name = "sentinels" if redis.name == redis.kind else f"{redis.name}-sentinels"
         self._redis = redis
         ports = free_ports(COUNT)

@@ -12,8 +12,8 @@ from swarmproof.targets.base import (
     LOOPBACK,
     READY_WITHIN_S,
     START_ATTEMPTS,
+    Context,
     Member,
-    Surroundings,
     Target,
     accepts,
     room_for,
@@ -43,7 +43,7 @@ SCHEMES: Mapping[str, str] = {
 class ServerMember(Member):
     """One reference server process on one port, the same one at each start."""
 
-    def __init__(self, name: str, kind: str, port: int, arguments: Sequence[str], around: Surroundings) -> None:
+    def __init__(self, name: str, kind: str, port: int, arguments: Sequence[str], around: Context) -> None:
         self.name = name
         self.port = port
         self._startup_line = re.compile(rf"^{kind} listening on (\S+):(\d+)", re.MULTILINE)
@@ -72,7 +72,7 @@ class ServerTarget(Target):
     def __init__(
         self,
         kind: str,
-        around: Surroundings,
+        around: Context,
         *,
         name: str | None = None,
         port: int | None = None,

@@ -1,0 +1,23 @@
+"""ZooKeeper."""
+
+from pathlib import Path
+
+from swarmproof.stores.systems import REPLICATED, Scheme, System
+
+ZOOKEEPER = System(
+    f"{__name__}.target:ZooKeeperTarget",
+    f"{__name__}.config:ZooKeeperTable",
+    capabilities=REPLICATED,
+    schemes=(
+        Scheme(
+            "zookeeper",
+            f"{__name__}.store:ZooKeeperStore",
+            2181,
+            "kazoo",
+            aliases="zk",
+            tls_aliases="zookeeper[+]tls",
+            tls_port=2281,
+        ),
+    ),
+    plans=Path(__file__).with_name("plans"),
+)

@@ -1,0 +1,34 @@
+"""Its [[target]] table."""
+
+from typing import Literal
+
+from pydantic import Field
+
+from swarmproof.systems.reference.target import ServerTarget
+from swarmproof.targets.base import Context, Target
+from swarmproof.targets.tables import PathText, Port, TargetTableBase
+
+
+class ServerTable(TargetTableBase):
+    """A reference server."""
+
+    kind: Literal[
+        "envelope",
+        "f00d",
+        "structures",
+        "websocket_echo",
+        "websocket_rpc",
+        "websocket_tools",
+        "websocket_performance",
+        "websocket_load",
+        "websocket_security",
+    ]
+    port: Port | None = None
+    """Where it listens; a free port by default."""
+    arguments: list[PathText] = Field([])
+    """More options for the server's command line."""
+
+    def build(self, context: Context) -> Target:
+        return ServerTarget(
+            self.kind, context, name=self.name, port=self.port, arguments=self.arguments, links=self.link_kinds
+        )
