@@ -1,32 +1,32 @@
-"""Load that judges: Locust users that check every reply, and what a scenario needs beside them.
+"""Load testing with fault injection and correctness checks, built on Locust.
 
-    from locust import task
-    from swarmproof import FramedUser, Reply
+Running plans
+    run_plan       runs a plan and returns a RunResult, with CheckResult, RequestStats, Percentiles and Outage
+    PlanError, OverrideError, RunError, RunTimeout  its errors
 
-Protocols of one's own
+Custom protocols
     FramedUser     a user that speaks the protocol of a codec: set `codec` and `host`
-    Reply          what a codec's `receive_data` gives: `request_id` and `payload`
-    WebSocketMessagesUser  the same for WebSocket: `encode`, `reply_to`, and what the server says by itself
-    WebSocketClientUser    for scripts on the library `websocket-client`: every round trip is recorded
+    Reply          what a codec's `receive_data` returns: `request_id` and `payload`
+    WebSocketMessagesUser  the same for WebSocket: `encode`, `reply_to`, and messages that the server pushes
+    WebSocketClientUser    for scripts that use `websocket-client`: every round trip is recorded
 
-Users of the protocols that are built in
+Built-in protocols
     EnvelopeUser, F00DUser, RaftKvUser, WebSocketEchoUser, WebSocketRpcUser, WebSocketToolsUser
-    StoreUser      a replicated store of one's own, through its client library; NotDone is what its methods raise when
-                   the store did nothing, and would another time
-    FastHttpUser   HTTP, with the face of Locust's user of that name; FixedRequest is for its engine mode
+    StoreUser      your own replicated store, through its client library; its methods raise NotDone when an operation
+                   had no effect and can be retried
+    FastHttpUser   HTTP, API-compatible with Locust's class; FixedRequest is for its engine mode
 
 Load
-    Feed           the rows of a CSV or JSON lines file, each to one user of the whole fleet (any Locust user)
-    FeedUsedUp     what it raises at its end: the user who asked for a row is stopped
-    RateShape      a load shape whose stages are rates of requests
+    Feed           the rows of a CSV or JSON lines file, each given to one user across all workers (any Locust user)
+    FeedUsedUp     raised when no row is left; it stops the user that asked
+    RateShape      a load shape whose stages are request rates
 
 Verdicts
-    check_history  judge a history of key-value operations (`swarmproof.judge.judge` judges a run directory)
-    read_jsonl     read a history that is written as JSON lines
-    Operation      one operation of a history, for whoever has it in memory
+    check_history  checks a history of key-value operations (`swarmproof.judge.judge` checks a run directory)
+    read_jsonl     reads a history from JSON lines
+    Operation      one operation of a history
 
-The names load when they are first used: whatever has to do with users imports Locust, which patches the process for
-gevent, and neither the judge nor the supervisor may be patched.
+Names are imported on first use, because the user classes import Locust, which monkey-patches the process.
 """
 
 from __future__ import annotations
@@ -36,10 +36,14 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any
 
+    from swarmproof.api.errors import OverrideError, RunError, RunTimeout
+    from swarmproof.api.result import CheckResult, Outage, Percentiles, RequestStats, RunResult
+    from swarmproof.api.runner import run_plan
     from swarmproof.judge import check_history
     from swarmproof.load.feeds.errors import FeedUsedUp
     from swarmproof.load.feeds.feed import Feed
     from swarmproof.load.timing.rate_shape import RateShape
+    from swarmproof.plan.errors import PlanError
     from swarmproof.records.operations import Operation, read_jsonl
     from swarmproof.stores.store import NotDone
     from swarmproof.users.envelope.user import EnvelopeUser
@@ -55,6 +59,7 @@ if TYPE_CHECKING:
     from swarmproof.users.websocket.tools import WebSocketToolsUser
 
 __all__ = [
+    "CheckResult",
     "EnvelopeUser",
     "F00DUser",
     "FastHttpUser",
@@ -64,9 +69,17 @@ __all__ = [
     "FramedUser",
     "NotDone",
     "Operation",
+    "Outage",
+    "OverrideError",
+    "Percentiles",
+    "PlanError",
     "RaftKvUser",
     "RateShape",
     "Reply",
+    "RequestStats",
+    "RunError",
+    "RunResult",
+    "RunTimeout",
     "StoreUser",
     "WebSocketClientUser",
     "WebSocketEchoUser",
@@ -75,9 +88,20 @@ __all__ = [
     "WebSocketToolsUser",
     "check_history",
     "read_jsonl",
+    "run_plan",
 ]
 
 _HOMES = {
+    "run_plan": "api.runner",
+    "CheckResult": "api.result",
+    "Outage": "api.result",
+    "Percentiles": "api.result",
+    "RequestStats": "api.result",
+    "RunResult": "api.result",
+    "OverrideError": "api.errors",
+    "RunError": "api.errors",
+    "RunTimeout": "api.errors",
+    "PlanError": "plan.errors",
     "EnvelopeUser": "users.envelope.user",
     "F00DUser": "users.f00d.user",
     "FastHttpUser": "users.http",

@@ -5,8 +5,6 @@ and begin with "Usage:". Modules are imported inside the commands: `--help` shou
 """
 
 import sys
-import traceback
-from collections.abc import Callable
 from typing import Annotated
 
 import typer
@@ -17,12 +15,8 @@ from swarmproof.commands import acceptance, clean, results, targets
 from swarmproof.commands.faults import faults, proxy
 from swarmproof.commands.plans import RunCommand, plans, run
 from swarmproof.commands.raft import app as raft_app
-from swarmproof.exit_codes import EXIT_HARNESS, EXIT_INTERRUPTED, EXIT_TERMINATED
 from swarmproof.new.commands import app as new_app
-from swarmproof.redaction import remember_process
-from swarmproof.redaction.streams import redact_streams
-from swarmproof.runtime.ending import Terminated, install_signal_handlers
-from swarmproof.runtime.memory import OUT_OF_MEMORY, check_memory, is_out_of_memory
+from swarmproof.runtime.program import Errors, run_as_program
 from swarmproof.zoo.commands import app as zoo_app
 
 app = typer.Typer(
@@ -80,7 +74,7 @@ def options(
 
 
 def main() -> None:
-    run_as_program(_command_line)
+    run_as_program(_command_line, _user_errors)
 
 
 def _command_line() -> None:
@@ -89,70 +83,13 @@ def _command_line() -> None:
     app(args=[with_home(word) for word in sys.argv[1:]])
 
 
-def run_as_program(program: Callable[[], None]) -> None:
-    """Turn errors into exit codes. Never a traceback for a user's mistake, and never 1, which means invalid."""
-    install_signal_handlers()
-    remember_process()
-    redact_streams("stderr")  # standard output is left to Printer: an exported history must pass unchanged
-    try:
-        check_memory()
-        _run_command(program)
-    except Exception as error:
-        if is_out_of_memory(error):
-            print(f"error: {OUT_OF_MEMORY}", file=sys.stderr)
-        else:
-            traceback.print_exc()
-            print("error: this is a fault of swarmproof itself; please report it with the lines above", file=sys.stderr)
-        sys.exit(EXIT_HARNESS)
-
-
-def _run_command(program: Callable[[], None]) -> None:
-    from rich.console import Console
-
-    try:
-        program()
-    except KeyboardInterrupt:
-        sys.exit(EXIT_INTERRUPTED)
-    except Terminated:
-        sys.exit(EXIT_TERMINATED)
-    except SystemExit as end:
-        if isinstance(end.__context__, BrokenPipeError):
-            sys.exit(EXIT_HARNESS)  # the reader of our output went away; typer says 1, which means invalid here
-        raise
-    except _mistakes() as error:
-        Console(stderr=True, highlight=False, soft_wrap=True, markup=False).print(f"error: {error}")
-        sys.exit(EXIT_HARNESS)
-    except OSError as error:  # a missing permission, a full disk: what and where, not how we came there
-        place = f" ({error.filename})" if error.filename else ""
-        print(f"error: {error.strerror or error}{place}", file=sys.stderr)
-        sys.exit(EXIT_HARNESS)
-
-
-def _mistakes() -> tuple[type[Exception], ...]:
-    """The exceptions whose text is a sentence for the user."""
+def _user_errors() -> Errors:
+    from swarmproof.api.execution import PLAN_ERRORS
     from swarmproof.commands.trend import TrendError
-    from swarmproof.faults.schedule import FaultMistake
-    from swarmproof.network.proxy.toxics import ToxicMistake
     from swarmproof.new.protocol import NewFilesError
-    from swarmproof.plan.errors import PlanError
-    from swarmproof.records.operations import HistoryError
-    from swarmproof.records.run_directory import RunDirectoryError
     from swarmproof.report.gate import GateError
-    from swarmproof.runtime.control import ControlError
-    from swarmproof.runtime.errors import TargetError
 
-    return (
-        ControlError,
-        FaultMistake,
-        GateError,
-        HistoryError,
-        NewFilesError,
-        PlanError,
-        RunDirectoryError,
-        TargetError,
-        ToxicMistake,
-        TrendError,
-    )
+    return *PLAN_ERRORS, GateError, NewFilesError, TrendError
 
 
 keep_released_names(__name__)

@@ -11,7 +11,7 @@ from pathlib import Path
 from types import FrameType
 from typing import Final
 
-from swarmproof.cli import run_as_program
+from swarmproof.runtime.program import Errors, run_as_program
 
 NAME: Final = "main"
 #: `timeout` and `make` deliver one signal twice, to the process and to its group.
@@ -62,5 +62,11 @@ def _supervise() -> None:
     sys.exit(run(RunRequest(NAME, plan, text, root, web=job.web, launch=launch, directory=directory)))
 
 
+def _user_errors() -> Errors:
+    from swarmproof.api.execution import PLAN_ERRORS
+
+    return PLAN_ERRORS
+
+
 if __name__ == "__main__":
-    run_as_program(_supervise)
+    run_as_program(_supervise, _user_errors)

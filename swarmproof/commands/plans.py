@@ -100,36 +100,15 @@ def run(
     Example: `swarmproof run raft-failover -u 50 -t 2m --fault "pause follower @30s for 3s"`,
     `swarmproof run locustfile.py -u 20 -t 30s --host http://127.0.0.1:8000`
     """
-    from swarmproof.commands.run_arguments import open_plan
-    from swarmproof.fleet.launch import Launch
-    from swarmproof.plan.overrides import Overrides, override
-    from swarmproof.running.run import RunRequest
-    from swarmproof.running.run import run as run_plan
+    given = dict(locals())  # each override of `run_plan` is a parameter of the same name
 
-    name, checked, text, beside = open_plan(plan)
-    if keep_data:
-        options = [*(options or []), "keep_data=true"]
-    overrides = Overrides(
-        users, spawn_rate, run_time, rate, workers, seed, faults, thresholds, options, arrivals, host, claims
-    )
-    launch = Launch(
-        expect_workers, master_bind_host, master_bind_port, **(context.meta.get(_LAUNCH, {}) if context else {})
-    )
-    request = RunRequest(
-        name,
-        override(checked, overrides),
-        text,
-        out,
-        beside=beside,
-        web=web,
-        quiet=quiet,
-        dry_run=dry_run,
-        markdown=markdown,
-        launch=launch,
-        only_summary=only_summary,
-    )
-    launch.check(web=web, workers=request.plan.load.workers)
-    raise typer.Exit(run_plan(request))
+    from swarmproof.api.execution import run_in_process
+    from swarmproof.api.options import RunOptions
+
+    overrides = {name: given[name] for name in RunOptions.__annotations__}
+    launch = context.meta.get(_LAUNCH, {}) if context else {}
+    result = run_in_process(plan, overrides, launch, web=web, quiet=quiet, dry_run=dry_run)
+    raise typer.Exit(0 if result is None else result.exit_code)
 
 
 def plans() -> None:

@@ -4,12 +4,12 @@ import os
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from swarmproof.api.execution import is_several, open_plan
 from swarmproof.launcher.argument_check import check_arguments
 from swarmproof.launcher.locust_arguments import SCRIPT_FIRST, SHARED, Answer, Question
 from swarmproof.launcher.scenarios import find_locustfiles, is_built_in
-from swarmproof.plan.errors import PlanError
-from swarmproof.plan.for_locustfile import LOCUSTFILE_SUFFIX, text_for_locustfile
-from swarmproof.plan.schema import Plan, built_in_plans, load_plan, parse_plan
+from swarmproof.plan.for_locustfile import LOCUSTFILE_SUFFIX
+from swarmproof.plan.schema import built_in_plans
 
 
 def read_arguments(words: Sequence[str], run_options: Mapping[str, int]) -> Answer:
@@ -33,28 +33,12 @@ def read_arguments(words: Sequence[str], run_options: Mapping[str, int]) -> Answ
             dict(run_options),
             ",".join(map(str, files)),
             is_built_in=all(map(is_built_in, files)),
-            has_plan=not (name.endswith(LOCUSTFILE_SUFFIX) or _is_several(name)),
+            has_plan=not (name.endswith(LOCUSTFILE_SUFFIX) or is_several(name)),
             plan_options=plan.load.locust_options,
         )
         answer = check_arguments(question)
     answer.for_run.insert(0, name)
     return answer
-
-
-def open_plan(name: str) -> tuple[str, Plan, str, Path | None]:
-    """As `load_plan`, also for several locustfiles or a folder; and the plan's folder. Errors: PlanError."""
-    if not _is_several(name):
-        return *load_plan(name), Path(name).parent if Path(name).is_file() else None
-    parts = [part.strip() for part in name.split(",")]
-    if missing := [part for part in parts if not os.path.exists(part)]:
-        raise PlanError(f"there is no locustfile {missing[0]}")
-    # The slash distinguishes a folder from a built-in scenario.
-    text = text_for_locustfile(",".join(os.path.join(part, "") if os.path.isdir(part) else part for part in parts))
-    return Path(parts[0]).resolve().stem, parse_plan(text, name), text, None
-
-
-def _is_several(name: str) -> bool:
-    return ("," in name and not os.path.isfile(name)) or (os.path.isdir(name) and name not in built_in_plans())
 
 
 def _foreign(words: list[str], run_options: Mapping[str, int]) -> list[int]:

@@ -51,6 +51,6 @@ def _judge() -> None:
 
 
 if __name__ == "__main__":
-    from swarmproof.cli import run_as_program
+    from swarmproof.runtime.program import run_as_program
 
     run_as_program(_judge)

@@ -84,7 +84,11 @@ def redact_plan_text(text: str) -> str:
     with contextlib.suppress(tomllib.TOMLDecodeError):
         if tomllib.loads(in_place) == wanted:
             return in_place
-    return "".join(f"{pair}\n" for pair in _pairs(wanted))
+    return dump_toml(wanted)
+
+
+def dump_toml(values: dict[str, Any]) -> str:
+    return "".join(f"{pair}\n" for pair in _pairs(values))
 
 
 def _pairs(table: dict[str, Any]) -> list[str]:

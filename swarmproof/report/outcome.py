@@ -23,6 +23,8 @@ from swarmproof.records.run_directory import (
     RunDirectoryError,
     write_atomically,
 )
+from swarmproof.redaction import redact_data
+from swarmproof.report.contents import Contents, read_contents
 from swarmproof.report.lines import because_lines, check_lines, closing_lines, explanation_lines
 from swarmproof.report.printer import Printer
 from swarmproof.report.result import result_of
@@ -38,16 +40,23 @@ def judge_and_report(
     The verdict is told whatever cannot be written; then that is, and the exit code is 3 unless something was proven.
     `problems`: harness errors that run.json may lack. `markdown`: where a summary goes.
     """
+    return report_run(run, printer, problems, markdown)[0]
+
+
+def report_run(
+    run: RunDirectory, printer: Printer, problems: Sequence[str], markdown: Path | None
+) -> tuple[int, Contents]:
+    """As `judge_and_report`, and also returns what the report was made from."""
     from swarmproof.report import print_report, write_html, write_junit
-    from swarmproof.report.contents import read_contents
     from swarmproof.report.markdown import run_markdown
 
     try:
         verdict = judge(run, write=False)
     except (HistoryError, RunDirectoryError) as error:
-        for problem in (*problems, f"cannot judge this run: {error}"):
+        problems = [*problems, f"cannot judge this run: {error}"]
+        for problem in problems:
             printer.error(problem)
-        return EXIT_HARNESS
+        return EXIT_HARNESS, Contents(run, problems=problems)
     unwritten = written_or_why(run, lambda: write_verdict(run, verdict), VERDICT_JSON)
     contents = read_contents(run)
     contents.problems = problems = [*problems, *unwritten]
@@ -69,10 +78,11 @@ def judge_and_report(
         printer.error(problem)
     printer.say("")
     if unwritten:
+        contents.verdict = redact_data(verdict.to_json())
         show_verdict(verdict, printer, problems)
     else:
         print_report(run, printer.out, contents=contents)
-    return EXIT_HARNESS if problems and verdict.exit_code != EXIT_INVALID else verdict.exit_code
+    return EXIT_HARNESS if problems and verdict.exit_code != EXIT_INVALID else verdict.exit_code, contents
 
 
 def written_or_why(run: RunDirectory, write: Callable[[], object], what: str) -> list[str]:
@@ -87,7 +97,6 @@ def written_or_why(run: RunDirectory, write: Callable[[], object], what: str) ->
 def write_reports(run: RunDirectory) -> None:
     """report.html and junit.xml, from what the run directory holds."""
     from swarmproof.report import write_html, write_junit
-    from swarmproof.report.contents import read_contents
 
     contents = read_contents(run)
     write_html(run, contents)

@@ -6,7 +6,7 @@ The first Ctrl-C ends the load early and still gives a verdict; a second one, SI
 """
 
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -23,7 +23,8 @@ from swarmproof.plan.warnings import warnings
 from swarmproof.records.operations import HistoryError
 from swarmproof.records.progress import ProgressReader
 from swarmproof.records.run_directory import OUTAGES_CSV, RUN_JSON, RunDirectory, RunDirectoryError
-from swarmproof.report.outcome import judge_and_report
+from swarmproof.report.contents import Contents
+from swarmproof.report.outcome import report_run
 from swarmproof.report.printer import Printer, targets_table
 from swarmproof.report.progress_bar import progress_bar
 from swarmproof.running.dry_run import print_schedule
@@ -70,6 +71,7 @@ class RunRequest:
     launch: Launch = field(default_factory=Launch)
     directory: RunDirectory | None = None  # instead of a new one under `root`
     only_summary: bool = False  # no progress
+    on_start: Callable[[RunDirectory], None] | None = None  # called when the plan is accepted, before anything starts
 
 
 class HarnessFailed(Exception):
@@ -78,6 +80,11 @@ class HarnessFailed(Exception):
 
 def run(request: RunRequest) -> int:
     """Run a plan; the exit code. Errors: TargetError, FaultMistake, RunDirectoryError before anything was loaded."""
+    return supervise(request)[0]
+
+
+def supervise(request: RunRequest) -> tuple[int, Contents | None]:
+    """As `run`, and also returns what the report was made from (None for a dry run)."""
     plan = request.plan
     scenario = find_scenario(plan.load.locustfile, request.beside)
     schedule = build_schedule(plan.faults(), plan.seed, plan.load.run_time)
@@ -87,7 +94,7 @@ def run(request: RunRequest) -> int:
             printer.warn(sentence)
     if request.dry_run:
         print_schedule(plan, schedule, printer)
-        return 0
+        return 0, None
     if plan.load.run_time is None and not (request.web or request.launch.is_main_job or _may_have_shape(request)):
         if not request.launch.may_be_endless:
             raise TargetError("the plan has no run_time; give it one in [load] or with -t, such as -t 60s")
@@ -99,6 +106,8 @@ def run(request: RunRequest) -> int:
     supervisor = Supervisor(directory, tables, seed=plan.seed, say=printer.say, users=users, folder=request.beside)
     try:
         _hosts(request, scenario, supervisor.targets)  # a mistake shows before anything starts
+        if request.on_start:
+            request.on_start(directory)
         supervisor.start()
         printer.say("")
         if supervisor.targets and not request.quiet:
@@ -110,7 +119,7 @@ def run(request: RunRequest) -> int:
     finally:
         with undisturbed():
             supervisor.close()
-    return session.conclude()
+    return session.conclude(), session.contents
 
 
 def _session_class(request: RunRequest) -> "type[Session]":
@@ -140,6 +149,7 @@ class Session:
         self._printer = printer
         self._problems: list[str] = []
         self._interrupted = False
+        self.contents = Contents(self._run)
         load = self._plan.load
         hosts = _hosts(request, scenario, supervisor.targets)
         links = {port: link for target in supervisor.targets for port, link in target.links.items()}
@@ -284,7 +294,7 @@ class Session:
             self._add_problem(f"cannot write {OUTAGES_CSV} into {self._run.path}: {error.strerror or error}")
         self.note({"recovery": recovery})
         with progress_bar([self._run.path], self._printer):
-            code = judge_and_report(self._run, self._printer, self._problems, self._request.markdown)
+            code, self.contents = report_run(self._run, self._printer, self._problems, self._request.markdown)
         self.note({"exit": code})
         return code
 

@@ -59,7 +59,7 @@ def whole(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.fixture
 def command(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Callable[..., tuple[int, str]]:
     """Calls the command line in this process; the exit code, and what it printed."""
-    monkeypatch.setattr(cli, "install_signal_handlers", lambda: None)
+    monkeypatch.setattr("swarmproof.runtime.program.install_signal_handlers", lambda: None)
 
     def call(*arguments: object) -> tuple[int, str]:
         monkeypatch.setattr(sys, "argv", ["swarmproof", *map(str, arguments)])

@@ -59,7 +59,7 @@ def test_a_fault_of_our_own_does_not_look_like_an_invalid_server(
         raise KeyError("a bug")
 
     monkeypatch.setattr(cli, "app", broken)
-    monkeypatch.setattr(cli, "install_signal_handlers", lambda: None)
+    monkeypatch.setattr("swarmproof.runtime.program.install_signal_handlers", lambda: None)
     with pytest.raises(SystemExit) as ended:
         cli.main()
     assert ended.value.code == 3

@@ -1,0 +1,74 @@
+"""The supervisor process of `run_plan`. Its standard input is a file with the request; it appends its replies."""
+
+import contextlib
+import json
+import os
+import signal
+import sys
+import threading
+import time
+from collections.abc import Callable
+from dataclasses import asdict
+from typing import Any, Final
+
+from swarmproof.redaction import redact, remember
+from swarmproof.runtime.errors import TargetError
+from swarmproof.runtime.program import common_errors, run_as_program
+
+#: After this long the supervisor is killed, and its guard cleans up.
+STOP_WITHIN_S: Final = 60.0
+#: SIGTERM is ignored while services are being stopped, so it is repeated.
+SIGNAL_EVERY_S: Final = 2.0
+
+
+def stop(pid: int, has_ended: Callable[[float], object]) -> None:
+    """End a supervisor. `has_ended(seconds)` waits for that."""
+    deadline = time.monotonic() + STOP_WITHIN_S
+    with contextlib.suppress(ProcessLookupError):
+        while not has_ended(0):
+            os.kill(pid, signal.SIGTERM if time.monotonic() < deadline else signal.SIGKILL)
+            has_ended(SIGNAL_EVERY_S)
+
+
+def _stop_with(caller: int) -> None:
+    # Polled, because a pipe would be kept open by any process that the caller has forked.
+    while os.getppid() == caller:
+        time.sleep(0.1)
+    stop(os.getpid(), time.sleep)
+
+
+def _close_inherited() -> None:
+    for descriptor in map(int, os.listdir("/dev/fd")):
+        with contextlib.suppress(OSError):
+            if descriptor > 2 and os.get_inheritable(descriptor):
+                os.close(descriptor)
+
+
+def _serve() -> None:
+    _close_inherited()
+    with open(os.dup(0), "r+", encoding="ascii") as channel, open(os.devnull) as nothing:
+        os.dup2(nothing.fileno(), 0)
+        request = json.load(channel)
+        threading.Thread(target=_stop_with, args=[request["caller"]], daemon=True).start()
+        _run(request, lambda **reply: print(json.dumps(reply, default=str), file=channel, flush=True))
+
+
+def _run(request: dict[str, Any], reply: Callable[..., None]) -> None:
+    from swarmproof.api.execution import PLAN_ERRORS, run_in_process
+    from swarmproof.api.options import command_line
+
+    plan, options = request["plan"], request["options"]
+    # The report shows these arguments as the command that repeats the run.
+    sys.argv[1:] = ["run", plan if isinstance(plan, str) else "PLAN.toml", *command_line(options)]
+    remember(sys.argv[1:])
+    try:
+        result = run_in_process(plan, options, {}, on_start=lambda run: reply(directory=run.path.resolve()))
+    except PLAN_ERRORS + common_errors() as error:
+        reply(error=redact(str(error)), in_plan=isinstance(error, PLAN_ERRORS) or type(error) is TargetError)
+    else:
+        assert result is not None
+        reply(result=asdict(result))
+
+
+if __name__ == "__main__":
+    run_as_program(_serve)

@@ -1,0 +1,102 @@
+"""Runs a plan in a process that swarmproof owns: that of `swarmproof run`, or the one that `run_plan` starts."""
+
+import math
+import os
+import re
+from collections.abc import Mapping
+from dataclasses import fields
+from pathlib import Path
+from typing import Any, Final
+
+from pydantic import TypeAdapter
+
+from swarmproof.api.result import CheckResult, Outage, Percentiles, RequestStats, RunResult
+from swarmproof.faults.schedule import FaultMistake
+from swarmproof.fleet.launch import Launch
+from swarmproof.network.proxy.toxics import ToxicMistake
+from swarmproof.plan.errors import PlanError
+from swarmproof.plan.for_locustfile import text_for_locustfile
+from swarmproof.plan.overrides import Overrides, override
+from swarmproof.plan.schema import Plan, built_in_plans, load_plan, parse_plan
+from swarmproof.plan.toml import dump_toml
+from swarmproof.records.latency import Summary
+from swarmproof.records.run_directory import REPORT_HTML
+from swarmproof.redaction import redact
+from swarmproof.report.contents import Contents
+from swarmproof.running.run import RunRequest, supervise
+
+PLAN_ERRORS: Final = (PlanError, FaultMistake, ToxicMistake)
+_LAUNCH_OPTIONS: Final = ("expect_workers", "master_bind_host", "master_bind_port")
+
+
+def run_in_process(
+    plan: str | dict[str, Any], options: Mapping[str, Any], launch: Mapping[str, Any], **session: Any
+) -> RunResult | None:
+    """None for a dry run. `options`: checked overrides; `launch`, `session`: fields of Launch and RunRequest."""
+    name, checked, text, beside = open_plan(plan)
+    overrides = Overrides._make(map(options.get, Overrides._fields))
+    if options.get("keep_data"):
+        overrides = overrides._replace(options=[*(overrides.options or []), "keep_data=true"])
+    request = RunRequest(
+        name,
+        override(checked, overrides),
+        text,
+        Path(options.get("out", "runs")),
+        beside=beside,
+        markdown=Path(options["markdown"]) if options.get("markdown") else None,
+        launch=Launch(**{key: options[key] for key in _LAUNCH_OPTIONS if key in options}, **launch),
+        only_summary=options.get("only_summary", False),
+        **session,
+    )
+    request.launch.check(web=request.web, workers=request.plan.load.workers)
+    exit_code, contents = supervise(request)
+    return None if contents is None else _result(exit_code, contents)
+
+
+def open_plan(name: str | dict[str, Any]) -> tuple[str, Plan, str, Path | None]:
+    """As `load_plan`, also for a dict, several locustfiles or a folder; and the plan's folder. Errors: PlanError."""
+    if isinstance(name, dict):
+        text = dump_toml(name)
+        try:
+            return "plan", parse_plan(text, "plan"), text, None
+        except PlanError as error:  # the caller has never seen this text, so its line numbers would mislead
+            raise PlanError(re.sub(r"^plan, line \d+", "plan", str(error))) from error
+    if not is_several(name):
+        return *load_plan(name), Path(name).parent if Path(name).is_file() else None
+    parts = [part.strip() for part in name.split(",")]
+    if missing := [part for part in parts if not os.path.exists(part)]:
+        raise PlanError(f"there is no locustfile {missing[0]}")
+    # The slash distinguishes a folder from a built-in scenario.
+    text = text_for_locustfile(",".join(os.path.join(part, "") if os.path.isdir(part) else part for part in parts))
+    return Path(parts[0]).resolve().stem, parse_plan(text, name), text, None
+
+
+def is_several(name: str) -> bool:
+    """Whether it names a list or a folder of locustfiles."""
+    return ("," in name and not os.path.isfile(name)) or (os.path.isdir(name) and name not in built_in_plans())
+
+
+def _result(exit_code: int, contents: Contents) -> RunResult:
+    directory, latency, result = contents.run.path.resolve(), contents.latency, contents.result
+    # A full disk may have cut a row short.
+    rows = [{column: cell for column, cell in row.items() if cell} for row in contents.outages if row.get("kind")]
+    return RunResult(
+        verdict=contents.verdict.get("verdict", "unknown"),
+        exit_code=exit_code,
+        headline=result.headline,
+        reason=redact(result.reason),
+        checks={check.name: check for check in TypeAdapter(list[CheckResult]).validate_python(contents.checks)},
+        not_checked=result.not_checked,
+        operations=contents.verdict.get("operations", 0),
+        total=_stats(latency.summary()),
+        requests={name: _stats(latency.summary(name)) for name in latency.operations()},
+        outages=tuple(TypeAdapter(list[Outage]).validate_python(rows)),
+        directory=directory,
+        report=directory / REPORT_HTML if (directory / REPORT_HTML).is_file() else None,
+    )
+
+
+def _stats(summary: Summary) -> RequestStats:
+    times_us = [getattr(summary, one.name.replace("_ms", "_us")) for one in fields(Percentiles)]
+    percentiles = Percentiles(*(time_us / 1000 if summary.count else math.nan for time_us in times_us))
+    return RequestStats(summary.count, summary.failed, summary.unknown, summary.rate, percentiles)

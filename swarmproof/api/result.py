@@ -1,0 +1,109 @@
+"""The result of a run, as plain data."""
+
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, Literal
+
+from swarmproof.exit_codes import EXIT_VALID
+
+
+@dataclass(frozen=True)
+class CheckResult:
+    """One check of the verdict."""
+
+    name: str
+    verdict: Literal["valid", "invalid", "unknown", "missed", "not applicable", "not claimed"]
+    reason: str
+    evidence: dict[str, Any] = field(default_factory=dict, repr=False)
+    counterexample: dict[str, Any] | None = field(default=None, repr=False)
+
+
+@dataclass(frozen=True)
+class Percentiles:
+    """Response times in milliseconds. Without a measurement they are NaN, which satisfies no limit."""
+
+    min_ms: float
+    mean_ms: float
+    p50_ms: float
+    p90_ms: float
+    p95_ms: float
+    p99_ms: float
+    p999_ms: float
+    p9999_ms: float
+    max_ms: float
+
+
+@dataclass(frozen=True)
+class RequestStats:
+    """Counts, requests per second and response times."""
+
+    count: int
+    failed: int
+    unknown: int
+    rate: float
+    percentiles: Percentiles
+
+
+@dataclass(frozen=True)
+class Outage:
+    """What one fault cost the clients: the main columns of outages.csv. None means not measured."""
+
+    kind: str
+    chosen: str = ""
+    elapsed_s: float | None = None
+    detection_s: float | None = None
+    new_leader_s: float | None = None
+    first_ack_s: float | None = None
+    recovery_s: float | None = None
+    back_to_baseline_s: float | None = None
+    worst_client_gap_s: float | None = None
+    healed_after_s: float | None = None
+    failed: int | None = None
+    unknown: int | None = None
+    delayed: int | None = None
+    not_recovered: int | None = None
+    source: str = ""
+
+
+@dataclass(frozen=True, repr=False)
+class RunResult:
+    """What `run_plan` returns. `verdict` covers correctness only; `ok` also covers thresholds and harness errors."""
+
+    verdict: Literal["valid", "invalid", "unknown"]
+    exit_code: int
+    headline: str
+    reason: str
+    checks: dict[str, CheckResult]
+    not_checked: tuple[str, ...]
+    operations: int
+    total: RequestStats
+    requests: dict[str, RequestStats]
+    outages: tuple[Outage, ...]
+    directory: Path
+    report: Path | None
+    output: str = ""
+
+    @property
+    def ok(self) -> bool:
+        return self.exit_code == EXIT_VALID
+
+    @property
+    def percentiles(self) -> Percentiles:
+        return self.total.percentiles
+
+    def __bool__(self) -> bool:
+        """Otherwise `assert run_plan(...)` could never fail."""
+        return self.ok
+
+    def __str__(self) -> str:
+        return f"{self.headline}: {self.reason}; see {self.report or self.directory}"
+
+    def __repr__(self) -> str:
+        return _Unabridged(f"<RunResult {self} >")
+
+
+class _Unabridged(str):
+    """pytest cuts the middle out of a repr whose len() exceeds 240, and has no hook for a plain `assert x.ok`."""
+
+    def __len__(self) -> int:
+        return min(super().__len__(), 240)
