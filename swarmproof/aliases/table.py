@@ -54,6 +54,8 @@ NAMES: Final[dict[str, Renamed]] = {
         "MAX_LATENCY_S": "network.proxy.toxics.latency",
         "MID_REPLY": "network.proxy.toxics.reset",
     },
+    "faults.fault": {"Strike": ":Injection"},
+    "faults.processes": {"KillCompacting": "systems.pysyncobj.compaction"},
     "faults.storage": _in(
         "faults.damage",
         "BitFlip DEFAULT_CUT_BYTES FLIP_AT_SHARE LogTruncate MAX_CUT_BYTES REFUSED_WITHIN_S SAVED_SUFFIX "
@@ -129,12 +131,13 @@ NAMES: Final[dict[str, Renamed]] = {
 }
 
 _BOARD: Final = {"board": "link_control"}
+_STRIKE: Final = {"strike": "injection"}
 _HISTORY: Final = {"node_key": "version_key", "server": "node", "version": "named"}
 _TURNS: Final = {"exchange": "connection", "places": "slots"}
 
 #: Members of a class that programs read, set or call.
 ATTRIBUTES: Final[dict[str, dict[str, Renamed]]] = {
-    "faults.fault": {"Strike": {**_BOARD, "links_board": "required_links"}},
+    "faults.fault": {"Injection": {**_BOARD, "links_board": "required_links"}},
     "judge.history": {"History": _HISTORY},
     "judge.order.lineage": {"Lineage": {"add_nodes": "add_versions", "node_key": "version_key"}},
     "load.engine.state": {
@@ -155,6 +158,7 @@ METHODS: Final[dict[str, dict[str, Renamed]]] = {
 
 #: Members of a class that subclasses define.
 OVERRIDABLE: Final[dict[str, dict[str, Renamed]]] = {
+    "faults.fault": {"Fault": {"begin": "inject", "strike": "inject_one", "heals_from_strike": "heals_from_injection"}},
     "load.connections.session": {"Session": {"judge": "error_source"}},
     "load.user": {"ProtocolUser": {"exchange_class": "engine_connection_class"}},
 }
@@ -162,7 +166,11 @@ OVERRIDABLE: Final[dict[str, dict[str, Renamed]]] = {
 #: Keyword arguments of a function or method.
 ARGUMENTS: Final[dict[str, dict[str, Renamed]]] = {
     "faults.engine": {"FaultEngine.__init__": _BOARD},
-    "faults.fault": {"Strike.__init__": _BOARD},
+    "faults.active": {"ActiveFault.__init__": _STRIKE},
+    "faults.cuts": {"cut_off_first": _STRIKE},
+    "faults.fault": {"Injection.__init__": _BOARD, "has_caught_up": _STRIKE},
+    "faults.network": {"links_of": _STRIKE},
+    "faults.sequences": {"wait_until_back": _STRIKE},
     "faults.preconditions": {"check_live": _BOARD},
     "judge.history": {"History.__init__": _HISTORY},
     "judge.order.lineage": {"Lineage.__init__": {"node_key": "version_key"}},

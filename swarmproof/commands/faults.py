@@ -8,7 +8,7 @@ from swarmproof.commands.options import say
 
 
 def faults() -> None:
-    """List the kinds of fault: what each does, to whom, and with which options.
+    """List the kinds of fault: their effects, targets and options.
 
     Example: `swarmproof faults`
     """
@@ -16,8 +16,8 @@ def faults() -> None:
     from swarmproof.network.proxy.toxics import TOXICS
 
     width = max(map(len, CATALOGUE))
-    for name, kind in CATALOGUE.items():
-        options = "".join(f" {option}={example}" for option, example in kind.options.items())
+    for name, kind in CATALOGUE.usable().items():
+        options = "".join(f" {option.name}={option.example}" for option in kind.accepts)
         whom = ", ".join(["node N" if word == "node" else word for word in kind.selectors])
         on = f"on {whom} or a name" if whom else "with"
         say(f"{name:<{width}}  {kind.summary}\n{'':<{width}}  {on}{options}")
@@ -38,9 +38,9 @@ def proxy(
         ),
     ] = None,
 ) -> None:
-    """One link with toxics, by itself: point a client at it instead of at the server. Ctrl-C ends it.
+    """Run a standalone proxy with toxics; point a client at it instead of the server. Ctrl-C stops it.
 
-    A toxic works on replies (`down:`) when nothing is said; drop, stall, timeout and reset on the whole connection.
+    By default a toxic affects replies (`down:`); drop, stall, timeout and reset affect the whole connection.
 
     Example: `swarmproof proxy --listen 127.0.0.1:9100 --upstream 127.0.0.1:9000 --toxic latency=50ms±10ms`
     """

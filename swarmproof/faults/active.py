@@ -1,6 +1,6 @@
-"""One fault from strike to heal, in a thread of its own, with everything that is seen of it in its record.
+"""One fault from injection to heal, in a thread of its own, with everything that is seen of it in its record.
 
-    strike -> effect observed -> (new leader, first acknowledged write) ... heal due -> healed -> the victims are back
+    inject -> effect observed -> (new leader, first acknowledged write) ... heal due -> healed -> the victims are back
 
 The outage is observed while the heal time runs: a majority that was killed has no leader before it is healed.
 """
@@ -10,7 +10,8 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from swarmproof.faults.fault import Fault, NoEffect, Strike
+from swarmproof.aliases import keep_released_names
+from swarmproof.faults.fault import Fault, Injection, NoEffect
 from swarmproof.faults.probe import Probe
 from swarmproof.faults.triggers import await_commits
 from swarmproof.records.faults import FaultRecord
@@ -40,7 +41,7 @@ class ActiveFault:
         self,
         record: FaultRecord,
         fault: Fault,
-        strike: Strike,
+        injection: Injection,
         *,
         load_start_ns: int | None,
         probe: Probe | None,
@@ -48,14 +49,14 @@ class ActiveFault:
         say: Callable[[str], None],
     ) -> None:
         self.record = record
-        self.choice = strike.choice
+        self.choice = injection.choice
         self.effect_seen = threading.Event()  # or given up
         self.done = threading.Event()
         self._fault = fault
-        self._doing = strike
-        strike.figures = record.figures
-        strike.is_abandoned = lambda: self._abandoned
-        strike.wait = self._wait_unless_abandoned
+        self._injection = injection
+        injection.figures = record.figures
+        injection.is_abandoned = lambda: self._abandoned
+        injection.wait = self._wait_unless_abandoned
         self._load_start_ns = load_start_ns
         self._probe = probe
         self._write_record = write
@@ -82,7 +83,7 @@ class ActiveFault:
         """Never raises: what goes wrong is in the record, and healing is tried in any case."""
         observer: threading.Thread | None = None
         try:
-            self._strike()
+            self._inject()
             timed = self.silences and self._fault.has_one_outage
             if self.record.took_effect and self.choice.cluster is not None and timed:
                 observer = threading.Thread(target=self._observe_outage, args=(self.choice.cluster,), daemon=True)
@@ -109,14 +110,14 @@ class ActiveFault:
     @property
     def silences(self) -> bool:
         """Whether the victims cannot do their work meanwhile."""
-        return self._fault.silences_in(self._doing)
+        return self._fault.silences_in(self._injection)
 
     def explains_death(self, member: Member) -> bool:
         """Whether this is a command that may have ended the member. If so, healing starts the member again."""
         if self._fault.hits_members or self._healed.is_set():
             return False
-        names = {one.name for target in self._doing.targets for one in target.members}
-        homes = {target.name for target in self._doing.targets if member in target.members}
+        names = {one.name for target in self._injection.targets for one in target.members}
+        homes = {target.name for target in self._injection.targets if member in target.members}
         is_named = self.record.target in {member.name, *homes}
         is_recent = self._injected_at is None or time.monotonic() - self._injected_at < DIES_WITHIN_S
         if not is_named and (self.record.target in names or not is_recent):
@@ -136,7 +137,7 @@ class ActiveFault:
 
     # The steps.
 
-    def _strike(self) -> None:
+    def _inject(self) -> None:
         record, members = self.record, self.choice.members
         record.chosen = ", ".join(member.name for member in members) or record.target
         missed = self._fault.await_moment(members)
@@ -153,12 +154,12 @@ class ActiveFault:
         if self._load_start_ns is not None:
             record.elapsed_s = round((record.requested_ns - self._load_start_ns) / 1e9, 3)
         self._write()  # known before it happens: a harness that dies now leaves a trace
-        self._fault.begin(self._doing)
-        window_s = self._fault.window_s(self._doing)
+        self._fault.inject(self._injection)
+        window_s = self._fault.window_s(self._injection)
         deadline = time.monotonic() + window_s
         seen: list[str | None] = []
         while time.monotonic() < deadline:
-            seen = list(self._fault.evidence(self._doing))
+            seen = list(self._fault.evidence(self._injection))
             if all(seen):
                 break
             if self._heal_now.is_set():  # not by its time: the load is over, or somebody heals it
@@ -168,15 +169,15 @@ class ActiveFault:
         record.observed = "; ".join(text for text in seen if text)
         if seen and all(seen):
             record.took_effect = True
-            # Nobody knows when a command of the user's struck; it may go on long after that.
+            # Nobody knows when a command of the user's took effect; it may go on long after that.
             record.effect_ns = time.monotonic_ns() if self._fault.hits_members else record.requested_ns
             if self._fault.is_gradual:
                 record.figures["exit_s"] = round((record.effect_ns - record.requested_ns) / 1e9, 4)
                 record.effect_ns = record.requested_ns
-            record.was_checked = not self._doing.memory.get("unseen_effect", False)
+            record.was_checked = not self._injection.memory.get("unseen_effect", False)
         else:
-            record.error = f"no effect was seen on {self._fault.unseen(self._doing, seen)} within {window_s:g} s"
-            if why := self._fault.why_unseen(self._doing):
+            record.error = f"no effect was seen on {self._fault.unseen(self._injection, seen)} within {window_s:g} s"
+            if why := self._fault.why_unseen(self._injection):
                 record.error += f": {why}"
         self._write()
         what = record.observed if record.took_effect else record.error
@@ -190,7 +191,7 @@ class ActiveFault:
             self._say(f"the outage could not be observed to its end: {error.strerror or error}")
 
     def _observe(self, cluster: ClusterTarget) -> None:
-        """Who leads next, and when a write is acknowledged again; in seconds from the strike."""
+        """Who leads next, and when a write is acknowledged again; in seconds from the injection."""
         watch = cluster.watch
         if watch is None:
             return
@@ -261,8 +262,8 @@ class ActiveFault:
     def _wait_for_heal_time(self) -> None:
         if self._fault.is_instant:
             return
-        rest_s = self._doing.heal_after_s
-        if rest_s is not None and self._fault.heals_from_strike:
+        rest_s = self._injection.heal_after_s
+        if rest_s is not None and self._fault.heals_from_injection:
             rest_s = max(rest_s - (time.monotonic_ns() - self.record.requested_ns) / 1e9, 0.0)
         if self.record.took_effect or rest_s is not None:
             self._heal_now.wait(rest_s)
@@ -270,7 +271,7 @@ class ActiveFault:
     def _heal(self) -> None:
         problems: list[str] = []
         try:
-            more = self._fault.end(self._doing)
+            more = self._fault.end(self._injection)
         except (NoEffect, TargetError) as error:
             problems.append(str(error))
             more = ""
@@ -278,7 +279,7 @@ class ActiveFault:
             problems.append(f"{type(error).__name__}: {error}")
             more = ""
         if not self._fault.hits_members:
-            for member in (member for target in self._doing.targets for member in target.members):
+            for member in (member for target in self._injection.targets for member in target.members):
                 member.process.wait_until_reported()
         more += "".join(self._restart(member, problems) for member in list(self._ended))
         threads = [
@@ -290,7 +291,7 @@ class ActiveFault:
             join(thread)
         with self._lock:
             self.record.healed_ns = time.monotonic_ns()
-            self.record.observed += more + self._doing.memory.get("after", "")
+            self.record.observed += more + self._injection.memory.get("after", "")
             if problems:
                 self.record.error = "; ".join([*([self.record.error] if self.record.error else []), *problems])
         self._healed.set()
@@ -302,7 +303,7 @@ class ActiveFault:
     def _restart(self, member: Member, problems: list[str]) -> str:
         """Start a member that a command has ended, unless `heal` has started a server in its place."""
         ended = f"; {member.name} {member.process.describe_end()}"
-        deadline = time.monotonic() + (REPLACED_WITHIN_S if "heal" in self._doing.options else 0.0)
+        deadline = time.monotonic() + (REPLACED_WITHIN_S if "heal" in self._injection.options else 0.0)
         while not self._abandoned and member.process.pid is None and not member.answers():
             if time.monotonic() < deadline:
                 time.sleep(LOOK_AGAIN_S)
@@ -320,7 +321,7 @@ class ActiveFault:
             member.process.resume()
             return
         try:
-            self._fault.heal_one(self._doing, member)
+            self._fault.heal_one(self._injection, member)
         except (NoEffect, TargetError) as error:
             problems.append(f"{member.name} did not come back: {error}")
             return
@@ -365,3 +366,6 @@ def cluster_state(cluster: ClusterTarget | None) -> dict[str, Any]:
     if found is None:
         return {"leader": None, "term": cluster.watch.term(), "node": None}
     return {"leader": cluster.member_of(found.node).name, "term": found.term, "node": found.node}
+
+
+keep_released_names(__name__)

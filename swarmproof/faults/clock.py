@@ -1,10 +1,11 @@
 """A node's wall clock is wrong: it jumps, or runs too fast or too slow. That of the machine stays right."""
 
 import re
-from collections.abc import Callable, Mapping, Sequence
-from typing import ClassVar, Final
+from collections.abc import Sequence
+from typing import Final
 
-from swarmproof.faults.fault import Fault, NoEffect, Strike, names_of, not_running
+from swarmproof.faults.fault import Fault, Injection, NoEffect, names_of, not_running
+from swarmproof.faults.options import Option
 from swarmproof.records.periods import parse_duration_s, show_s
 from swarmproof.targets.base import Member
 from swarmproof.targets.clocks import NodeClock
@@ -36,28 +37,30 @@ def read_drift(text: str) -> float:
     return -drift if found[1] == "-" else drift
 
 
+JUMP: Final = Option("jump", read_jump_s, example="-30s", help="The clock offset; 1m unless `drift` is given.")
+DRIFT: Final = Option("drift", read_drift, example="10%", help="How much faster the clock runs; slower if negative.")
+
+
 class Clock(Fault):
     name = CLOCK
     summary = "the wall clock of the node jumps, or runs too fast or too slow; that of the machine stays right"
-    heal_word = "for"
-    options: ClassVar[Mapping[str, str]] = {"jump": "-30s", "drift": "10%"}
-    readers: ClassVar[Mapping[str, Callable[[str], object]]] = {"jump": read_jump_s, "drift": read_drift}
+    accepts = (JUMP, DRIFT)
     silences = False
     needs_clock = True
     effect_within_s = 10.0  # a program that has nothing to do asks rarely
 
-    def begin(self, strike: Strike) -> None:
-        drift = read_drift(strike.options["drift"]) if "drift" in strike.options else 0.0
-        jump = strike.options.get("jump", "" if drift else DEFAULT_JUMP)
+    def inject(self, injection: Injection) -> None:
+        drift = injection.value(DRIFT) if "drift" in injection.options else 0.0
+        jump = injection.options.get("jump", "" if drift else DEFAULT_JUMP)
         jump_s = read_jump_s(jump) if jump else 0.0
-        strike.memory["told"] = told(jump_s, drift)
-        for clock in [clock_of(member) for member in strike.choice.members]:
+        injection.memory["told"] = told(jump_s, drift)
+        for clock in [clock_of(member) for member in injection.choice.members]:
             clock.set(jump_s, drift)
 
-    def evidence(self, strike: Strike) -> Sequence[str | None]:
+    def evidence(self, injection: Injection) -> Sequence[str | None]:
         return [
-            f"the clock of {member.name} {strike.memory['told']}" if clock_of(member).was_asked() else None
-            for member in strike.choice.members
+            f"the clock of {member.name} {injection.memory['told']}" if clock_of(member).was_asked() else None
+            for member in injection.choice.members
         ]
 
     def heal(self, victim: Member) -> None:

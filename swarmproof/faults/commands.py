@@ -6,11 +6,13 @@ A server that `heal` starts is the user's, and stays.
 """
 
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
+from functools import partial
 from pathlib import Path
 from typing import ClassVar, Final
 
-from swarmproof.faults.fault import Fault, NoEffect, Strike
+from swarmproof.faults.fault import Fault, Injection, NoEffect
+from swarmproof.faults.options import Option
 from swarmproof.records.periods import show_s
 from swarmproof.runtime.errors import TargetError
 from swarmproof.runtime.guard import Guard
@@ -77,56 +79,56 @@ def read_command(text: str) -> str:
     return text
 
 
+_shell = partial(Option, read=read_command, types=(str,))
+
+
 class UserCommand(Fault):
     name = COMMAND
     summary = "a command of your own, for a cluster that runs already; only in a plan"
-    heal_word = "for"
     selectors: ClassVar[Sequence[str]] = ()
-    options: ClassVar[Mapping[str, str]] = {
-        "command": "'ssh n1 systemctl stop redis'",
-        "check": "'! ssh n1 systemctl is-active redis'",
-        "heal": "'ssh n1 systemctl start redis'",
-    }
-    required: ClassVar[Sequence[str]] = ("command",)
-    readers: ClassVar[Mapping[str, Callable[[str], object]]] = dict.fromkeys(options, read_command)
+    accepts = (
+        _shell("command", example="'ssh n1 systemctl stop db'", help="The shell command to run.", required=True),
+        _shell("check", example="'! ssh n1 systemctl is-active db'", help="Exits with 0 once the fault is in effect."),
+        _shell("heal", example="'ssh n1 systemctl start db'", help="Undoes it, after `for` or when the load ends."),
+    )
     effect_within_s = EFFECT_WITHIN_S
     hits_members = False
 
-    def begin(self, strike: Strike) -> None:
-        commands, name = _commands(strike), f"fault-{strike.owner}"
-        heal = strike.options.get("heal")
+    def inject(self, injection: Injection) -> None:
+        commands, name = _commands(injection), f"fault-{injection.owner}"
+        heal = injection.options.get("heal")
         if heal is not None:
             commands.guard.run_when_killed(heal, commands.folder)
-        strike.memory["began"] = True
-        strike.memory["left"] = commands.begin(name, strike.options["command"], strike.is_abandoned)
+        injection.memory["began"] = True
+        injection.memory["left"] = commands.begin(name, injection.options["command"], injection.is_abandoned)
 
-    def evidence(self, strike: Strike) -> Sequence[str | None]:
-        check = strike.options.get("check")
+    def evidence(self, injection: Injection) -> Sequence[str | None]:
+        check = injection.options.get("check")
         if check is None:
-            strike.memory["unseen_effect"] = True
+            injection.memory["unseen_effect"] = True
             return ["nobody looked whether it took effect: it has no check"]
-        if time.monotonic() < strike.memory.get("check_at", 0.0):
+        if time.monotonic() < injection.memory.get("check_at", 0.0):
             return [None]
         try:
-            _commands(strike).run(f"fault-{strike.owner}-check", check, strike.is_abandoned)
+            _commands(injection).run(f"fault-{injection.owner}-check", check, injection.is_abandoned)
         except CommandFailed as error:
-            strike.memory["check_at"], strike.memory["unseen"] = time.monotonic() + CHECK_AGAIN_S, str(error)
+            injection.memory["check_at"], injection.memory["unseen"] = time.monotonic() + CHECK_AGAIN_S, str(error)
             return [None]
         return [f"`{check}` found its effect"]
 
-    def unseen(self, strike: Strike, seen: Sequence[str | None]) -> str:
-        return f"{strike.target}: {strike.memory.get('unseen', 'its check was not made')}"
+    def unseen(self, injection: Injection, seen: Sequence[str | None]) -> str:
+        return f"{injection.target}: {injection.memory.get('unseen', 'its check was not made')}"
 
-    def end(self, strike: Strike) -> str:
-        left: ChildProcess | None = strike.memory.get("left")
+    def end(self, injection: Injection) -> str:
+        left: ChildProcess | None = injection.memory.get("left")
         if left is not None:
             left.kill()
-        heal = strike.options.get("heal")
-        if heal is None or not strike.memory.get("began"):
+        heal = injection.options.get("heal")
+        if heal is None or not injection.memory.get("began"):
             return ""
-        commands = _commands(strike)
+        commands = _commands(injection)
         try:
-            commands.run(f"fault-{strike.owner}-heal", heal, lambda: False, leaves=True)
+            commands.run(f"fault-{injection.owner}-heal", heal, lambda: False, leaves=True)
         finally:
             commands.guard.run_when_killed(heal, commands.folder, wanted=False)
         return f"; healed by `{heal}`"
@@ -135,10 +137,10 @@ class UserCommand(Fault):
         return ""
 
 
-def _commands(strike: Strike) -> Commands:
-    if strike.commands is None:
+def _commands(injection: Injection) -> Commands:
+    if injection.commands is None:
         raise NoEffect("commands are only run by `swarmproof run` with a plan")
-    return strike.commands
+    return injection.commands
 
 
 def _wait(process: ChildProcess, text: str, is_over: Callable[[], bool], give_up: Callable[[], bool]) -> None:

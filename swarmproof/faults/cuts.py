@@ -4,8 +4,9 @@ import contextlib
 import time
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
-from swarmproof.faults.fault import NoEffect, Strike
-from swarmproof.network.links import OTHERS, Counters, LinkControl, link_name
+from swarmproof.aliases import keep_released_names
+from swarmproof.faults.fault import Injection, NoEffect
+from swarmproof.network.links import OTHERS, Counters, Network, link_name
 from swarmproof.records.periods import parse_duration_s, show_s
 
 Toxics = Mapping[str, Sequence[str]]
@@ -38,7 +39,7 @@ def swallowed_bytes(toxics: Toxics, before: Mapping[str, Counters], now: Mapping
     return _since("swallowed_bytes", toxics, before, now)
 
 
-def what_is_lost(toxics: Toxics, before: Mapping[str, Counters], link_control: LinkControl) -> tuple[str, str] | None:
+def what_is_lost(toxics: Toxics, before: Mapping[str, Counters], link_control: Network) -> tuple[str, str] | None:
     """`("4 links carry nothing", "213 bytes swallowed")` as soon as something was, and nothing went through."""
     now = link_control.counters()
     swallowed = swallowed_bytes(toxics, before, now)
@@ -53,22 +54,22 @@ def count_links(names: Collection[str]) -> str:
 
 
 @contextlib.contextmanager
-def cut_off_first(strike: Strike, cut_s: float) -> Iterator[None]:
+def cut_off_first(injection: Injection, cut_s: float) -> Iterator[None]:
     """The victims lose their links to the other nodes; the block begins `cut_s` later and ends them.
 
-    What they acknowledge meanwhile without waiting for the others exists nowhere else. `strike.memory["cut"]` says how
-    long it took, and what they had sent; it is missing if they sent nothing, since then nothing was replicated at all.
+    What they acknowledge meanwhile without waiting for the others exists nowhere else. `injection.memory["cut"]` says
+    how long it took and what they had sent; it is missing if they sent nothing, since then nothing was replicated.
     """
-    links, cluster = strike.required_links(), strike.choice.cluster
+    links, cluster = injection.required_links(), injection.choice.cluster
     if cluster is None:
         raise NoEffect("only a cluster has links between nodes")
-    victims = [member.name for member in strike.choice.members]
+    victims = [member.name for member in injection.choice.members]
     everybody = [*(member.name for member in cluster.members), OTHERS]
     pairs = [pair for a in victims for b in everybody if a != b for pair in ((a, b), (b, a))]
     toxics = silencing(pairs, links.names)
     sent = {name: [text for text in texts if _is_said_by(victims, name, text)] for name, texts in toxics.items()}
     try:
-        links.apply(strike.owner, toxics)
+        links.apply(injection.owner, toxics)
         began = time.monotonic()
         before = links.counters()
         lost = 0
@@ -79,10 +80,10 @@ def cut_off_first(strike: Strike, cut_s: float) -> Iterator[None]:
         yield  # `passed_s` is when it began
         lost = swallowed_bytes(sent, before, links.counters())
         if lost:
-            strike.memory["cut"] = f"cut off {show_s(passed_s)} before; {lost} bytes for the other nodes were lost"
-            strike.figures["cut_s"] = round(passed_s, 4)
+            injection.memory["cut"] = f"cut off {show_s(passed_s)} before; {lost} bytes for the other nodes were lost"
+            injection.figures["cut_s"] = round(passed_s, 4)
     finally:
-        links.withdraw(strike.owner)
+        links.withdraw(injection.owner)
 
 
 def _is_said_by(speakers: Collection[str], link: str, text: str) -> bool:
@@ -93,3 +94,6 @@ def _is_said_by(speakers: Collection[str], link: str, text: str) -> bool:
 def _since(what: str, toxics: Toxics, before: Mapping[str, Counters], now: Mapping[str, Counters]) -> int:
     directions = ((name, text.partition(":")[0]) for name, texts in toxics.items() for text in texts)
     return sum(now[name][f"{way}_{what}"] - before[name][f"{way}_{what}"] for name, way in directions)
+
+
+keep_released_names(__name__)

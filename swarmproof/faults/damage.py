@@ -11,11 +11,12 @@ then gives it back its log as it was.
 import os
 import shutil
 import signal
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 from typing import ClassVar, Final
 
-from swarmproof.faults.fault import WITH_DATA, Fault, NoEffect, Strike, has_caught_up, signal_to
+from swarmproof.faults.fault import WITH_DATA, Fault, Injection, NoEffect, has_caught_up, signal_to
+from swarmproof.faults.options import Option
 from swarmproof.records.periods import show_s
 from swarmproof.runtime.errors import TargetError
 from swarmproof.runtime.process import KILL_WITHIN_S, State
@@ -41,6 +42,11 @@ def read_cut_bytes(text: str) -> int:
     return int(text)
 
 
+BYTES: Final = Option(
+    "bytes", read_cut_bytes, example="7", default=str(DEFAULT_CUT_BYTES), help="How much is cut off the log."
+)
+
+
 class _Damage(Fault):
     """Kill, change a file, start again; heal puts back what the node refused."""
 
@@ -50,22 +56,22 @@ class _Damage(Fault):
     heal_word = "restart"
     needs_data = True
 
-    def begin(self, strike: Strike) -> None:
-        for member in strike.choice.members:
+    def inject(self, injection: Injection) -> None:
+        for member in injection.choice.members:
             signal_to(member, signal.SIGKILL, ends_it=True)
             if not member.process.wait_for_exit(KILL_WITHIN_S):
                 raise NoEffect(f"{member.name} did not end")
             path = last_written(member)
             shutil.copy2(path, _saved(member, path))
-            strike.memory[f"{member.name} log"] = path
-            strike.memory[member.name] = self._damage(strike, path)
+            injection.memory[f"{member.name} log"] = path
+            injection.memory[member.name] = self._damage(injection, path)
 
-    def evidence(self, strike: Strike) -> Sequence[str | None]:
-        return [strike.memory.get(member.name) for member in strike.choice.members]
+    def evidence(self, injection: Injection) -> Sequence[str | None]:
+        return [injection.memory.get(member.name) for member in injection.choice.members]
 
-    def heal_one(self, strike: Strike, member: Member) -> None:
+    def heal_one(self, injection: Injection, member: Member) -> None:
         """Start on the damaged file; when the node refuses it, start on the file as it was."""
-        process, path = member.process, strike.memory.get(f"{member.name} log")
+        process, path = member.process, injection.memory.get(f"{member.name} log")
         if process.state is not State.EXITED:
             return
         if path is None:
@@ -81,15 +87,15 @@ class _Damage(Fault):
             # It may notice only when the leader tells it what it had acknowledged.
             process.expect_end()
             if started and not process.wait_for_exit(SETTLED_AFTER_S):
-                since = _since(strike, member)
+                since = _since(injection, member)
                 if process.pid is not None:
-                    strike.memory["after"] = f"; {member.name} started with it{since}"
+                    injection.memory["after"] = f"; {member.name} started with it{since}"
                     return
             refusal = (process.last_lines(1) or ["it said nothing"])[0]
             process.stop()
             _put_back(member, path)
             member.start()
-            strike.memory["after"] = (
+            injection.memory["after"] = (
                 f"; {member.name} refused the damaged log ({refusal}) and got the undamaged one back"
             )
         finally:
@@ -97,18 +103,17 @@ class _Damage(Fault):
             process.on_death = on_death
             _saved(member, path).unlink(missing_ok=True)
 
-    def _damage(self, strike: Strike, path: Path) -> str | None:
+    def _damage(self, injection: Injection, path: Path) -> str | None:
         raise NotImplementedError
 
 
 class LogTruncate(_Damage):
     name = "log-truncate"
     summary = "SIGKILL, and the end of the log is cut off while the node is down"
-    options: ClassVar[Mapping[str, str]] = {"bytes": str(DEFAULT_CUT_BYTES)}
-    readers: ClassVar[Mapping[str, Callable[[str], object]]] = {"bytes": read_cut_bytes}
+    accepts = (BYTES,)
 
-    def _damage(self, strike: Strike, path: Path) -> str | None:
-        cut = read_cut_bytes(strike.options.get("bytes", str(DEFAULT_CUT_BYTES)))
+    def _damage(self, injection: Injection, path: Path) -> str | None:
+        cut = injection.value(BYTES)
         size, end = path.stat().st_size, end_of_content(path)
         left = max(end - cut, 0)
         if left == end:
@@ -125,7 +130,7 @@ class BitFlip(_Damage):
     name = "bit-flip"
     summary = "SIGKILL, and one bit of the log is flipped while the node is down; the node must notice"
 
-    def _damage(self, strike: Strike, path: Path) -> str | None:
+    def _damage(self, injection: Injection, path: Path) -> str | None:
         size = end_of_content(path)
         if size == 0:
             return None
@@ -133,7 +138,7 @@ class BitFlip(_Damage):
         with path.open("r+b") as file:
             file.seek(place)
             before = file.read(1)
-            after = bytes([before[0] ^ (1 << strike.rng.randrange(8))])
+            after = bytes([before[0] ^ (1 << injection.rng.randrange(8))])
             file.seek(place)
             file.write(after)
             file.flush()
@@ -141,11 +146,11 @@ class BitFlip(_Damage):
         return f"{path.name}: byte {place} of {size} was {before.hex()} and is {after.hex()}"
 
 
-def _since(strike: Strike, member: Member) -> str:
+def _since(injection: Injection, member: Member) -> str:
     """What it made of what the others have."""
-    if strike.choice.cluster is None or len(strike.choice.cluster.members) == 1:
+    if injection.choice.cluster is None or len(injection.choice.cluster.members) == 1:
         return ""
-    if has_caught_up(strike, member, CATCHES_UP_WITHIN_S):
+    if has_caught_up(injection, member, CATCHES_UP_WITHIN_S):
         return " and caught up"
     return f", and had not caught up after {show_s(CATCHES_UP_WITHIN_S)}"
 

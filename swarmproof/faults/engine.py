@@ -13,7 +13,7 @@ from swarmproof.aliases import keep_released_names
 from swarmproof.faults.active import ActiveFault
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.commands import Commands
-from swarmproof.faults.fault import Strike
+from swarmproof.faults.fault import Injection
 from swarmproof.faults.preconditions import check_live
 from swarmproof.faults.probe import Probe
 from swarmproof.faults.schedule import MAX_SCHEDULED, FaultSpec, ScheduledFault, check_spec, refuse_command
@@ -29,11 +29,11 @@ from swarmproof.faults.selection import (
     split_target,
 )
 from swarmproof.faults.triggers import Moment, NotReached
-from swarmproof.network.links import LinkControl
+from swarmproof.network.links import Network
 from swarmproof.records.faults import FaultRecord
 from swarmproof.records.periods import show_s
 from swarmproof.runtime.memory import OUT_OF_MEMORY
-from swarmproof.runtime.process import ChildProcess
+from swarmproof.runtime.node import Node
 from swarmproof.targets.base import Target
 
 LOOK_AGAIN_S = 0.02
@@ -43,7 +43,7 @@ LIVE_WAIT_S = 10.0
 EFFECT_WAIT_S = 50.0
 # A schedule counts from 1; live requests come at any time, and must not take a number that it has given away.
 FIRST_LIVE_ID = MAX_SCHEDULED + 1
-LOAD_IS_OVER = "the load is over: nothing is struck while everything is read back and judged"
+LOAD_IS_OVER = "the load is over: nothing is injected while everything is read back and judged"
 
 
 class FaultRefused(ValueError):
@@ -61,11 +61,11 @@ class FaultEngine:
         write: Callable[[FaultRecord], None],
         say: Callable[[str], None],
         probes: Mapping[str, Probe] | None = None,
-        link_control: LinkControl | None = None,
+        link_control: Network | None = None,
         operations: Callable[[], int] = lambda: 0,
         commands: Commands | None = None,
     ) -> None:
-        """`operations`: how many the load has done so far, for faults that strike after so many."""
+        """`operations`: how many the load has done so far, for faults that are injected after so many."""
         self._targets = targets
         self._seed = seed
         self._write = write
@@ -150,7 +150,7 @@ class FaultEngine:
         """The records of faults that are not healed yet."""
         return [active.record for active in self._unfinished()]
 
-    def explains_death(self, child: ChildProcess) -> bool:
+    def explains_death(self, child: Node) -> bool:
         """Whether a `command` fault accounts for the end of this process."""
         members = [member for target in self._targets for member in target.members if member.process is child]
         return any(active.explains_death(member) for member in members for active in self._unfinished())
@@ -201,7 +201,7 @@ class FaultEngine:
         met: str = "",
         refuse: Callable[[str], str] = lambda target: "",
     ) -> ActiveFault | None:
-        """Choose whom to hit and strike as soon as that is allowed; None when it never was (the record says why).
+        """Choose whom to hit and inject as soon as that is allowed; None when it never was (the record says why).
 
         `refuse(target)` gives a reason not to wait at all, "" for none.
         """
@@ -278,7 +278,7 @@ class FaultEngine:
         return f"{', '.join(waiting_for)} was not back yet" if waiting_for else ""
 
     def _start(self, record: FaultRecord, spec: FaultSpec, choice: Choice, rng: random.Random) -> ActiveFault:
-        strike = Strike(
+        injection = Injection(
             record.id,
             choice,
             dict(spec.options),
@@ -294,7 +294,7 @@ class FaultEngine:
         active = ActiveFault(
             record,
             CATALOGUE[record.kind],
-            strike,
+            injection,
             load_start_ns=self._load_start_ns,
             probe=self._probes.get(choice.cluster.name) if choice.cluster is not None else None,
             write=self._write,

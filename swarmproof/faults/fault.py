@@ -1,19 +1,21 @@
-"""What every kind of fault knows: how to strike, how its effect is observed, how it is healed.
+"""The fault interface: `inject`, `evidence` and `heal`, with the options in `accepts` and capabilities in `requires`.
 
-Most kinds act on each victim by itself (`strike`, `observed`, `heal`); those that act on what is between the victims,
-or on one after the other, override the verbs for the whole choice (`begin`, `evidence`, `end`).
+Everything else has a default. Register a subclass in the entry point group `swarmproof.faults`. One instance serves
+all injections, so state belongs in `Injection.memory`.
 """
 
 import random
 import signal
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, ClassVar, Final
+from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeVar
 
 from swarmproof.aliases import keep_released_names
+from swarmproof.aliases.faults import keep_released_interface
 from swarmproof.disks.disk import Disk
+from swarmproof.faults.options import Option
 from swarmproof.faults.selection import Choice
-from swarmproof.network.links import CLIENTS, PEERS, LinkControl
+from swarmproof.network.links import CLIENTS, PEERS, Network
 from swarmproof.protocols.kv import GET, KvRequest
 from swarmproof.runtime.ports import is_free
 from swarmproof.targets.base import Member, Target
@@ -53,6 +55,7 @@ WITH_FRAMES: Final = ("envelope", "raft", "pysyncobj")
 # Those whose nodes do, each on connections of its own, which the others do not answer.
 WITH_FRAMED_PEERS: Final = ("raft",)
 
+T = TypeVar("T")
 MEMBER_TARGETS: Final = ("leader", "follower", "majority", "all", "node")
 
 
@@ -61,8 +64,8 @@ class NoEffect(Exception):
 
 
 @dataclass
-class Strike:
-    """One fault under way: whom it hits, its options as strings (`{"mode": "TIMEOUT"}`), and what it must remember."""
+class Injection:
+    """One injection of a fault: the chosen nodes, the options as text, and its state."""
 
     owner: int
     choice: Choice
@@ -71,7 +74,7 @@ class Strike:
     links: str | None
     heal_after_s: float | None
     rng: random.Random
-    link_control: LinkControl | None
+    link_control: Network | None
     targets: Sequence[Target]
     target: str = ""
     commands: "Commands | None" = None
@@ -80,7 +83,19 @@ class Strike:
     memory: dict[str, Any] = field(default_factory=dict)
     figures: dict[str, float | None] = field(default_factory=dict)  # those of the record
 
-    def required_links(self) -> LinkControl:
+    @property
+    def members(self) -> Sequence[Member]:
+        """The chosen nodes."""
+        return self.choice.members
+
+    def value(self, option: Option[T]) -> T:
+        """The option's value, or its default. Errors: KeyError if it has neither."""
+        text = self.options.get(option.name, option.default)
+        if text is None:
+            raise KeyError(option.name)
+        return option.read(text)
+
+    def required_links(self) -> Network:
         """Errors: NoEffect without links."""
         if self.link_control is None or not self.link_control.names:
             raise NoEffect(
@@ -94,30 +109,27 @@ class Fault:
     """One kind of fault. Healing is idempotent."""
 
     name: str
-    summary: str
-    heal_word: str  # what healing is called on the command line: `restart 5s`, `for 3s`
+    summary = ""
+    heal_word = "for"  # what healing is called on the command line: `restart 5s`, `for 3s`
     # How long the effect may take to be seen before it counts as not taken effect.
     effect_within_s: float = 2.0
     # Words beside a server's name that can be its target.
     selectors: ClassVar[Sequence[str]] = MEMBER_TARGETS
     # Kinds of target that it can hit; empty: every kind.
     kinds: ClassVar[Sequence[str]] = ()
-    # Option -> an example; which of them must be given.
-    options: ClassVar[Mapping[str, str]] = {}
-    required: ClassVar[Sequence[str]] = ()
-    # Option -> how its value is read. Errors: ValueError with a sentence.
-    readers: ClassVar[Mapping[str, Callable[[str], object]]] = {}
+    # Its options, in plans and in `--fault`.
+    accepts: ClassVar[Sequence[Option[object]]] = ()
     # Whether the victims cannot do their work while it lasts: a leader among them is replaced, and they count as away.
     silences = True
     # Whether there is one outage whose end can be timed. Several in a row have no first acknowledged write.
     has_one_outage = True
-    # Over as soon as it has struck: there is nothing that could last.
+    # Over as soon as it is injected: there is nothing that could last.
     is_instant = False
     # Whether it takes away a node with what that has not replicated: a careless store loses the writes of that moment,
-    # so during a load it strikes while writes are being committed.
+    # so during a load it is injected while writes are being committed.
     is_deadly = False
-    # Whether the time until it is healed counts from the strike, not from when its effect was seen.
-    heals_from_strike = False
+    # Whether the time until it is healed counts from the injection, not from when its effect was seen.
+    heals_from_injection = False
     # Whether its victims go on for a while after the signal. Clients feel it from the signal on.
     is_gradual = False
     # Whether it acts on processes that the supervisor has started.
@@ -129,49 +141,52 @@ class Fault:
     # Whether it acts on the clocks of its victims.
     needs_clock = False
 
+    def __init_subclass__(cls) -> None:
+        keep_released_interface(cls)
+
     def await_moment(self, victims: Sequence[Member]) -> str | None:
-        """Wait for the moment to strike; what to say when it did not come. Most kinds strike at once."""
+        """Wait for the moment to inject it; what to say when it did not come. Most kinds are injected at once."""
         return None
 
     def widen(self, choice: Choice, rng: random.Random) -> Choice:
         """The choice with those who are hit, too. Errors: NotNow."""
         return choice
 
-    def begin(self, strike: Strike) -> None:
+    def inject(self, injection: Injection) -> None:
         """Begin, without waiting for the effect. Errors: NoEffect, TargetError."""
         in_vain: list[str] = []
-        for member in strike.choice.members:
+        for member in injection.choice.members:
             try:
-                self.strike(member)
+                self.inject_one(member)
             except NoEffect as error:  # the others are to be hit all the same
                 in_vain.append(str(error))
         if in_vain:
             raise NoEffect("; ".join(in_vain))
 
-    def evidence(self, strike: Strike) -> Sequence[str | None]:
+    def evidence(self, injection: Injection) -> Sequence[str | None]:
         """What is seen of the effect, one text for each part of it; None where nothing is seen yet."""
-        return [self.observed(member) for member in strike.choice.members]
+        return [self.observed(member) for member in injection.choice.members]
 
-    def unseen(self, strike: Strike, seen: Sequence[str | None]) -> str:
+    def unseen(self, injection: Injection, seen: Sequence[str | None]) -> str:
         """On what no effect was seen, for a sentence."""
-        names = [member.name for member in strike.choice.members]
+        names = [member.name for member in injection.choice.members]
         if len(seen) == len(names):
             names = [name for name, text in zip(names, seen, strict=True) if not text]
         return ", ".join(names)
 
-    def why_unseen(self, strike: Strike) -> str:
+    def why_unseen(self, injection: Injection) -> str:
         """Why no effect was seen, where that is known."""
         return ""
 
-    def window_s(self, strike: Strike) -> float:
+    def window_s(self, injection: Injection) -> float:
         """How long the effect of this one may take to be seen."""
         return self.effect_within_s
 
-    def end(self, strike: Strike) -> str:
+    def end(self, injection: Injection) -> str:
         """End what is not a matter of one victim; what is to be added to what was observed. Errors: TargetError."""
         return ""
 
-    def heal_one(self, strike: Strike, member: Member) -> None:
+    def heal_one(self, injection: Injection, member: Member) -> None:
         """End it for this victim and wait until it answers. Errors: TargetError."""
         self.heal(member)
 
@@ -187,12 +202,12 @@ class Fault:
         """How the disk must forget names on which it finds the data of such a target; None: any disk will do."""
         return None
 
-    def silences_in(self, strike: Strike) -> bool:
+    def silences_in(self, injection: Injection) -> bool:
         return self.silences
 
     # For the kinds that act on each victim by itself.
 
-    def strike(self, victim: Member) -> None:
+    def inject_one(self, victim: Member) -> None:
         """Begin, without waiting for the effect. Errors: NoEffect."""
         raise NotImplementedError
 
@@ -211,9 +226,9 @@ def disk_of(victim: Member) -> Disk:
     return victim.disk
 
 
-def has_caught_up(strike: Strike, victim: Member, within_s: float) -> bool:
+def has_caught_up(injection: Injection, victim: Member, within_s: float) -> bool:
     """Whether it takes clients, and has what the leader of its cluster has: some answer, and store nothing more."""
-    cluster = strike.choice.cluster
+    cluster = injection.choice.cluster
     if cluster is None or not isinstance(victim, ClusterMember):
         return True
     if victim.name in cluster.wait_until_all_answer(within_s, skip_the_dead=True) or is_free(victim.port):
@@ -240,7 +255,7 @@ def signal_to(victim: Member, number: signal.Signals, *, ends_it: bool = False) 
 
 
 def not_running(victim: Member) -> str:
-    return f"{victim.name} did not run: it {victim.process.describe_end()} before the fault struck"
+    return f"{victim.name} did not run: it {victim.process.describe_end()} before the fault was injected"
 
 
 def names_of(members: Sequence[Member]) -> str:
@@ -248,4 +263,5 @@ def names_of(members: Sequence[Member]) -> str:
     return " and ".join(member.name for member in members)
 
 
+keep_released_interface(Fault)
 keep_released_names(__name__)

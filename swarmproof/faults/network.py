@@ -8,6 +8,7 @@ import time
 from collections.abc import Mapping, Sequence
 from typing import ClassVar
 
+from swarmproof.aliases import keep_released_names
 from swarmproof.faults.cuts import count_links, silencing, what_is_lost
 from swarmproof.faults.fault import (
     CLIENT_LINKS,
@@ -15,8 +16,8 @@ from swarmproof.faults.fault import (
     WITH_FRAMED_PEERS,
     WITH_PEER_LINKS,
     Fault,
+    Injection,
     NoEffect,
-    Strike,
     default_links,
     names_of,
 )
@@ -31,15 +32,14 @@ RARE_WITHIN_S = 10.0
 
 
 class _LinkFault(Fault):
-    """Shared: toxics on links from `begin` to `end`, and counters as evidence."""
+    """Shared: toxics on links from `inject` to `end`, and counters as evidence."""
 
-    heal_word = "for"
     needs_links = PEER_LINKS
     effect_within_s = 3.0  # a heartbeat passes every 50 ms; a loaded machine takes its time
 
-    def end(self, strike: Strike) -> str:
-        if strike.link_control is not None:
-            strike.link_control.withdraw(strike.owner)
+    def end(self, injection: Injection) -> str:
+        if injection.link_control is not None:
+            injection.link_control.withdraw(injection.owner)
         return ""
 
     def heal(self, victim: Member) -> None:
@@ -48,20 +48,20 @@ class _LinkFault(Fault):
     def healed(self, members: Sequence[Member]) -> str:
         return f"the links of {names_of(members)} are as before"
 
-    def _apply(self, strike: Strike, toxics: Mapping[str, Sequence[str]]) -> None:
+    def _apply(self, injection: Injection, toxics: Mapping[str, Sequence[str]]) -> None:
         names = list(toxics)
-        link_control = strike.required_links()
+        link_control = injection.required_links()
         missing = [name for name in names if name not in link_control.names]
         if missing or not names:
             raise NoEffect(
                 f"there is no link {missing[0] if missing else ''} to act on; start the target with links "
                 "(`links = true` in [[target]], or `swarmproof up --links`)"
             )
-        strike.memory["names"] = names
-        strike.memory["toxics"] = toxics
+        injection.memory["names"] = names
+        injection.memory["toxics"] = toxics
         # Before the counters are read: what is carried between the reading and the cut would count against it.
-        link_control.apply(strike.owner, toxics)
-        strike.memory["before"] = link_control.counters()
+        link_control.apply(injection.owner, toxics)
+        injection.memory["before"] = link_control.counters()
 
 
 class _Cut(_LinkFault):
@@ -69,15 +69,15 @@ class _Cut(_LinkFault):
 
     kinds: ClassVar[Sequence[str]] = WITH_PEER_LINKS
 
-    def begin(self, strike: Strike) -> None:
-        self._apply(strike, silencing(self._silenced(strike), strike.required_links().names))
+    def inject(self, injection: Injection) -> None:
+        self._apply(injection, silencing(self._silenced(injection), injection.required_links().names))
 
-    def evidence(self, strike: Strike) -> Sequence[str | None]:
-        before: Mapping[str, Counters] = strike.memory["before"]
-        seen = what_is_lost(strike.memory["toxics"], before, strike.required_links())
-        return [f"{seen[0]} ({strike.memory['words']}): {seen[1]}" if seen else None]
+    def evidence(self, injection: Injection) -> Sequence[str | None]:
+        before: Mapping[str, Counters] = injection.memory["before"]
+        seen = what_is_lost(injection.memory["toxics"], before, injection.required_links())
+        return [f"{seen[0]} ({injection.memory['words']}): {seen[1]}" if seen else None]
 
-    def _silenced(self, strike: Strike) -> list[tuple[str, str]]:
+    def _silenced(self, injection: Injection) -> list[tuple[str, str]]:
         raise NotImplementedError
 
 
@@ -86,17 +86,17 @@ class Partition(_Cut):
     summary = "the victims and the other nodes do not hear each other; halves and bridge split the cluster"
     selectors: ClassVar[Sequence[str]] = ("leader", "follower", "node", "halves", "bridge")
 
-    def _silenced(self, strike: Strike) -> list[tuple[str, str]]:
-        members, everybody = _sides(strike)
-        if strike.choice.why.startswith("bridge"):
+    def _silenced(self, injection: Injection) -> list[tuple[str, str]]:
+        members, everybody = _sides(injection)
+        if injection.choice.why.startswith("bridge"):
             (bridge,) = members
             others = [name for name in everybody if name != bridge]
-            strike.rng.shuffle(others)
+            injection.rng.shuffle(others)
             left, right = others[: len(others) // 2], others[len(others) // 2 :]
-            strike.memory["words"] = f"{', '.join(left)} | {', '.join(right)}; {bridge} hears both"
+            injection.memory["words"] = f"{', '.join(left)} | {', '.join(right)}; {bridge} hears both"
         else:
             left, right = members, [name for name in everybody if name not in members]
-            strike.memory["words"] = f"{', '.join(left)} | {', '.join(right)}"
+            injection.memory["words"] = f"{', '.join(left)} | {', '.join(right)}"
             right = [*right, OTHERS]
         return [pair for a in left for b in right for pair in ((a, b), (b, a))]
 
@@ -106,9 +106,9 @@ class PartitionOut(_Cut):
     summary = "one-way: nobody hears the victim, which still hears the others"
     selectors: ClassVar[Sequence[str]] = ("leader", "follower", "node")
 
-    def _silenced(self, strike: Strike) -> list[tuple[str, str]]:
-        (victim,), everybody = _sides(strike)
-        strike.memory["words"] = f"from {victim}"
+    def _silenced(self, injection: Injection) -> list[tuple[str, str]]:
+        (victim,), everybody = _sides(injection)
+        injection.memory["words"] = f"from {victim}"
         return [(victim, other) for other in (*everybody, OTHERS) if other != victim]
 
 
@@ -117,9 +117,9 @@ class PartitionIn(_Cut):
     summary = "one-way: the victim hears nobody, the others still hear it"
     selectors: ClassVar[Sequence[str]] = ("leader", "follower", "node")
 
-    def _silenced(self, strike: Strike) -> list[tuple[str, str]]:
-        (victim,), everybody = _sides(strike)
-        strike.memory["words"] = f"to {victim}"
+    def _silenced(self, injection: Injection) -> list[tuple[str, str]]:
+        (victim,), everybody = _sides(injection)
+        injection.memory["words"] = f"to {victim}"
         return [(other, victim) for other in (*everybody, OTHERS) if other != victim]
 
 
@@ -127,30 +127,32 @@ class Toxics(_LinkFault):
     name = "link"
     summary = "toxics on the links of the victims: latency, jitter, bandwidth, drop, stall, reset, corrupt ..."
     selectors: ClassVar[Sequence[str]] = ("leader", "follower", "node", "all")
-    heals_from_strike = True  # its effect may take a while to be seen; it does not last longer for that
+    heals_from_injection = True  # its effect may take a while to be seen; it does not last longer for that
 
-    def begin(self, strike: Strike) -> None:
-        link_control = strike.required_links()
-        where = links_of(strike)
+    def inject(self, injection: Injection) -> None:
+        link_control = injection.required_links()
+        where = links_of(injection)
         names = [
             name
             for name in sorted(link_control.names)
-            for member in strike.choice.members
+            for member in injection.choice.members
             if _belongs(name, member.name, where)
         ]
-        texts = [_with_direction(text, self._default_direction(strike)) for text in strike.toxics]
-        strike.memory["asked"] = _acting(dict(zip(strike.toxics, map(parse_toxic, texts), strict=True)))
+        texts = [_with_direction(text, self._default_direction(injection)) for text in injection.toxics]
+        injection.memory["asked"] = _acting(dict(zip(injection.toxics, map(parse_toxic, texts), strict=True)))
         unframed = [name for name in names if name not in link_control.framed]
         if unframed and needs_frames(toxic for text in texts for toxic in parse_toxic(text)):
-            raise NoEffect(f"{', '.join(strike.toxics)}: the link {unframed[0]} does not carry length-prefixed frames")
-        self._apply(strike, dict.fromkeys(sorted(set(names)), texts))
+            raise NoEffect(
+                f"{', '.join(injection.toxics)}: the link {unframed[0]} does not carry length-prefixed frames"
+            )
+        self._apply(injection, dict.fromkeys(sorted(set(names)), texts))
 
-    def evidence(self, strike: Strike) -> Sequence[str | None]:
-        """One text for each toxic that has really done something since the strike."""
-        names: list[str] = strike.memory["names"]
-        before: Mapping[str, Counters] = strike.memory["before"]
-        asked: Mapping[str, Sequence[Toxic]] = strike.memory["asked"]
-        now = strike.required_links().counters()
+    def evidence(self, injection: Injection) -> Sequence[str | None]:
+        """One text for each toxic that has really done something since the injection."""
+        names: list[str] = injection.memory["names"]
+        before: Mapping[str, Counters] = injection.memory["before"]
+        asked: Mapping[str, Sequence[Toxic]] = injection.memory["asked"]
+        now = injection.required_links().counters()
         seen: dict[str, str | None] = {}
         for text, toxics in asked.items():
             hits = {name: sum(_hits(toxic, before[name], now[name]) for toxic in toxics) for name in names}
@@ -159,66 +161,66 @@ class Toxics(_LinkFault):
             seen[text] = f"{text} acted {times} on {touched} of {count_links(names)}" if touched else None
         silent = [toxic for toxics in asked.values() for toxic in toxics if is_silent(toxic)]
         if silent:
-            words = self._silence(strike, now, sorted({toxic.direction for toxic in silent}))
+            words = self._silence(injection, now, sorted({toxic.direction for toxic in silent}))
             for text, toxics in asked.items():
                 if any(map(is_silent, toxics)):
                     seen[text] = seen[text] and words and f"{text}: {words}"
-        strike.memory["unseen"] = [text for text, said in seen.items() if said is None]
+        injection.memory["unseen"] = [text for text, said in seen.items() if said is None]
         return list(seen.values())
 
-    def end(self, strike: Strike) -> str:
+    def end(self, injection: Injection) -> str:
         """How often they acted in all: the effect is seen as soon as there is any."""
-        asked: Mapping[str, Sequence[Toxic]] = strike.memory.get("asked", {})
+        asked: Mapping[str, Sequence[Toxic]] = injection.memory.get("asked", {})
         try:
-            now = strike.required_links().counters() if "before" in strike.memory else {}
+            now = injection.required_links().counters() if "before" in injection.memory else {}
         except (NoEffect, TargetError):
             now = {}
-        super().end(strike)
-        before: Mapping[str, Counters] = strike.memory.get("before", {})
+        super().end(injection)
+        before: Mapping[str, Counters] = injection.memory.get("before", {})
         counted = {
-            text: sum(_hits(toxic, before[name], now[name]) for toxic in toxics for name in strike.memory["names"])
+            text: sum(_hits(toxic, before[name], now[name]) for toxic in toxics for name in injection.memory["names"])
             for text, toxics in asked.items()
             if now and not any(map(is_silent, toxics))
         }
         told = ", ".join(f"{text} {count} times" for text, count in counted.items() if count > 1)
         return f"; in all {told}" if told else ""
 
-    def unseen(self, strike: Strike, seen: Sequence[str | None]) -> str:
-        return f"{names_of(strike.choice.members)} ({', '.join(strike.memory.get('unseen', strike.toxics))})"
+    def unseen(self, injection: Injection, seen: Sequence[str | None]) -> str:
+        return f"{names_of(injection.choice.members)} ({', '.join(injection.memory.get('unseen', injection.toxics))})"
 
-    def why_unseen(self, strike: Strike) -> str:
-        now = strike.required_links().counters()
-        if any(now[name]["accepted"] for name in strike.memory["names"]):
+    def why_unseen(self, injection: Injection) -> str:
+        now = injection.required_links().counters()
+        if any(now[name]["accepted"] for name in injection.memory["names"]):
             return ""
         return "no connection has used its link; a client that connects to the target's own port bypasses it"
 
-    def window_s(self, strike: Strike) -> float:
-        toxics = [toxic for text in strike.toxics for toxic in parse_toxic(text)]
+    def window_s(self, injection: Injection) -> float:
+        toxics = [toxic for text in injection.toxics for toxic in parse_toxic(text)]
         later_s = max((toxic.delay_s for toxic in toxics if toxic.kind == "reset"), default=0.0)
         rare = any(toxic.share < 1 or toxic.kind == "limit_data" for toxic in toxics)
-        return max((RARE_WITHIN_S if rare else self.effect_within_s) + later_s, strike.heal_after_s or 0.0)
+        return max((RARE_WITHIN_S if rare else self.effect_within_s) + later_s, injection.heal_after_s or 0.0)
 
-    def silences_in(self, strike: Strike) -> bool:
-        toxics = [toxic for text in strike.toxics for toxic in parse_toxic(text)]
-        return links_of(strike) == PEER_LINKS and any(map(is_silent, toxics))
+    def silences_in(self, injection: Injection) -> bool:
+        toxics = [toxic for text in injection.toxics for toxic in parse_toxic(text)]
+        return links_of(injection) == PEER_LINKS and any(map(is_silent, toxics))
 
     @staticmethod
-    def _default_direction(strike: Strike) -> str:
+    def _default_direction(injection: Injection) -> str:
         """Where a toxic acts that does not say so: on what nodes tell each other, and on what clients are answered."""
-        if links_of(strike) != PEER_LINKS:
+        if links_of(injection) != PEER_LINKS:
             return "down"
-        cluster = strike.choice.cluster
+        cluster = injection.choice.cluster
         return "up" if cluster is not None and cluster.kind in WITH_FRAMED_PEERS else "both"
 
     @staticmethod
-    def _silence(strike: Strike, now: Mapping[str, Counters], directions: Sequence[str]) -> str | None:
+    def _silence(injection: Injection, now: Mapping[str, Counters], directions: Sequence[str]) -> str | None:
         """Nothing is carried for a while: on links between nodes a heartbeat passes every 50 ms."""
-        names: list[str] = strike.memory["names"]
+        names: list[str] = injection.memory["names"]
         carried = [now[name][f"{direction}_bytes"] for name in names for direction in directions]
-        if strike.memory.get("carried") != carried:
-            strike.memory["carried"], strike.memory["silent_since"] = carried, time.monotonic()
+        if injection.memory.get("carried") != carried:
+            injection.memory["carried"], injection.memory["silent_since"] = carried, time.monotonic()
             return None
-        if time.monotonic() - strike.memory["silent_since"] < SILENT_FOR_S:
+        if time.monotonic() - injection.memory["silent_since"] < SILENT_FOR_S:
             return None
         return f"{count_links(names)} carried nothing for {SILENT_FOR_S:g} s"
 
@@ -231,36 +233,38 @@ class Disconnect(_LinkFault):
     silences = False
     is_instant = True
 
-    def begin(self, strike: Strike) -> None:
-        link_control = strike.required_links()
-        names = [link_name(CLIENTS, member.name) for member in strike.choice.members]
+    def inject(self, injection: Injection) -> None:
+        link_control = injection.required_links()
+        names = [link_name(CLIENTS, member.name) for member in injection.choice.members]
         missing = [name for name in names if name not in link_control.names]
         if missing:
             raise NoEffect(f"there is no link {missing[0]}; start the target with `links = true` in [[target]]")
-        strike.memory["reset"] = link_control.reset_connections(names)
+        injection.memory["reset"] = link_control.reset_connections(names)
 
-    def evidence(self, strike: Strike) -> Sequence[str | None]:
-        count = strike.memory["reset"]
+    def evidence(self, injection: Injection) -> Sequence[str | None]:
+        count = injection.memory["reset"]
         return [f"{count} connections were reset" if count else None]
 
-    def end(self, strike: Strike) -> str:
+    def end(self, injection: Injection) -> str:
         return ""
 
     def healed(self, members: Sequence[Member]) -> str:
         return ""
 
 
-def links_of(strike: Strike) -> str:
+def links_of(injection: Injection) -> str:
     """Peers or clients: as asked for, or what the victims have."""
-    cluster = strike.choice.cluster
-    return strike.links or (default_links(cluster.kind, len(cluster.members)) if cluster is not None else CLIENT_LINKS)
+    cluster = injection.choice.cluster
+    return injection.links or (
+        default_links(cluster.kind, len(cluster.members)) if cluster is not None else CLIENT_LINKS
+    )
 
 
-def _sides(strike: Strike) -> tuple[list[str], list[str]]:
-    cluster = strike.choice.cluster
+def _sides(injection: Injection) -> tuple[list[str], list[str]]:
+    cluster = injection.choice.cluster
     if cluster is None:
         raise NoEffect("a partition needs a cluster")
-    return [member.name for member in strike.choice.members], [member.name for member in cluster.members]
+    return [member.name for member in injection.choice.members], [member.name for member in cluster.members]
 
 
 def _belongs(link: str, member: str, where: str) -> bool:
@@ -305,3 +309,6 @@ def _hits(toxic: Toxic, before: Counters, now: Counters) -> int:
     """How often it has acted since; of a stall, in how many connections something is held back at the moment."""
     name = hits_of(toxic.direction, toxic.kind)
     return now.get(name, 0) - (before.get(name, 0) if toxic.kind != "stall" else 0)
+
+
+keep_released_names(__name__)

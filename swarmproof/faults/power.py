@@ -7,12 +7,15 @@ starts again on what is left. With several victims it is one moment for all.
 
 import signal
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import ClassVar, Final
 
+from pydantic import TypeAdapter
+
 from swarmproof.disks.disk import Disk, Lost
-from swarmproof.faults.fault import WITH_DATA, NoEffect, Strike, disk_of, names_of, not_running
+from swarmproof.faults.fault import WITH_DATA, Injection, NoEffect, disk_of, names_of, not_running
+from swarmproof.faults.options import Option
 from swarmproof.faults.processes import EndsTheProcess
 from swarmproof.records.periods import show_s
 from swarmproof.runtime.process import KILL_WITHIN_S
@@ -28,14 +31,14 @@ LIMITS: Final = (
     "durability through sync() or syncfs(): the power fault cannot see these calls and discards what they synced",
     "the range of an msync() or of an O_DIRECT|O_DSYNC write: the power fault keeps the whole file",
 )
-_WORDS: Final[Mapping[str, bool]] = {"yes": True, "true": True, "no": False, "false": False}
 
 
 def read_yes(text: str) -> bool:
     """Errors: ValueError."""
-    if text.lower() not in _WORDS:
-        raise ValueError(f"{text!r} is neither yes nor no")
-    return _WORDS[text.lower()]
+    try:
+        return TypeAdapter(bool).validate_python(text)
+    except ValueError:
+        raise ValueError(f"{text!r} is neither yes nor no") from None
 
 
 def read_names(text: str) -> Names:
@@ -47,19 +50,30 @@ def read_names(text: str) -> Names:
     raise ValueError(f"{text!r} is neither {JOURNAL} nor {STRICT}")
 
 
+TORN: Final = Option(
+    "torn", read_yes, example="yes", default="no", types=(bool, int), help="Parts of the unsynced writes survive."
+)
+NAMES: Final = Option(
+    "names",
+    read_names,
+    example=STRICT,
+    default=JOURNAL,
+    help="With `strict`, new files and renames are lost unless their directory was synced.",
+)
+
+
 class Power(EndsTheProcess):
     name = POWER
     summary = "the power fails: the processes are gone, and with them what they had not synced to the disk"
     kinds: ClassVar[Sequence[str]] = WITH_DATA
     needs_data = True
-    options: ClassVar[Mapping[str, str]] = {"torn": "yes", "names": STRICT}
-    readers: ClassVar[Mapping[str, Callable[[str], object]]] = {"torn": read_yes, "names": read_names}
+    accepts = (TORN, NAMES)
 
     def disk_for(self, kind: str, options: Mapping[str, str]) -> Names:
         return read_names(options.get("names", JOURNAL))
 
-    def begin(self, strike: Strike) -> None:
-        members = strike.choice.members
+    def inject(self, injection: Injection) -> None:
+        members = injection.choice.members
         disks = [disk_of(member) for member in members]
         before = [disk.counts().slowed for disk in disks]  # another fault may have slowed some, too
         for disk in disks:
@@ -69,8 +83,8 @@ class Power(EndsTheProcess):
         for member in members:
             if not member.process.wait_for_exit(KILL_WITHIN_S):
                 raise NoEffect(f"{member.name} did not end")
-        torn = read_yes(strike.options.get("torn", "no"))
-        seeds = [strike.rng.randrange(1 << 31) for _ in disks]
+        torn = injection.value(TORN)
+        seeds = [injection.rng.randrange(1 << 31) for _ in disks]
         with ThreadPoolExecutor(len(disks)) as pool:
             lost = list(pool.map(Disk.cut, disks, seeds, [torn] * len(disks)))
         if dead:
@@ -78,10 +92,10 @@ class Power(EndsTheProcess):
         if not any(lost):
             raise NoEffect(f"all that {names_of(members)} had written was synced: there was nothing to lose")
         for member, one in zip(members, lost, strict=True):
-            strike.memory[member.name] = f"{member.name} lost {told(one)}"
+            injection.memory[member.name] = f"{member.name} lost {told(one)}"
 
-    def evidence(self, strike: Strike) -> Sequence[str | None]:
-        return [strike.memory.get(member.name) for member in strike.choice.members]
+    def evidence(self, injection: Injection) -> Sequence[str | None]:
+        return [injection.memory.get(member.name) for member in injection.choice.members]
 
 
 def await_syncs(disks: Sequence[Disk], before: Sequence[int]) -> None:

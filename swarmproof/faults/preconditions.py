@@ -1,4 +1,4 @@
-"""Whether a fault can be done to what it is aimed at: known before anything is struck, for plans and live requests.
+"""Whether a fault can be done to what it is aimed at: known before anything is injected, for plans and live requests.
 
 A fault that was recorded and could never be done would make the verdict unknown.
 """
@@ -18,7 +18,7 @@ from swarmproof.faults.fault import (
 )
 from swarmproof.faults.schedule import FaultMistake, FaultSpec
 from swarmproof.faults.selection import hit_by, split_target
-from swarmproof.network.links import CLIENTS, LinkControl
+from swarmproof.network.links import CLIENTS, Network
 from swarmproof.network.proxy.toxics import merge_toxics, needs_frames
 from swarmproof.targets.base import Target
 from swarmproof.targets.clocks import why_out_of_reach
@@ -107,7 +107,7 @@ def check_fit(spec: FaultSpec, victims: Sequence[Victim], cluster: Victim | None
         )
 
 
-def check_live(spec: FaultSpec, targets: Sequence[Target], link_control: LinkControl | None) -> None:
+def check_live(spec: FaultSpec, targets: Sequence[Target], link_control: Network | None) -> None:
     """Whether the fault can be done to targets that run, with the links that they have. Errors: FaultMistake."""
     hit = hit_by(spec.target, targets)
     clusters = [target for target in (*hit, *targets) if isinstance(target, ClusterTarget)]
@@ -117,7 +117,7 @@ def check_live(spec: FaultSpec, targets: Sequence[Target], link_control: LinkCon
     ]
     check_fit(spec, victims, Victim(clusters[0].kind, len(clusters[0].members)) if clusters else None)
     if spec.is_conditional or spec.every_s is not None:
-        raise FaultMistake(f"{spec.describe()}: a fault that is asked for now strikes now; leave its moment out")
+        raise FaultMistake(f"{spec.describe()}: a live fault is injected immediately; omit its schedule")
     for target, victim in zip(hit, victims, strict=True):
         _check_disks(spec, target, needed_disk(spec, victim))
         if CATALOGUE[spec.kind].needs_clock and any(member.clock is None for member in target.members):

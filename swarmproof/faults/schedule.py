@@ -1,4 +1,4 @@
-"""When faults strike: a plan's [[fault]] tables and `--fault "kill leader @10s restart 5s"`, as a list of due times.
+"""When faults are injected: a plan's [[fault]] tables and `--fault "kill leader @10s restart 5s"`, as due times.
 
 The seed decides everything that is random; the same seed, faults and run time give the same schedule.
 """
@@ -12,13 +12,15 @@ from typing import NamedTuple
 from swarmproof.faults.catalogue import CATALOGUE, TARGET_FORMS
 from swarmproof.faults.commands import COMMAND
 from swarmproof.faults.fault import CLIENT_LINKS, PEER_LINKS
+from swarmproof.faults.options import Option
 from swarmproof.faults.selection import CLUSTER_SELECTORS, normal_target, split_target
 from swarmproof.network.proxy.toxics import TOXICS, ToxicMistake, merge_toxics
 from swarmproof.records.periods import parse_duration_s, parse_period_s, show_s
+from swarmproof.registry import PluginError
 
 # A period of 1 ms over a day is a mistake, not a plan.
 MAX_SCHEDULED = 10_000
-# A repeated fault is not begun so late: the load could be over before it strikes, and nothing would be seen of it.
+# A repeated fault is not begun so late: the load could be over before it is injected, and nothing would be seen of it.
 END_ROOM_S = 2.0
 EXAMPLE = '"kill leader @10s restart 5s" or "pause follower every 20s ± 2s for 3s"'
 _AFTER_OPERATIONS = re.compile(r"\bafter\s+([\d_,]+)\s+operations?\b", re.IGNORECASE)
@@ -89,7 +91,7 @@ class FaultSpec:
 
 
 class ScheduledFault(NamedTuple):
-    """One strike: number, seconds after the start of the load, and what."""
+    """One injection: number, seconds after the start of the load, and what."""
 
     id: int
     due_s: float
@@ -100,6 +102,10 @@ def check_kind(kind: str) -> str:
     """Errors: FaultMistake that lists the catalogue."""
     if kind not in CATALOGUE:
         raise FaultMistake(f"there is no fault {kind!r}; there are: {', '.join(CATALOGUE)}")
+    try:
+        CATALOGUE[kind]
+    except PluginError as error:
+        raise FaultMistake(str(error)) from error
     return kind
 
 
@@ -176,7 +182,7 @@ def fault_spec(
             "(after 5000 operations) or `in_flight` (when 10 in flight)"
         )
     if after_operations is not None and (period is not None or in_flight is not None):
-        raise FaultMistake(f"{kind} {target} strikes once after its operations; leave `every` and `in_flight` out")
+        raise FaultMistake(f"{kind} {target} is injected once after its operations; leave `every` and `in_flight` out")
     if count is not None and count < 1:
         raise FaultMistake(f"count = {count} of {kind} {target} must be at least 1")
     if count is not None and period is None and count > 1:
@@ -218,24 +224,31 @@ def check_spec(spec: FaultSpec) -> None:
             raise FaultMistake(f"link {spec.target}: {error}") from error
     if spec.links is not None and (spec.kind != "link" or spec.links not in (PEER_LINKS, CLIENT_LINKS)):
         raise FaultMistake(f"links = {spec.links!r} of {spec.kind}: only the fault `link` has links, peers or clients")
-    allowed = ", ".join(f"{name}={example}" for name, example in fault.options.items()) or "none"
     for name, value in spec.options:
-        if name not in fault.options:
-            raise FaultMistake(f"{spec.kind} has no option {name!r}; its options are: {allowed}")
+        option = option_of(spec.kind, name)
         try:
-            fault.readers[name](value)
+            option.read(value)
         except ValueError as error:
             raise FaultMistake(
-                f"{name} = {value!r} of {spec.kind} {spec.target}: {error}; an example: {name}={fault.options[name]}"
+                f"{name} = {value!r} of {spec.kind} {spec.target}: {error}; for example: {name}={option.example}"
             ) from error
-    for name in fault.required:
-        if name not in dict(spec.options):
-            raise FaultMistake(f"{spec.kind} needs {name}, such as {name}={fault.options[name]}")
+    for option in fault.accepts:
+        if option.required and option.name not in dict(spec.options):
+            raise FaultMistake(f"{spec.kind} needs {option.name}, such as {option.name}={option.example}")
+
+
+def option_of(kind: str, name: str) -> Option[object]:
+    """Errors: FaultMistake that lists the options of this kind."""
+    options = {option.name: option for option in CATALOGUE[kind].accepts}
+    if name not in options:
+        allowed = ", ".join(f"{option.name}={option.example}" for option in options.values()) or "none"
+        raise FaultMistake(f"{kind} has no option {name!r}; its options are: {allowed}")
+    return options[name]
 
 
 def build_schedule(specs: Sequence[FaultSpec], seed: int, run_time_s: float | None) -> list[ScheduledFault]:
-    """All strikes up to `run_time_s` (None: no end, and `every` needs `count`) by time. Errors: FaultMistake."""
-    strikes: list[tuple[float, int, FaultSpec]] = []
+    """All injections up to `run_time_s` (None: no end, and `every` needs `count`) by time. Errors: FaultMistake."""
+    injections: list[tuple[float, int, FaultSpec]] = []
     for position, spec in enumerate(specs):
         # Its own generator: adding a fault to a plan does not move the others.
         rng = random.Random(f"{seed}/{position}/{spec.kind}/{spec.target}")
@@ -243,11 +256,11 @@ def build_schedule(specs: Sequence[FaultSpec], seed: int, run_time_s: float | No
             raise FaultMistake(
                 f"`{spec.describe()}` never ends without a run time; give it a `count` or the run a time"
             )
-        strikes += [(due_s, position, spec) for due_s in _due_times(spec, rng, run_time_s)]
-        if len(strikes) > MAX_SCHEDULED:
-            raise FaultMistake(f"`{spec.describe()}` would strike more than {MAX_SCHEDULED} times")
-    strikes.sort(key=lambda strike: strike[:2])
-    return [ScheduledFault(number, due_s, spec) for number, (due_s, _, spec) in enumerate(strikes, start=1)]
+        injections += [(due_s, position, spec) for due_s in _due_times(spec, rng, run_time_s)]
+        if len(injections) > MAX_SCHEDULED:
+            raise FaultMistake(f"`{spec.describe()}` would be injected more than {MAX_SCHEDULED} times")
+    injections.sort(key=lambda injection: injection[:2])
+    return [ScheduledFault(number, due_s, spec) for number, (due_s, _, spec) in enumerate(injections, start=1)]
 
 
 def _due_times(spec: FaultSpec, rng: random.Random, run_time_s: float | None) -> list[float]:
@@ -256,7 +269,7 @@ def _due_times(spec: FaultSpec, rng: random.Random, run_time_s: float | None) ->
     first_s = spec.at_s if spec.at_s is not None else spec.every_s
     times: list[float] = []
     while spec.count is None or len(times) < spec.count:
-        # The grid does not drift: jitter moves one strike, not those after it.
+        # The grid does not drift: jitter moves one injection, not those after it.
         due_s = first_s + len(times) * spec.every_s
         due_s = max(due_s + rng.uniform(-spec.jitter_s, spec.jitter_s), 0.0)
         if run_time_s is not None and spec.count is None and due_s > run_time_s - END_ROOM_S:

@@ -8,7 +8,8 @@ import time
 from collections.abc import Sequence
 from typing import ClassVar
 
-from swarmproof.faults.fault import CLUSTER_KINDS, Fault, NoEffect, Strike, signal_to
+from swarmproof.aliases import keep_released_names
+from swarmproof.faults.fault import CLUSTER_KINDS, Fault, Injection, NoEffect, signal_to
 from swarmproof.faults.selection import Choice, NotNow
 from swarmproof.runtime.process import KILL_WITHIN_S, State
 from swarmproof.targets.base import Member
@@ -39,28 +40,28 @@ class RollingKill(Fault):
     selectors: ClassVar[Sequence[str]] = ("all",)
     has_one_outage = False
 
-    def begin(self, strike: Strike) -> None:
-        _kill(strike.choice.members[0])
+    def inject(self, injection: Injection) -> None:
+        _kill(injection.choice.members[0])
 
-    def evidence(self, strike: Strike) -> Sequence[str | None]:
-        return [_is_gone(strike.choice.members[0])]
+    def evidence(self, injection: Injection) -> Sequence[str | None]:
+        return [_is_gone(injection.choice.members[0])]
 
-    def end(self, strike: Strike) -> str:
+    def end(self, injection: Injection) -> str:
         """The first is down already; it comes back, and then the others go the same way."""
-        members = strike.choice.members
+        members = injection.choice.members
         done: list[str] = []
         for member in members:
-            if strike.is_abandoned():
+            if injection.is_abandoned():
                 return f"; {len(done)} of {len(members)} were killed in turn"
             if member is not members[0]:
                 _kill(member)
                 if not member.process.wait_for_exit(KILL_WITHIN_S):
                     raise NoEffect(f"{member.name} did not end")
-                strike.wait(strike.heal_after_s if strike.heal_after_s is not None else DEFAULT_DOWN_S)
-                if strike.is_abandoned():
+                injection.wait(injection.heal_after_s if injection.heal_after_s is not None else DEFAULT_DOWN_S)
+                if injection.is_abandoned():
                     continue
             self.heal(member)
-            wait_until_back(strike.choice.cluster, member, strike)
+            wait_until_back(injection.choice.cluster, member, injection)
             done.append(member.name)
         return f"; {', '.join(done)} were killed and came back in turn"
 
@@ -88,26 +89,26 @@ class KillDuringElection(Fault):
         second = rng.choice(others)
         return Choice([leader, second], f"{choice.why}; {second.name} drawn from the followers", choice.cluster)
 
-    def begin(self, strike: Strike) -> None:
-        leader, second = strike.choice.members
+    def inject(self, injection: Injection) -> None:
+        leader, second = injection.choice.members
         _kill(leader)
-        threading.Thread(target=self._kill_second, args=(strike, second), daemon=True).start()
+        threading.Thread(target=self._kill_second, args=(injection, second), daemon=True).start()
 
-    def evidence(self, strike: Strike) -> Sequence[str | None]:
-        leader, second = strike.choice.members
-        moment = strike.memory.get("moment")
+    def evidence(self, injection: Injection) -> Sequence[str | None]:
+        leader, second = injection.choice.members
+        moment = injection.memory.get("moment")
         gone = _is_gone(second)
         return [_is_gone(leader), f"{gone}, {moment}" if gone and moment else None]
 
-    def _kill_second(self, strike: Strike, second: Member) -> None:
-        cluster = strike.choice.cluster
+    def _kill_second(self, injection: Injection, second: Member) -> None:
+        cluster = injection.choice.cluster
         assert cluster is not None
         deadline = time.monotonic() + ELECTION_SEEN_WITHIN_S
-        while time.monotonic() < deadline and not strike.is_abandoned():
+        while time.monotonic() < deadline and not injection.is_abandoned():
             if cluster.leader() is None:
                 with contextlib.suppress(NoEffect):
                     _kill(second)
-                    strike.memory["moment"] = "while nobody led"
+                    injection.memory["moment"] = "while nobody led"
                 return
             time.sleep(LOOK_AGAIN_S)
 
@@ -116,14 +117,17 @@ class KillDuringElection(Fault):
             victim.start()
 
 
-def wait_until_back(cluster: ClusterTarget | None, member: Member, strike: Strike) -> None:
+def wait_until_back(cluster: ClusterTarget | None, member: Member, injection: Injection) -> None:
     """Until the node follows (or leads) again."""
     if cluster is None or cluster.watch is None or not isinstance(member, ClusterMember):
         return
     began_ns = time.monotonic_ns()
     deadline = time.monotonic() + BACK_WITHIN_S
-    while time.monotonic() < deadline and not strike.is_abandoned():
+    while time.monotonic() < deadline and not injection.is_abandoned():
         status = cluster.watch.status(member.node_id, began_ns)
         if status is not None and status.leader is not None:
             return
         time.sleep(LOOK_AGAIN_S)
+
+
+keep_released_names(__name__)

@@ -11,7 +11,8 @@ from typing import ClassVar, Final
 
 from swarmproof.aliases import keep_released_names
 from swarmproof.disks.disk import Disk
-from swarmproof.faults.fault import WITH_DATA, Fault, NoEffect, Strike, has_caught_up, names_of, not_running
+from swarmproof.faults.fault import WITH_DATA, Fault, Injection, NoEffect, has_caught_up, names_of, not_running
+from swarmproof.faults.options import Option
 from swarmproof.records.periods import parse_duration_s, show_s
 from swarmproof.runtime.process import State
 from swarmproof.systems.raft.target import DISK_FAULTS_NAME
@@ -38,20 +39,22 @@ def read_delay_s(text: str) -> float:
     return delay_s
 
 
+DELAY: Final = Option("delay", read_delay_s, example=DEFAULT_DELAY, default=DEFAULT_DELAY, help="Added to each fsync.")
+
+
 class _OnDisk(Fault):
     kinds: ClassVar[Sequence[str]] = WITH_DATA
     selectors: ClassVar[Sequence[str]] = ("leader", "follower", "node")
     effect_within_s = 15.0
-    heal_word = "for"
     needs_data = True
     without_effect: ClassVar[str]  # what the node did not do then
 
     def disk_for(self, kind: str, options: Mapping[str, str]) -> Names | None:
         return None if kind in _OBEY_A_FILE else JOURNAL
 
-    def unseen(self, strike: Strike, seen: Sequence[str | None]) -> str:
-        names = super().unseen(strike, seen)
-        on_ours = all(member.disk is not None for member in strike.choice.members)
+    def unseen(self, injection: Injection, seen: Sequence[str | None]) -> str:
+        names = super().unseen(injection, seen)
+        on_ours = all(member.disk is not None for member in injection.choice.members)
         return f"{names}: {self.without_effect}" if on_ours else names
 
 
@@ -62,39 +65,41 @@ class _Refusing(_OnDisk):
     error: ClassVar[str]  # as the system calls it
     switch: ClassVar[Callable[[Disk, bool], None]]
 
-    def begin(self, strike: Strike) -> None:
-        for member in strike.choice.members:
+    def inject(self, injection: Injection) -> None:
+        for member in injection.choice.members:
             if member.process.pid is None:
                 raise NoEffect(not_running(member))
             member.process.expect_end()
             if member.disk is None:
                 _control_file(member).write_text(f"{self.wish}\n")
             else:
-                strike.memory[member.name] = member.disk.counts().refused
+                injection.memory[member.name] = member.disk.counts().refused
                 type(self).switch(member.disk, True)
 
-    def evidence(self, strike: Strike) -> Sequence[str | None]:
-        return [self._seen(strike, member) for member in strike.choice.members]
+    def evidence(self, injection: Injection) -> Sequence[str | None]:
+        return [self._seen(injection, member) for member in injection.choice.members]
 
-    def _seen(self, strike: Strike, member: Member) -> str | None:
+    def _seen(self, injection: Injection, member: Member) -> str | None:
         if member.disk is not None:
-            refused = member.disk.counts().refused > strike.memory[member.name]
+            refused = member.disk.counts().refused > injection.memory[member.name]
             return f"the disk of {member.name} says: {self.error}" if refused else None
         if member.process.state is not State.EXITED:
             return None
         said = next((line for line in reversed(member.process.last_lines(20)) if self.error in line), None)
         return f"{member.name} stopped: it {member.process.describe_end()} ({said})" if said else None
 
-    def heal_one(self, strike: Strike, member: Member) -> None:
+    def heal_one(self, injection: Injection, member: Member) -> None:
         """Start again what has stopped, or does not work again by itself."""
         if member.disk is None:
             _control_file(member).unlink(missing_ok=True)
         else:
             type(self).switch(member.disk, False)
             ends = member.process.wait_for_exit(STOPS_WITHIN_S) or not member.survives_disk_errors
-            if ends or not has_caught_up(strike, member, WORKS_AGAIN_WITHIN_S):
+            if ends or not has_caught_up(injection, member, WORKS_AGAIN_WITHIN_S):
                 after = f"it {member.process.describe_end()}" if member.process.pid is None else "it did not go on"
-                strike.memory["after"] = f"{strike.memory.get('after', '')}; {member.name} was started again: {after}"
+                injection.memory["after"] = (
+                    f"{injection.memory.get('after', '')}; {member.name} was started again: {after}"
+                )
                 member.process.stop()
                 settle_disks([member])  # the kernel tells its errors to the next who syncs: that is not to be the node
         if member.process.pid is None:
@@ -124,26 +129,25 @@ class IoError(_Refusing):
 class SlowFsync(_OnDisk):
     name = "slow-fsync"
     summary = "every fsync of the node takes longer"
-    options: ClassVar[Mapping[str, str]] = {"delay": DEFAULT_DELAY}
-    readers: ClassVar[Mapping[str, Callable[[str], object]]] = {"delay": read_delay_s}
+    accepts = (DELAY,)
     silences = False
     without_effect = "nothing was synced"
 
-    def begin(self, strike: Strike) -> None:
-        delay_s = read_delay_s(strike.options.get("delay", DEFAULT_DELAY))
-        for member in strike.choice.members:
+    def inject(self, injection: Injection) -> None:
+        delay_s = injection.value(DELAY)
+        for member in injection.choice.members:
             if member.disk is not None:
-                strike.memory[member.name] = member.disk.counts().slowed
+                injection.memory[member.name] = member.disk.counts().slowed
                 member.disk.slow(delay_s)
             else:
-                strike.memory[member.name] = member.process.log_path.stat().st_size
+                injection.memory[member.name] = member.process.log_path.stat().st_size
                 _control_file(member).write_text(f"slow {delay_s}\n")
 
-    def evidence(self, strike: Strike) -> Sequence[str | None]:
-        delay = strike.options.get("delay", DEFAULT_DELAY)
+    def evidence(self, injection: Injection) -> Sequence[str | None]:
+        delay = injection.options.get("delay", DEFAULT_DELAY)
         return [
-            f"{member.name} waits {delay} more for each fsync" if _was_slowed(strike, member) else None
-            for member in strike.choice.members
+            f"{member.name} waits {delay} more for each fsync" if _was_slowed(injection, member) else None
+            for member in injection.choice.members
         ]
 
     def heal(self, victim: Member) -> None:
@@ -156,8 +160,8 @@ class SlowFsync(_OnDisk):
         return f"the disk of {names_of(members)} is as fast as before"
 
 
-def _was_slowed(strike: Strike, member: Member) -> bool:
-    before = strike.memory[member.name]
+def _was_slowed(injection: Injection, member: Member) -> bool:
+    before = injection.memory[member.name]
     if member.disk is not None:
         return bool(member.disk.counts().slowed > before)
     with member.process.log_path.open("rb") as log:

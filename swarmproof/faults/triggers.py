@@ -14,7 +14,7 @@ from swarmproof.targets.cluster import ClusterTarget
 # The load reports what it has done once a second; requests in flight come and go between two looks.
 LOOK_AGAIN_S = 0.01
 # A generator that stood still for a moment, or clients that look for the leader, are back by then. Without load at
-# all a fault strikes all the same: that it met none is for the judge to say.
+# all a fault is injected all the same: that it met none is for the judge to say.
 LOAD_WITHIN_S = 1.0
 # Two looks and the answers to them; what takes longer is worth a word in the record.
 AT_ONCE_S = 0.1

@@ -16,7 +16,7 @@ import threading
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Protocol
 
 from swarmproof.aliases import keep_released_names
 from swarmproof.runtime.control import MAX_LINE_BYTES, bindable
@@ -63,12 +63,37 @@ def link_name(source: str, destination: str) -> str:
     return f"{source}>{destination}"
 
 
+class Network(Protocol):
+    """The links that targets open and faults impair. Safe from several threads. Errors: TargetError."""
+
+    names: set[str]
+    framed: set[str]  # the links whose streams consist of frames
+
+    def open(self, host: str, plans: Sequence[LinkPlan]) -> None:
+        """Listen on `host` for each of `plans`; a link of the same name is replaced."""
+
+    def apply(self, owner: int, toxics: Mapping[str, Sequence[str]]) -> None:
+        """Add toxics to these links, all at the same moment, until `withdraw`."""
+
+    def withdraw(self, owner: int) -> None:
+        """Remove the toxics of this owner only. Idempotent."""
+
+    def reset_connections(self, names: Sequence[str]) -> int:
+        """Reset the connections on these links, and return their number."""
+
+    def counters(self) -> dict[str, Counters]:
+        """What each link has carried and dropped so far: the evidence for network faults."""
+
+    def stop(self) -> None:
+        """Remove all links. Idempotent."""
+
+
 class LinkControl:
-    """Links of one supervisor. The process starts with the first `open`. Safe from several threads."""
+    """A Network implemented by the link proxy. The process starts with the first `open`. Safe from several threads."""
 
     def __init__(self, guard: Guard, nodes_dir: Path) -> None:
         self.names: set[str] = set()
-        self.framed: set[str] = set()  # those whose streams consist of frames
+        self.framed: set[str] = set()
         self.process = ChildProcess(
             NAME,
             own_program("swarmproof.network.proxy", "--control", str(nodes_dir / NAME / CONTROL_NAME)),
@@ -85,7 +110,6 @@ class LinkControl:
         self._socket: socket.socket | None = None
 
     def open(self, host: str, plans: Sequence[LinkPlan]) -> None:
-        """Listen on `host` for each of `plans`; a link of the same name is replaced. Errors: TargetError."""
         links = [
             {
                 "name": p.full_name,
@@ -101,19 +125,18 @@ class LinkControl:
             self._ask({"command": "open", "links": links})
         except TargetError as error:
             raise TargetNotStarted(str(error)) from error
-        for plan in plans:
-            self._parts.setdefault(plan.name, set()).add(plan.full_name)
-        self.names |= {plan.name for plan in plans}
-        self.framed = self.framed - {plan.name for plan in plans} | {plan.name for plan in plans if plan.framed}
+        with self._changing:
+            for plan in plans:
+                self._parts.setdefault(plan.name, set()).add(plan.full_name)
+            self.names |= {plan.name for plan in plans}
+            self.framed = self.framed - {plan.name for plan in plans} | {plan.name for plan in plans if plan.framed}
 
     def apply(self, owner: int, toxics: Mapping[str, Sequence[str]]) -> None:
-        """Add toxics to these links, all at the same moment, until `withdraw`. Errors: TargetError."""
         with self._changing:
             self._layers[owner] = {name: list(texts) for name, texts in toxics.items()}
             self._set(toxics)
 
     def withdraw(self, owner: int) -> None:
-        """Take away what this owner has added; what others have stays. Idempotent. Errors: TargetError."""
         with self._changing:
             layer = self._layers.pop(owner, None)
             if layer and self.process.pid is not None:
@@ -126,12 +149,10 @@ class LinkControl:
         self._ask({"command": "set", "links": toxics})
 
     def reset_connections(self, names: Sequence[str]) -> int:
-        """Reset what is connected over these links now; how many connections. Errors: TargetError."""
         parts = [part for name in names for part in self._parts_of(name)]
         return int(self._ask({"command": "reset", "links": parts})["reset"])
 
     def counters(self) -> dict[str, Counters]:
-        """What each link has carried so far. Errors: TargetError."""
         found: dict[str, Counters] = self._ask({"command": "counters"})["counters"]
         return {name: _sum([found[part] for part in parts]) for name, parts in self._parts.items()}
 
@@ -139,7 +160,6 @@ class LinkControl:
         return self._parts.get(name, {name})
 
     def stop(self) -> None:
-        """End the process; its links are gone. Idempotent."""
         with self._lock:
             if self._socket is not None:
                 self._socket.close()

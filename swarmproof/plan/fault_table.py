@@ -1,101 +1,69 @@
-"""What a plan may say about its faults."""
+"""The [[fault]] table of a plan."""
 
+from difflib import get_close_matches
 from typing import Annotated, Literal
 
-from pydantic import BaseModel, BeforeValidator, Field, field_validator, model_validator
+from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, ValidationError, field_validator, model_validator
 
+from swarmproof.aliases.faults import FAULT_OPTIONS
+from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.commands import COMMAND
-from swarmproof.faults.schedule import FaultSpec, check_kind, fault_spec
+from swarmproof.faults.options import RESERVED
+from swarmproof.faults.schedule import FaultMistake, FaultSpec, check_kind, fault_spec, option_of
 from swarmproof.records.periods import parse_period_s
-from swarmproof.targets.tables import STRICT, Duration
+from swarmproof.targets.tables import Duration
 
-# Keys of a [[fault]] that only some kinds have; the catalogue says which.
-FAULT_OPTIONS = (
-    "mode",
-    "delay",
-    "share",
-    "bytes",
-    "cut_links",
-    "torn",
-    "names",
-    "jump",
-    "drift",
-    "command",
-    "check",
-    "heal",
-)
-
-
-def _as_text(value: object) -> object:
-    """`share = 1` means the same as "1"."""
-    return str(value) if isinstance(value, int | float) and not isinstance(value, bool) else value
-
-
-def _as_word(value: object) -> str:
-    """As it is typed for `--fault`: `torn=yes`."""
-    return {True: "yes", False: "no"}[value] if isinstance(value, bool) else str(value)
-
-
-Text = Annotated[str, BeforeValidator(_as_text)]
+# A released name.
+Text = Annotated[str, BeforeValidator(lambda value: str(value) if type(value) in (int, float) else value)]
 
 
 class FaultTable(BaseModel):
-    """One fault. `restart_after` for kill and term, `for` for pause: how long it lasts."""
+    """One fault. Any further keys are the options that its kind declares."""
 
-    model_config = STRICT
+    model_config = ConfigDict(extra="allow", frozen=True)
 
     kind: str
-    """What is done; `swarmproof faults` lists the kinds."""
+    """The kind of fault; `swarmproof faults` lists them with their options."""
     target: str
-    """`leader`, `follower`, `node N`, `majority`, `all`, or the name of a target."""
+    """`leader`, `follower`, `node N`, `majority`, `all` or a name; with several clusters, `leader of NAME`."""
     at: Duration | None = None
-    """When it happens, from the start of the load."""
+    """When to inject it, counted from the start of the load."""
     every: Annotated[tuple[float, float], BeforeValidator(parse_period_s)] | None = None
-    """How often it happens, such as `"20s ± 2s"`."""
+    """The interval at which it repeats, such as `"20s ± 2s"`."""
     restart_after: Duration | None = None
     """How long a killed process stays down."""
     for_: Duration | None = Field(None, alias="for")
     """How long any other fault lasts."""
     count: int | None = Field(None, ge=1)
-    """How often it happens at most, with `every`."""
+    """The maximum number of injections, with `every`."""
     after_operations: int | None = Field(None, ge=1)
-    """It happens after so many operations, in the place of `at`."""
+    """Inject it after this many operations, instead of `at`."""
     in_flight: int | None = Field(None, ge=1)
-    """It happens when so many writes are under way in the leader, in the place of `at` (`raft` only)."""
+    """Inject it when this many writes are in flight on the leader, if the cluster reports that number."""
     toxics: list[str] = []
-    """For `link`: what its links do, such as `"latency=50ms±10ms"`."""
+    """For `link`: the toxics to apply, such as `"latency=50ms±10ms"`."""
     links: Literal["peers", "clients"] | None = None
     """For `link`: the links between nodes, or those of the clients."""
-    mode: str | None = None
-    """For `mode`: the modes of a F00D server, such as `TIMEOUT`."""
-    delay: Text | None = None
-    """For `slow-fsync`: how much longer each fsync takes."""
-    share: Text | None = None
-    """For `rpc-errors`: the share of calls that fail, such as `10%`."""
-    bytes: int | None = Field(None, ge=1)
-    """For `log-truncate`: how much is cut off the log."""
-    cut_links: Text | None = None
-    """For `kill`: how long before it the node is cut off from the others, such as `"50ms"`."""
-    torn: bool | None = None
-    """For `power`: some of what was not synced is there all the same, in pieces."""
-    names: Literal["journal", "strict"] | None = None
-    """For `power`: with `"strict"`, new files and renames are lost too unless their directory was synced."""
-    jump: Text | None = None
-    """For `clock`: by how much the clock is wrong, such as `"-30s"`."""
-    drift: Text | None = None
-    """For `clock`: what it gains in each second, such as `"1%"`, or loses: `"-1%"`."""
-    command: str | None = None
-    """For `command`: what `sh` is to do, such as `"ssh n1 systemctl stop redis"`."""
-    check: str | None = None
-    """For `command`: ends with exit code 0 when the command has taken effect."""
-    heal: str | None = None
-    """For `command`: what undoes it, after `for` or at the end of the load."""
+
+    @classmethod
+    def from_spec(cls, spec: FaultSpec) -> "FaultTable":
+        """The table that means the same as a parsed `--fault`."""
+        same = ("kind", "target", "count", "after_operations", "in_flight", "toxics", "links")
+        every = f"{spec.every_s}s ± {spec.jitter_s}s" if spec.every_s is not None else None
+        times = {"at": spec.at_s, "for": spec.heal_after_s, "every": every}
+        return cls.model_validate({key: getattr(spec, key) for key in same} | times | dict(spec.options))
 
     @model_validator(mode="before")
     @classmethod
-    def _hits_the_system(cls, table: object) -> object:
-        """A command knows itself whom it hits; `target` is what the report calls that."""
-        return {"target": "system", **table} if isinstance(table, dict) and table.get("kind") == COMMAND else table
+    def _with_options(cls, table: object) -> object:
+        if not isinstance(table, dict):
+            return table
+        for key, value in table.items():
+            if key not in RESERVED and not (value is None and key in FAULT_OPTIONS):
+                _check_option(table.get("kind"), key, value)
+        # For a command, `target` is only a label. Released options stay attributes, and keys of run.json.
+        label = {"target": "system"} if table.get("kind") == COMMAND else {}
+        return {**dict.fromkeys(FAULT_OPTIONS), **label, **table}
 
     @field_validator("kind")
     @classmethod
@@ -110,6 +78,7 @@ class FaultTable(BaseModel):
         return self
 
     def spec(self) -> FaultSpec:
+        given = (self.model_extra or {}).items()
         return fault_spec(
             self.kind,
             self.target,
@@ -121,7 +90,24 @@ class FaultTable(BaseModel):
             in_flight=self.in_flight,
             toxics=self.toxics,
             links=self.links,
-            options=[
-                (name, _as_word(getattr(self, name))) for name in FAULT_OPTIONS if getattr(self, name) is not None
-            ],
+            options=[(name, option_of(self.kind, name).text(value)) for name, value in given if value is not None],
         )
+
+
+def _check_option(kind: object, key: str, value: object) -> None:
+    """Raise an error that is located at the key, so that the message can give its line."""
+    try:
+        accepted = [option.name for option in CATALOGUE[check_kind(str(kind))].accepts]
+    except FaultMistake:
+        if kind is not None or key in FAULT_OPTIONS:
+            return  # the error in `kind` is reported
+        accepted = []
+    if key not in accepted and (not accepted or get_close_matches(str(key), RESERVED)):
+        raise ValidationError.from_exception_data("fault", [{"type": "extra_forbidden", "loc": (key,), "input": value}])
+    try:
+        option = option_of(str(kind), key)
+        option.read(option.text(value))
+    except ValueError as error:
+        raise ValidationError.from_exception_data(
+            "fault", [{"type": "value_error", "loc": (key,), "input": value, "ctx": {"error": error}}]
+        ) from error

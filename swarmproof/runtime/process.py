@@ -14,17 +14,15 @@ import threading
 import time
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
-from enum import Enum
 from pathlib import Path
-from typing import TypeVar
 
 from swarmproof.redaction import redact
 from swarmproof.runtime.errors import TargetNotReady, TargetNotStarted
 from swarmproof.runtime.guard import Guard
 from swarmproof.runtime.memory import OUT_OF_MEMORY
+from swarmproof.runtime.node import Node, NodeSpec, Result
+from swarmproof.runtime.node import State as State  # noqa: PLC0414
 from swarmproof.runtime.tree import ProcessTree
-
-Result = TypeVar("Result")
 
 # How long a child may take between SIGTERM and its end before SIGKILL. The reference servers drain for up to 2 s.
 STOP_WITHIN_S = 5.0
@@ -36,13 +34,14 @@ TAIL_BYTES = 16 * 1024
 LOG_NAME = "log"
 
 
-class State(Enum):
-    """What a child is doing, as far as the kernel tells."""
+class LocalRuntime:
+    """Runs nodes as child processes on this machine."""
 
-    NOT_STARTED = "not started"
-    RUNNING = "running"
-    PAUSED = "paused"
-    EXITED = "exited"
+    def __init__(self, guard: Guard) -> None:
+        self._guard = guard
+
+    def create(self, spec: NodeSpec) -> Node:
+        return ChildProcess(**spec._asdict(), guard=self._guard)
 
 
 class ChildProcess:
@@ -64,7 +63,7 @@ class ChildProcess:
         cwd: Path | None = None,
         user: str | None = None,
         leaves: bool = False,
-        on_death: Callable[["ChildProcess", str], None] | None = None,
+        on_death: Callable[[Node, str], None] | None = None,
     ) -> None:
         self.name = name
         self.command = list(command)

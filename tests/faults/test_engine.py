@@ -57,7 +57,7 @@ def test_a_record_is_on_file_before_the_fault_strikes(sleeper: CommandTarget, ha
 def test_a_fault_without_effect_is_recorded_as_such(
     sleeper: CommandTarget, harness: MakeHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(CATALOGUE["kill"], "strike", lambda member: None)
+    monkeypatch.setattr(CATALOGUE["kill"], "inject_one", lambda member: None)
     monkeypatch.setattr(CATALOGUE["kill"], "effect_within_s", 0.1)
     seen = harness(sleeper)
     record = seen.engine.inject("kill", "sleeper", AT_ONCE)

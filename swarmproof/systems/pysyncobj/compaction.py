@@ -6,7 +6,9 @@ Stores write the dump under another name and rename it, so the moment shows from
 import time
 from collections.abc import Sequence
 from pathlib import Path
+from typing import ClassVar
 
+from swarmproof.faults.processes import Kill
 from swarmproof.targets.base import Member
 
 # Where the stores here keep their dumps: PySyncObj, our own nodes, etcd; below the node's data directory.
@@ -17,6 +19,17 @@ COMPACTS_WITHIN_S = 20.0
 # How long the moment lasts: until the node's next turn, in which it sees that the dump is written.
 MOMENT_S = 0.004
 LOOK_AGAIN_S = 0.0002
+
+
+class KillCompacting(Kill):
+    name = "kill-compacting"
+    summary = "SIGKILL as soon as a majority has written a new dump of its state: in the middle of a log compaction"
+    kinds: ClassVar[Sequence[str]] = ("raft", "etcd", "pysyncobj")  # whose dumps compaction.py knows
+
+    def await_moment(self, victims: Sequence[Member]) -> str | None:
+        if not wait_for_compaction(victims):
+            return f"no majority compacted its log at one moment within {COMPACTS_WITHIN_S:g} s"
+        return None
 
 
 def wait_for_compaction(members: Sequence[Member], within_s: float = COMPACTS_WITHIN_S) -> list[str]:

@@ -4,11 +4,12 @@ import json
 import re
 import urllib.error
 import urllib.request
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, ClassVar, Final
 
-from swarmproof.faults.fault import Fault, NoEffect, Strike, names_of
+from swarmproof.faults.fault import Fault, Injection, NoEffect, names_of
+from swarmproof.faults.options import Option
 from swarmproof.runtime.errors import TargetError
 from swarmproof.systems.reference.target import RPC_ERRORS_NAME
 from swarmproof.targets.base import LOOPBACK, Member
@@ -59,33 +60,34 @@ def read_share(text: str) -> float:
     return share
 
 
+MODE: Final = Option("mode", check_script, example="TIMEOUT", required=True, help="A mode, or a script of modes.")
+SHARE: Final = Option("share", read_share, example="30%", default=DEFAULT_SHARE, help="The share of calls that fail.")
+
+
 class F00dMode(Fault):
     name = "mode"
     summary = "a F00D server behaves as one of its modes says: TIMEOUT, DISCONNECT, DELAY ... or a script of them"
-    heal_word = "for"
     selectors: ClassVar[Sequence[str]] = ("all",)
     kinds: ClassVar[Sequence[str]] = ("f00d",)
-    options: ClassVar[Mapping[str, str]] = {"mode": "TIMEOUT"}
-    required: ClassVar[Sequence[str]] = ("mode",)
-    readers: ClassVar[Mapping[str, Callable[[str], object]]] = {"mode": check_script}
+    accepts = (MODE,)
     silences = False
 
-    def begin(self, strike: Strike) -> None:
-        for member in strike.choice.members:
-            strike.memory[member.name] = _admin(member, "GET")
-            _admin(member, "POST", {"script": strike.options["mode"]})
+    def inject(self, injection: Injection) -> None:
+        for member in injection.choice.members:
+            injection.memory[member.name] = _admin(member, "GET")
+            _admin(member, "POST", {"script": injection.options["mode"]})
 
-    def evidence(self, strike: Strike) -> Sequence[str | None]:
+    def evidence(self, injection: Injection) -> Sequence[str | None]:
         seen: list[str | None] = []
-        for member in strike.choice.members:
+        for member in injection.choice.members:
             now = _admin(member, "GET")
-            was = strike.memory[member.name]
+            was = injection.memory[member.name]
             changed = now["script"] != was["script"]
             seen.append(f"{member.name} answers as {now['mode']} (before: {was['mode']})" if changed else None)
         return seen
 
-    def heal_one(self, strike: Strike, member: Member) -> None:
-        was = strike.memory.get(member.name)
+    def heal_one(self, injection: Injection, member: Member) -> None:
+        was = injection.memory.get(member.name)
         if was is not None and member.process.pid is not None:
             _admin(member, "POST", {"script": was["script"], "delay_s": was["delay_s"]})
 
@@ -96,29 +98,27 @@ class F00dMode(Fault):
 class RpcErrors(Fault):
     name = "rpc-errors"
     summary = "a WebSocket RPC server answers a share of the calls with an error"
-    heal_word = "for"
     selectors: ClassVar[Sequence[str]] = ("all",)
     kinds: ClassVar[Sequence[str]] = ("websocket_rpc",)
-    options: ClassVar[Mapping[str, str]] = {"share": "30%"}
-    readers: ClassVar[Mapping[str, Callable[[str], object]]] = {"share": read_share}
+    accepts = (SHARE,)
     silences = False
 
     def healed(self, members: Sequence[Member]) -> str:
         return f"{names_of(members)}: answers are as before"
 
-    def begin(self, strike: Strike) -> None:
-        share = read_share(strike.options.get("share", DEFAULT_SHARE))
-        for member in strike.choice.members:
+    def inject(self, injection: Injection) -> None:
+        share = injection.value(SHARE)
+        for member in injection.choice.members:
             errors_file(member.process.directory).write_text(f"{share}\n")
-            strike.memory[member.name] = member.process.log_path.stat().st_size
+            injection.memory[member.name] = member.process.log_path.stat().st_size
 
-    def evidence(self, strike: Strike) -> Sequence[str | None]:
+    def evidence(self, injection: Injection) -> Sequence[str | None]:
         seen: list[str | None] = []
-        for member in strike.choice.members:
+        for member in injection.choice.members:
             with member.process.log_path.open("rb") as log:
-                log.seek(strike.memory[member.name])
+                log.seek(injection.memory[member.name])
                 said = log.read(LOG_BYTES)
-            share = strike.options.get("share", DEFAULT_SHARE)
+            share = injection.options.get("share", DEFAULT_SHARE)
             seen.append(f"{member.name} answers {share} of the calls with an error" if b"rpc_errors " in said else None)
         return seen
 

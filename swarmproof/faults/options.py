@@ -1,0 +1,49 @@
+"""The options of a fault. One declaration gives both its `[[fault]]` key and its `name=value` in `--fault`."""
+
+from collections.abc import Callable
+from dataclasses import KW_ONLY, dataclass
+from typing import Final, Generic, TypeVar
+
+T_co = TypeVar("T_co", covariant=True)
+
+#: The keys of every `[[fault]]` table.
+RESERVED: Final = frozenset(
+    (
+        "kind",
+        "target",
+        "at",
+        "every",
+        "restart_after",
+        "for",
+        "count",
+        "after_operations",
+        "in_flight",
+        "toxics",
+        "links",
+    )
+)
+
+
+@dataclass(frozen=True)
+class Option(Generic[T_co]):
+    """`read` converts the text of a value, or raises ValueError. `example` and `default` are such texts."""
+
+    name: str
+    read: Callable[[str], T_co]
+    _: KW_ONLY
+    example: str
+    help: str = ""
+    default: str | None = None
+    required: bool = False
+    #: The TOML types that a plan may use. Booleans reach `read` as "yes" and "no".
+    types: tuple[type, ...] = (str, int, float)
+
+    def __post_init__(self) -> None:
+        if self.name in RESERVED or not (self.name.isidentifier() and self.name.islower()):
+            raise ValueError(f"option {self.name!r} must be a lowercase identifier, and not a standard [[fault]] key")
+
+    def text(self, value: object) -> str:
+        """A value of a plan, as it would be written in `--fault`. Errors: ValueError."""
+        if type(value) not in (str, *self.types):
+            raise ValueError(f"expected a value such as {self.example}")
+        return ("yes" if value else "no") if isinstance(value, bool) else str(value)

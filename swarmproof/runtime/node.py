@@ -1,0 +1,76 @@
+"""How nodes are started and controlled. `process.LocalRuntime` implements it with local processes."""
+
+import re
+from collections.abc import Callable, Mapping, Sequence
+from enum import Enum
+from pathlib import Path
+from signal import Signals
+from typing import NamedTuple, Protocol, TypeVar
+
+Result = TypeVar("Result")
+
+
+class State(Enum):
+    NOT_STARTED = "not started"
+    RUNNING = "running"
+    PAUSED = "paused"
+    EXITED = "exited"
+
+
+class NodeSpec(NamedTuple):
+    """What to run. The log goes to `directory`; `on_death(node, message)` reports an exit that nobody asked for."""
+
+    name: str
+    command: Sequence[str]
+    directory: Path
+    env: Mapping[str, str] | None = None
+    cwd: Path | None = None
+    user: str | None = None
+    on_death: Callable[["Node", str], None] | None = None
+
+
+class Node(Protocol):
+    """A program that can be restarted under the same name. `process.ChildProcess` documents each member."""
+
+    name: str
+    command: list[str]
+    before: list[str]
+    directory: Path
+    log_path: Path
+    on_death: Callable[["Node", str], None] | None
+    end_signal: Signals
+    starts: int
+    started_ns: int
+    ended_ns: int | None
+
+    @property
+    def pid(self) -> int | None: ...
+    @property
+    def state(self) -> State: ...
+    @property
+    def exit_code(self) -> int | None: ...
+    def pids(self) -> list[int]: ...
+    def describe_end(self) -> str: ...
+    def last_lines(self, count: int = ...) -> list[str]: ...
+    def is_stopped_by_kernel(self) -> bool: ...
+
+    def start(self) -> None: ...
+    def stop(self, timeout_s: float = ...) -> None: ...
+    def terminate(self) -> None: ...
+    def kill(self) -> None: ...
+    def pause(self) -> None: ...
+    def resume(self) -> None: ...
+    def signal(self, number: Signals, *, ends_it: bool = False) -> bool: ...
+    def expect_end(self, wanted: bool = True) -> None: ...
+
+    def wait_until(self, probe: Callable[[], Result | None], timeout_s: float, what: str) -> Result: ...
+    def wait_for_line(self, pattern: re.Pattern[str], timeout_s: float) -> re.Match[str]: ...
+    def wait_for_exit(self, timeout_s: float | None = None) -> bool: ...
+    def wait_until_reported(self) -> None: ...
+
+
+class Runtime(Protocol):
+    """Where nodes run. None of them may outlive the supervisor."""
+
+    def create(self, spec: NodeSpec) -> Node:
+        """A node that is not started yet, so that its disk and clock can be attached first."""
