@@ -85,9 +85,9 @@ def _command_line() -> None:
 
 def _user_errors() -> Errors:
     from swarmproof.api.execution import PLAN_ERRORS
-    from swarmproof.commands.trend import TrendError
     from swarmproof.new.protocol import NewFilesError
     from swarmproof.report.gate import GateError
+    from swarmproof.systems.reference.f00d_trend import TrendError
 
     return *PLAN_ERRORS, GateError, NewFilesError, TrendError
 

@@ -123,6 +123,6 @@ def trend(
 
     Example: `swarmproof trend test-reports/*.json`
     """
-    from swarmproof.commands.trend import trend as show_trend
+    from swarmproof.systems.reference.f00d_trend import trend as show_trend
 
     show_trend(reports, say)
