@@ -1,14 +1,24 @@
-"""The released form of the fault interface. The lists of kinds are frozen: capabilities have replaced them."""
+"""The released form of the fault interface."""
 
 import inspect
 from typing import Any, Final
 
 from swarmproof.aliases import _with_old_keywords
+from swarmproof.stores import systems
 
 FAULT_OPTIONS: Final = (
     *("mode", "delay", "share", "bytes", "cut_links", "torn"),
     *("names", "jump", "drift", "command", "check", "heal"),
 )
+_LISTS: Final = {
+    "CLUSTER_KINDS": systems.LEADER,
+    "CLIENT_LINKS_FIRST": systems.CLIENT_LINKS_FIRST,
+    "WITH_DATA": systems.DATA,
+    "WITH_PEER_LINKS": systems.PEER_LINKS,
+    "WITH_FRAMES": systems.FRAMES,
+    "WITH_FRAMED_PEERS": systems.PEER_FRAMES,
+    "WITH_IN_FLIGHT": systems.IN_FLIGHT,
+}
 
 
 def keep_released_interface(fault: Any) -> None:
@@ -21,3 +31,18 @@ def keep_released_interface(fault: Any) -> None:
         fault.options = {option.name: option.example for option in fault.accepts}
         fault.readers = {option.name: option.read for option in fault.accepts}
         fault.required = tuple(option.name for option in fault.accepts if option.required)
+    if "requires" in own:
+        fault.needs_data, fault.needs_clock = systems.DATA in fault.requires, systems.CLOCK in fault.requires
+        fault.kinds = property(lambda self: systems.kinds_with(*self.requires) if self.requires else ())
+
+
+def default_links(kind: str, nodes: int) -> str:
+    has_peers = kind in systems.kinds_with(systems.PEER_LINKS) and nodes > 1
+    return "peers" if has_peers and kind not in systems.kinds_with(systems.CLIENT_LINKS_FIRST) else "clients"
+
+
+def __getattr__(name: str) -> tuple[str, ...]:
+    """The released lists of kinds."""
+    if name not in _LISTS:
+        raise AttributeError(name)
+    return systems.kinds_with(_LISTS[name])

@@ -54,7 +54,12 @@ NAMES: Final[dict[str, Renamed]] = {
         "MAX_LATENCY_S": "network.proxy.toxics.latency",
         "MID_REPLY": "network.proxy.toxics.reset",
     },
-    "faults.fault": {"Strike": ":Injection"},
+    "faults.fault": {
+        "Strike": ":Injection",
+        **_in("aliases.faults", "CLUSTER_KINDS CLIENT_LINKS_FIRST default_links"),
+        **_in("aliases.faults", "WITH_DATA WITH_PEER_LINKS WITH_FRAMES WITH_FRAMED_PEERS"),
+    },
+    "faults.preconditions": {"WITH_IN_FLIGHT": "aliases.faults"},
     "faults.processes": {"KillCompacting": "systems.pysyncobj.compaction"},
     "faults.storage": _in(
         "faults.damage",

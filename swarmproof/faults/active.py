@@ -329,7 +329,7 @@ class ActiveFault:
             problems.append(f"{member.name} did not come back: {type(error).__name__}: {error}")
             return
         cluster = self.choice.cluster
-        if cluster is None or cluster.watch is None or not isinstance(member, ClusterMember):
+        if cluster is None or not cluster.has_leader or cluster.watch is None or not isinstance(member, ClusterMember):
             return
         began_ns = time.monotonic_ns()
         deadline = time.monotonic() + BACK_WITHIN_S
@@ -359,8 +359,8 @@ class ActiveFault:
 
 
 def cluster_state(cluster: ClusterTarget | None) -> dict[str, Any]:
-    """`{"leader": "n1", "term": 3, "node": 1}`, the leader None while there is none; empty without a cluster."""
-    if cluster is None or cluster.watch is None:
+    """`{"leader": "n1", "term": 3, "node": 1}`, the leader None while there is none; empty without leadership."""
+    if cluster is None or not cluster.has_leader or cluster.watch is None:
         return {}
     found = cluster.leader()
     if found is None:

@@ -7,6 +7,7 @@ from typing import Final
 from swarmproof.faults.fault import Fault, Injection, NoEffect, names_of, not_running
 from swarmproof.faults.options import Option
 from swarmproof.records.periods import parse_duration_s, show_s
+from swarmproof.stores import systems
 from swarmproof.targets.base import Member
 from swarmproof.targets.clocks import NodeClock
 
@@ -46,7 +47,7 @@ class Clock(Fault):
     summary = "the wall clock of the node jumps, or runs too fast or too slow; that of the machine stays right"
     accepts = (JUMP, DRIFT)
     silences = False
-    needs_clock = True
+    requires = (systems.CLOCK,)
     effect_within_s = 10.0  # a program that has nothing to do asks rarely
 
     def inject(self, injection: Injection) -> None:

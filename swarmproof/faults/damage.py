@@ -15,11 +15,12 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import ClassVar, Final
 
-from swarmproof.faults.fault import WITH_DATA, Fault, Injection, NoEffect, has_caught_up, signal_to
+from swarmproof.faults.fault import Fault, Injection, NoEffect, has_caught_up, signal_to
 from swarmproof.faults.options import Option
 from swarmproof.records.periods import show_s
 from swarmproof.runtime.errors import TargetError
 from swarmproof.runtime.process import KILL_WITHIN_S, State
+from swarmproof.stores.systems import DATA
 from swarmproof.targets.base import Member
 
 SAVED_SUFFIX: Final = ".before-damage"
@@ -50,11 +51,10 @@ BYTES: Final = Option(
 class _Damage(Fault):
     """Kill, change a file, start again; heal puts back what the node refused."""
 
-    kinds: ClassVar[Sequence[str]] = WITH_DATA
+    requires = (DATA,)
     selectors: ClassVar[Sequence[str]] = ("follower", "node")
     effect_within_s = 30.0
     heal_word = "restart"
-    needs_data = True
 
     def inject(self, injection: Injection) -> None:
         for member in injection.choice.members:

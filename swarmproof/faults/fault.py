@@ -6,7 +6,7 @@ all injections, so state belongs in `Injection.memory`.
 
 import random
 import signal
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence, Set
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeVar
 
@@ -18,6 +18,7 @@ from swarmproof.faults.selection import Choice
 from swarmproof.network.links import CLIENTS, PEERS, Network
 from swarmproof.protocols.kv import GET, KvRequest
 from swarmproof.runtime.ports import is_free
+from swarmproof.stores import systems
 from swarmproof.targets.base import Member, Target
 from swarmproof.targets.cluster import ClusterMember
 from swarmproof.targets.disks import Names
@@ -29,31 +30,6 @@ if TYPE_CHECKING:
 # What a target must have been started with so that a kind can act on it.
 PEER_LINKS: Final = PEERS
 CLIENT_LINKS: Final = CLIENTS
-
-# Kinds of target with a leader.
-CLUSTER_KINDS: Final = (
-    "raft",
-    "etcd",
-    "pysyncobj",
-    "postgres",
-    "patroni",
-    "redis",
-    "redis-cluster",
-    "zookeeper",
-    "nats",
-    "galera",
-    "rabbitmq",
-)
-# Kinds of target that keep data. That of a command is where its plan says.
-WITH_DATA: Final = (*CLUSTER_KINDS, "command")
-# Kinds of target whose nodes can be told where to reach each other.
-WITH_PEER_LINKS: Final = tuple(kind for kind in CLUSTER_KINDS if kind != "rabbitmq")
-# Those of them whose clients' links are meant where a fault on links does not say which.
-CLIENT_LINKS_FIRST: Final = ("etcd", "pysyncobj")
-# Kinds of target whose clients and servers speak in length-prefixed frames.
-WITH_FRAMES: Final = ("envelope", "raft", "pysyncobj")
-# Those whose nodes do, each on connections of its own, which the others do not answer.
-WITH_FRAMED_PEERS: Final = ("raft",)
 
 T = TypeVar("T")
 MEMBER_TARGETS: Final = ("leader", "follower", "majority", "all", "node")
@@ -115,8 +91,12 @@ class Fault:
     effect_within_s: float = 2.0
     # Words beside a server's name that can be its target.
     selectors: ClassVar[Sequence[str]] = MEMBER_TARGETS
-    # Kinds of target that it can hit; empty: every kind.
-    kinds: ClassVar[Sequence[str]] = ()
+    # The capabilities that its targets must have. With CLOCK, they are started with clocks that can be set.
+    requires: ClassVar[Sequence[str]] = ()
+    # A capability of targets that simulate this fault themselves, and so need no virtual disk for it.
+    simulated_by: str | None = None
+    # The smallest cluster to which it applies.
+    min_nodes = 1
     # Its options, in plans and in `--fault`.
     accepts: ClassVar[Sequence[Option[object]]] = ()
     # Whether the victims cannot do their work while it lasts: a leader among them is replaced, and they count as away.
@@ -136,10 +116,6 @@ class Fault:
     hits_members = True
     # Links that it acts on.
     needs_links: str | None = None
-    # Whether it acts on the data of its victims.
-    needs_data = False
-    # Whether it acts on the clocks of its victims.
-    needs_clock = False
 
     def __init_subclass__(cls) -> None:
         keep_released_interface(cls)
@@ -242,9 +218,9 @@ def has_caught_up(injection: Injection, victim: Member, within_s: float) -> bool
     return True
 
 
-def default_links(kind: str, nodes: int) -> str:
-    """Which links a fault on links means where it does not say: between the nodes where there are such."""
-    between_nodes = nodes > 1 and kind in WITH_PEER_LINKS and kind not in CLIENT_LINKS_FIRST
+def implied_links(capabilities: Set[str], nodes: int) -> str:
+    """The links of a `link` fault that names none: those between nodes, if there are any."""
+    between_nodes = nodes > 1 and systems.PEER_LINKS in capabilities and systems.CLIENT_LINKS_FIRST not in capabilities
     return PEER_LINKS if between_nodes else CLIENT_LINKS
 
 

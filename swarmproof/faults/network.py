@@ -13,17 +13,16 @@ from swarmproof.faults.cuts import count_links, silencing, what_is_lost
 from swarmproof.faults.fault import (
     CLIENT_LINKS,
     PEER_LINKS,
-    WITH_FRAMED_PEERS,
-    WITH_PEER_LINKS,
     Fault,
     Injection,
     NoEffect,
-    default_links,
+    implied_links,
     names_of,
 )
 from swarmproof.network.links import CLIENTS, OTHERS, Counters, link_name
 from swarmproof.network.proxy.toxics import Toxic, hits_of, is_silent, needs_frames, parse_toxic
 from swarmproof.runtime.errors import TargetError
+from swarmproof.stores import systems
 from swarmproof.targets.base import Member
 
 SILENT_FOR_S = 0.3
@@ -67,7 +66,7 @@ class _LinkFault(Fault):
 class _Cut(_LinkFault):
     """Shared by the partitions: who is not heard by whom. `_silenced` says so."""
 
-    kinds: ClassVar[Sequence[str]] = WITH_PEER_LINKS
+    requires = (systems.PEER_LINKS,)
 
     def inject(self, injection: Injection) -> None:
         self._apply(injection, silencing(self._silenced(injection), injection.required_links().names))
@@ -210,7 +209,7 @@ class Toxics(_LinkFault):
         if links_of(injection) != PEER_LINKS:
             return "down"
         cluster = injection.choice.cluster
-        return "up" if cluster is not None and cluster.kind in WITH_FRAMED_PEERS else "both"
+        return "up" if cluster is not None and systems.PEER_FRAMES in cluster.capabilities else "both"
 
     @staticmethod
     def _silence(injection: Injection, now: Mapping[str, Counters], directions: Sequence[str]) -> str | None:
@@ -256,7 +255,7 @@ def links_of(injection: Injection) -> str:
     """Peers or clients: as asked for, or what the victims have."""
     cluster = injection.choice.cluster
     return injection.links or (
-        default_links(cluster.kind, len(cluster.members)) if cluster is not None else CLIENT_LINKS
+        implied_links(cluster.capabilities, len(cluster.members)) if cluster is not None else CLIENT_LINKS
     )
 
 

@@ -9,16 +9,17 @@ import signal
 import time
 from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from typing import ClassVar, Final
+from typing import Final
 
 from pydantic import TypeAdapter
 
 from swarmproof.disks.disk import Disk, Lost
-from swarmproof.faults.fault import WITH_DATA, Injection, NoEffect, disk_of, names_of, not_running
+from swarmproof.faults.fault import Injection, NoEffect, disk_of, names_of, not_running
 from swarmproof.faults.options import Option
 from swarmproof.faults.processes import EndsTheProcess
 from swarmproof.records.periods import show_s
 from swarmproof.runtime.process import KILL_WITHIN_S
+from swarmproof.stores.systems import DATA
 from swarmproof.targets.disks import JOURNAL, STRICT, Names
 
 POWER: Final = "power"
@@ -65,8 +66,7 @@ NAMES: Final = Option(
 class Power(EndsTheProcess):
     name = POWER
     summary = "the power fails: the processes are gone, and with them what they had not synced to the disk"
-    kinds: ClassVar[Sequence[str]] = WITH_DATA
-    needs_data = True
+    requires = (DATA,)
     accepts = (TORN, NAMES)
 
     def disk_for(self, kind: str, options: Mapping[str, str]) -> Names:

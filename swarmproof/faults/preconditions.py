@@ -3,7 +3,7 @@
 A fault that was recorded and could never be done would make the verdict unknown.
 """
 
-from collections.abc import Sequence
+from collections.abc import Sequence, Set
 from typing import NamedTuple
 
 from swarmproof.aliases import keep_released_names
@@ -11,116 +11,106 @@ from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.fault import (
     CLIENT_LINKS,
     PEER_LINKS,
-    WITH_FRAMED_PEERS,
-    WITH_FRAMES,
-    WITH_PEER_LINKS,
-    default_links,
+    implied_links,
 )
 from swarmproof.faults.schedule import FaultMistake, FaultSpec
-from swarmproof.faults.selection import hit_by, split_target
+from swarmproof.faults.selection import cluster_for, hit_by, split_target
 from swarmproof.network.links import CLIENTS, Network
 from swarmproof.network.proxy.toxics import merge_toxics, needs_frames
+from swarmproof.stores import systems
 from swarmproof.targets.base import Target
-from swarmproof.targets.clocks import why_out_of_reach
-from swarmproof.targets.cluster import ClusterTarget
 from swarmproof.targets.disks import JOURNAL, STRICT, Names
-
-# Kinds of target that tell how far their log is ahead of what is committed.
-WITH_IN_FLIGHT = ("raft",)
 
 
 class Victim(NamedTuple):
-    """A target that a fault would hit: its kind, how many nodes it has (1 for a server), whether its data is known."""
+    """A target of a fault. `capabilities` default to those of its kind."""
 
     kind: str
     nodes: int
     has_data: bool = True
     name: str = ""
+    capabilities: Set[str] | None = None
+
+    @property
+    def offers(self) -> Set[str]:
+        found = systems.SYSTEMS[self.kind].capabilities if self.capabilities is None else self.capabilities
+        return found if self.has_data else found - {systems.DATA}
 
 
 def needed_links(spec: FaultSpec, victims: Sequence[Victim]) -> str | None:
     """Which links of its victims a fault acts on; None for most."""
     if spec.kind != "link":
         return CATALOGUE[spec.kind].links_for(dict(spec.options))
-    found = {default_links(victim.kind, victim.nodes) for victim in victims}
+    found = {implied_links(victim.offers, victim.nodes) for victim in victims}
     return spec.links or (PEER_LINKS if PEER_LINKS in found else CLIENT_LINKS)
 
 
 def needed_disk(spec: FaultSpec, victim: Victim) -> Names | None:
     """The kind of disk on which a fault finds the data of this victim; None for most."""
-    return CATALOGUE[spec.kind].disk_for(victim.kind, dict(spec.options))
+    fault = CATALOGUE[spec.kind]
+    return None if fault.simulated_by in victim.offers else fault.disk_for(victim.kind, dict(spec.options))
 
 
-# Selectors and kinds that need several nodes.
-NODES_FOR = {"follower": 2, "halves": 2, "bridge": 3, "kill-election": 2}
+# Selectors that need several nodes.
+NODES_FOR = {"follower": 2, "halves": 2, "bridge": 3}
 
 
 def check_fit(spec: FaultSpec, victims: Sequence[Victim], cluster: Victim | None) -> None:
-    """Whether the kind, its links and its toxics fit `victims`; `cluster` has the history. Errors: FaultMistake."""
-    selector, _ = split_target(spec.target)
-    wanted = max(NODES_FOR.get(selector, 1), NODES_FOR.get(spec.kind, 1))
-    if cluster is not None and cluster.nodes < wanted:
+    """Errors: FaultMistake unless `victims` support the fault. `cluster`: the selected one, or else the only one."""
+    fault, what = CATALOGUE[spec.kind], f"{spec.kind} {spec.target}"
+    wanted = max(NODES_FOR.get(split_target(spec.target)[0], 1), fault.min_nodes)
+    for capability in fault.requires:
+        _require(what, capability, victims)
+    if (nodes := sum(victim.nodes for victim in victims)) < wanted:
+        raise FaultMistake(f"{what} requires {wanted} nodes, and the target has {nodes}")
+    if spec.in_flight is not None:
+        if cluster is None:
+            raise FaultMistake(f"{what}: in_flight requires a target in a cluster; use at, every or after_operations")
+        _require(f"{what} with in_flight", systems.IN_FLIGHT, [cluster])
+    between_nodes, toxics = needed_links(spec, victims) == PEER_LINKS, merge_toxics(spec.toxics)
+    if between_nodes:
+        if any(victim.nodes == 1 for victim in victims):
+            instead = "; use links = clients" if spec.kind == "link" else ""
+            raise FaultMistake(f"{what}: only a cluster of several nodes has links between them{instead}")
+        _require(what, systems.PEER_LINKS, victims)
+    if needs_frames(toxics):
+        framed = systems.PEER_FRAMES if between_nodes else systems.FRAMES
+        _require(f"{what} with duplicate, reorder, swap or a partial drop", framed, victims)
+    if between_nodes and any(toxic.kind == "swap" for toxic in toxics):
         raise FaultMistake(
-            f"{spec.kind} {spec.target} would have nothing to hit: it takes {wanted} nodes, and there "
-            f"are {cluster.nodes}"
-        )
-    can_hit = CATALOGUE[spec.kind].kinds
-    if can_hit and not all(victim.kind in can_hit for victim in victims):
-        kinds = ", ".join(dict.fromkeys(victim.kind for victim in victims))
-        raise FaultMistake(f"{spec.kind} needs a target of kind {' or '.join(can_hit)}; {spec.target} is {kinds}")
-    without_data = [victim.name for victim in victims if not victim.has_data]
-    if CATALOGUE[spec.kind].needs_data and without_data:
-        who = "it" if without_data[0] in ("", spec.target) else without_data[0]
-        raise FaultMistake(
-            f"{spec.kind} {spec.target}: nobody knows where {who} keeps its data; name the folder as `data` in its "
-            "[[target]]"
-        )
-    if CATALOGUE[spec.kind].needs_clock:
-        for victim in victims:
-            why = why_out_of_reach(victim.kind)
-            if why:
-                raise FaultMistake(f"{spec.kind} {spec.target}: {why}")
-    if spec.in_flight is not None and (cluster is None or cluster.kind not in WITH_IN_FLIGHT):
-        known = f"{cluster.kind} does not tell how many" if cluster is not None else "there is no leader here"
-        raise FaultMistake(
-            f"{spec.kind} {spec.target}: in_flight counts the writes that the leader of a raft target has not "
-            f"committed yet, and {known}; use at, every or after_operations"
-        )
-    links = needed_links(spec, victims)
-    if links == PEER_LINKS and not all(victim.kind in WITH_PEER_LINKS and victim.nodes > 1 for victim in victims):
-        instead = "; use links = clients" if spec.kind == "link" else ""
-        raise FaultMistake(
-            f"{spec.kind} {spec.target}: only a cluster of several nodes has links between them{instead}"
-        )
-    toxics = merge_toxics(spec.toxics)
-    framed = WITH_FRAMED_PEERS if links == PEER_LINKS else WITH_FRAMES
-    if needs_frames(toxics) and not all(victim.kind in framed for victim in victims):
-        kinds = ", ".join(dict.fromkeys(victim.kind for victim in victims if victim.kind not in framed))
-        raise FaultMistake(
-            f"{spec.kind} {spec.target}: duplicate, reorder, swap and a share of drop need a stream of length-prefixed "
-            f"frames, as {links} of {', '.join(framed)} have; {kinds} has none"
-        )
-    if links == PEER_LINKS and any(toxic.kind == "swap" for toxic in toxics):
-        raise FaultMistake(
-            f"link {spec.target}: swap exchanges frames of two connections, and a link between nodes has one; use "
+            f"{what}: swap exchanges frames of two connections, and a link between nodes has one; use "
             "reorder, or links = clients"
         )
 
 
+def _require(what: str, capability: str, victims: Sequence[Victim]) -> None:
+    for victim in victims:
+        if capability in victim.offers:
+            continue
+        kinds = systems.kinds_with(capability)
+        hint = f"kinds that have it: {', '.join(kinds) or 'none'}"
+        if capability == systems.DATA and victim.kind in kinds:
+            hint = "name the folder as `data` in its [[target]]"
+        elif capability == systems.CLOCK:
+            hint = "programs that bypass the C library, such as those written in Go, cannot be given a clock skew"
+        raise FaultMistake(f"{what}: {victim.name or victim.kind} lacks the capability {capability!r}; {hint}")
+
+
+def _victim(target: Target) -> Victim:
+    has_data = all(member.data is not None for member in target.members)
+    return Victim(target.kind, len(target.members), has_data, target.name, target.capabilities)
+
+
 def check_live(spec: FaultSpec, targets: Sequence[Target], link_control: Network | None) -> None:
-    """Whether the fault can be done to targets that run, with the links that they have. Errors: FaultMistake."""
-    hit = hit_by(spec.target, targets)
-    clusters = [target for target in (*hit, *targets) if isinstance(target, ClusterTarget)]
-    victims = [
-        Victim(target.kind, len(target.members), all(member.data is not None for member in target.members), target.name)
-        for target in hit
-    ]
-    check_fit(spec, victims, Victim(clusters[0].kind, len(clusters[0].members)) if clusters else None)
+    """Errors: FaultMistake unless the running targets support the fault, with the links, disks and clocks they have."""
+    hit, cluster = hit_by(spec.target, targets), cluster_for(spec.target, targets)
+    victims = [_victim(target) for target in hit]
+    check_fit(spec, victims, _victim(cluster) if cluster is not None else None)
     if spec.is_conditional or spec.every_s is not None:
         raise FaultMistake(f"{spec.describe()}: a live fault is injected immediately; omit its schedule")
     for target, victim in zip(hit, victims, strict=True):
         _check_disks(spec, target, needed_disk(spec, victim))
-        if CATALOGUE[spec.kind].needs_clock and any(member.clock is None for member in target.members):
+        if systems.CLOCK in CATALOGUE[spec.kind].requires and any(member.clock is None for member in target.members):
             raise FaultMistake(
                 f"{spec.kind} {spec.target}: {target.name} has no clocks of its own; start it with `clock = true` in "
                 "[[target]], or `swarmproof up --clocks`"

@@ -3,9 +3,11 @@
 import random
 import re
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import NamedTuple
 
 from swarmproof.runtime.errors import NoSuchTarget
+from swarmproof.stores.systems import LEADER
 from swarmproof.targets.base import Member, Target, member_named
 from swarmproof.targets.cluster import ClusterTarget
 
@@ -98,6 +100,14 @@ def hit_by(text: str, targets: Sequence[Target]) -> Sequence[Target]:
     return [targets[place] for place in resolve([_service(target) for target in targets], text)[0]]
 
 
+def cluster_for(text: str, targets: Sequence[Target]) -> ClusterTarget | None:
+    """The cluster that `text` selects, or else the only cluster."""
+    clusters = [target for target in targets if isinstance(target, ClusterTarget)]
+    with suppress(NoSuchTarget):  # the target of a command fault may be only a label
+        clusters = [cluster for cluster in clusters if cluster in hit_by(text, targets)] or clusters
+    return clusters[0] if len(clusters) == 1 else None
+
+
 def find_member(targets: Sequence[Target], text: str) -> Member:
     """The one process that `text` names: `app`, `n2`, `node 2 of store`. Errors: NoSuchTarget."""
     places, node = resolve([_service(target) for target in targets], text)
@@ -116,7 +126,7 @@ def choose(targets: Sequence[Target], text: str, rng: random.Random) -> Choice:
     if wanted == "all":
         return Choice([member for target in hit for member in target.members], "all of them were asked for", cluster)
     if wanted in CLUSTER_SELECTORS and cluster is not None:
-        return (_choose_by_role if _service(cluster).has_leader else _choose_at_random)(cluster, wanted, rng)
+        return (_choose_by_role if cluster.has_leader else _choose_at_random)(cluster, wanted, rng)
     return Choice([find_member(targets, text)], "asked for by name", cluster)
 
 
@@ -155,8 +165,8 @@ def _choose_by_role(cluster: ClusterTarget, wanted: str, rng: random.Random) -> 
 
 
 def _service(target: Target) -> Service:
-    is_cluster = isinstance(target, ClusterTarget)
-    return Service(target.name, [member.name for member in target.members], is_cluster, is_cluster)
+    nodes = [member.name for member in target.members]
+    return Service(target.name, nodes, isinstance(target, ClusterTarget), LEADER in target.capabilities)
 
 
 def _cluster(services: Sequence[Service], wanted: str, name: str | None) -> Service:

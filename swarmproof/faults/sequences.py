@@ -9,9 +9,10 @@ from collections.abc import Sequence
 from typing import ClassVar
 
 from swarmproof.aliases import keep_released_names
-from swarmproof.faults.fault import CLUSTER_KINDS, Fault, Injection, NoEffect, signal_to
+from swarmproof.faults.fault import Fault, Injection, NoEffect, signal_to
 from swarmproof.faults.selection import Choice, NotNow
 from swarmproof.runtime.process import KILL_WITHIN_S, State
+from swarmproof.stores.systems import LEADER
 from swarmproof.targets.base import Member
 from swarmproof.targets.cluster import ClusterMember, ClusterTarget
 
@@ -76,7 +77,8 @@ class KillDuringElection(Fault):
     heal_word = "restart"
     is_deadly = True
     selectors: ClassVar[Sequence[str]] = ("leader",)
-    kinds: ClassVar[Sequence[str]] = CLUSTER_KINDS
+    requires = (LEADER,)
+    min_nodes = 2
     effect_within_s = ELECTION_SEEN_WITHIN_S + 2.0
 
     def widen(self, choice: Choice, rng: random.Random) -> Choice:
@@ -119,7 +121,7 @@ class KillDuringElection(Fault):
 
 def wait_until_back(cluster: ClusterTarget | None, member: Member, injection: Injection) -> None:
     """Until the node follows (or leads) again."""
-    if cluster is None or cluster.watch is None or not isinstance(member, ClusterMember):
+    if cluster is None or not cluster.has_leader or cluster.watch is None or not isinstance(member, ClusterMember):
         return
     began_ns = time.monotonic_ns()
     deadline = time.monotonic() + BACK_WITHIN_S

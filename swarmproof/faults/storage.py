@@ -1,7 +1,7 @@
 """Faults of a node's disk while the node runs: full, broken, slow.
 
-The node's data lies on a disk of ours that refuses or waits (swarmproof/disks). Reference nodes can do without: they
-were told to obey a file (`servers.raft --disk-faults FILE`), and fail their own calls as a disk would.
+The node's data is on a virtual disk that fails or delays calls (swarmproof/disks). Nodes with the DISK_FAULT_FILE
+capability need none: they read a control file and fail their own calls.
 """
 
 import re
@@ -11,19 +11,18 @@ from typing import ClassVar, Final
 
 from swarmproof.aliases import keep_released_names
 from swarmproof.disks.disk import Disk
-from swarmproof.faults.fault import WITH_DATA, Fault, Injection, NoEffect, has_caught_up, names_of, not_running
+from swarmproof.faults.fault import Fault, Injection, NoEffect, has_caught_up, names_of, not_running
 from swarmproof.faults.options import Option
 from swarmproof.records.periods import parse_duration_s, show_s
 from swarmproof.runtime.process import State
-from swarmproof.systems.raft.target import DISK_FAULTS_NAME
+from swarmproof.stores.systems import DATA, DISK_FAULT_FILE
 from swarmproof.targets.base import Member
 from swarmproof.targets.cluster import ClusterMember
 from swarmproof.targets.disks import JOURNAL, Names, settle_disks
 
 DEFAULT_DELAY: Final = "200ms"
 MAX_DELAY_S: Final = 3600.0
-#: Kinds of target that need no disk of ours for these faults.
-_OBEY_A_FILE: Final = ("raft",)
+DISK_FAULTS_NAME: Final = "disk-faults"
 # A node that has met an error of its disk may need a moment to end.
 STOPS_WITHIN_S: Final = 1.0
 # How long a node may take to work again when its disk does; some never do until they are started again.
@@ -43,14 +42,14 @@ DELAY: Final = Option("delay", read_delay_s, example=DEFAULT_DELAY, default=DEFA
 
 
 class _OnDisk(Fault):
-    kinds: ClassVar[Sequence[str]] = WITH_DATA
+    requires = (DATA,)
+    simulated_by = DISK_FAULT_FILE
     selectors: ClassVar[Sequence[str]] = ("leader", "follower", "node")
     effect_within_s = 15.0
-    needs_data = True
     without_effect: ClassVar[str]  # what the node did not do then
 
     def disk_for(self, kind: str, options: Mapping[str, str]) -> Names | None:
-        return None if kind in _OBEY_A_FILE else JOURNAL
+        return JOURNAL
 
     def unseen(self, injection: Injection, seen: Sequence[str | None]) -> str:
         names = super().unseen(injection, seen)

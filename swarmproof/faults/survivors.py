@@ -4,13 +4,12 @@ from contextlib import suppress
 
 import psutil
 
-from swarmproof.systems.command.target import CommandMember
 from swarmproof.targets.base import Member, accepts
 
 
 def survives(victim: Member) -> bool:
     """Whether its port accepts connections although none of its own processes listens there."""
-    if not isinstance(victim, CommandMember) or victim.endpoint is None:
+    if victim.endpoint is None:
         return False
     host, port = victim.endpoint
     pids = victim.process.pids()

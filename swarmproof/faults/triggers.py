@@ -6,6 +6,7 @@ import time
 from collections.abc import Callable, Sequence
 
 from swarmproof.faults.schedule import FaultSpec
+from swarmproof.faults.selection import cluster_for
 from swarmproof.protocols.kv import KvStatus
 from swarmproof.records.periods import show_s
 from swarmproof.targets.base import Target
@@ -37,7 +38,7 @@ class Moment:
         if self._spec.after_operations is not None:
             return self._wait_for(self._spec.after_operations, self._operations, "operations were done", ending)
         if self._spec.in_flight is not None:
-            cluster = next((target for target in self._targets if isinstance(target, ClusterTarget)), None)
+            cluster = cluster_for(self._spec.target, self._targets)
             if cluster is None or cluster.watch is None:
                 raise NotReached("there is no leader on which requests could be in flight")
             with cluster.watch.urgently():
@@ -71,7 +72,7 @@ def await_commits(cluster: ClusterTarget, give_up: Callable[[], bool], within_s:
     A kill in a moment without writes puts none at risk, and proves nothing.
     """
     watch = cluster.watch
-    if watch is None:
+    if watch is None or not cluster.has_leader:
         return ""
     began = time.monotonic()
     first: KvStatus | None = None
@@ -80,7 +81,7 @@ def await_commits(cluster: ClusterTarget, give_up: Callable[[], bool], within_s:
         while time.monotonic() - began < within_s and not give_up():
             leader = cluster.leader()
             status = watch.status(leader.node, began_ns) if leader is not None else None
-            if status is not None and not status.commit_index:  # brokers do not tell it, nor do Redis and NATS alone
+            if status is not None and not status.commit_index:  # this system does not report it
                 return ""
             if status is not None and first is not None and status.id == first.id:
                 if status.commit_index > first.commit_index:

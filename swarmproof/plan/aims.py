@@ -9,9 +9,10 @@ from swarmproof.faults.schedule import FaultMistake
 from swarmproof.faults.selection import Service, resolve
 from swarmproof.plan.fault_table import FaultTable
 from swarmproof.runtime.errors import NoSuchTarget
+from swarmproof.stores.systems import CLOCK, LEADER
 from swarmproof.targets.cluster import node_names
 from swarmproof.targets.disks import STRICT, Names
-from swarmproof.targets.tables import ClusterTable, CommandTable, TargetTable
+from swarmproof.targets.tables import ClusterTable, TargetTable
 
 
 class Aims:
@@ -75,7 +76,7 @@ class Aims:
         clocks: set[int] = set()
         for fault in faults:
             for table in self.hit_by(fault):
-                if CATALOGUE[fault.kind].needs_clock:
+                if CLOCK in CATALOGUE[fault.kind].requires:
                     clocks.add(id(table))
                 if names := needed_disk(fault.spec(), _victim(table)):
                     disks.setdefault(id(table), set()).add(names)
@@ -91,21 +92,16 @@ class Aims:
         if not isinstance(table, ClusterTable):
             return Service(_name(table), [_name(table)], companions=table.companions)
         nodes = node_names(_name(table), table.nodes, "" if len(self._clusters) > 1 else table.kind)
-        return Service(_name(table), nodes, True, True, table.companions)
+        return Service(_name(table), nodes, True, LEADER in table.capabilities, table.companions)
 
     def _links_for(self, fault: FaultTable) -> str | None:
         """Which links a fault acts on; None for most."""
         return needed_links(fault.spec(), [_victim(table) for table in self.hit_by(fault)])
 
     def _check_companion(self, fault: FaultTable, name: str) -> None:
-        """Errors: FaultMistake for what only nodes can suffer, such as Sentinels, which are none."""
-        kind = CATALOGUE[fault.kind]
-        if self._links_for(fault):
-            raise FaultMistake(f"{fault.kind} {name}: there are no links before {name}")
-        if kind.needs_clock:
-            raise FaultMistake(f"{fault.kind} {name}: only the nodes of a cluster have clocks that can be set")
-        if kind.needs_data:
-            raise FaultMistake(f"{fault.kind} {name}: {name} keeps no data of the load")
+        """Errors: FaultMistake. A companion process has neither the links nor the capabilities of its cluster."""
+        if lacking := ["links"] if self._links_for(fault) else CATALOGUE[fault.kind].requires:
+            raise FaultMistake(f"{fault.kind} {name}: {name} is not a node of the cluster, and has no {lacking[0]}")
 
 
 def _name(table: TargetTable) -> str:
@@ -113,5 +109,5 @@ def _name(table: TargetTable) -> str:
 
 
 def _victim(table: TargetTable) -> Victim:
-    has_data = table.data is not None if isinstance(table, CommandTable) else isinstance(table, ClusterTable)
-    return Victim(table.kind, table.nodes if isinstance(table, ClusterTable) else 1, has_data, _name(table))
+    nodes = table.nodes if isinstance(table, ClusterTable) else 1
+    return Victim(table.kind, nodes, name=_name(table), capabilities=table.capabilities)

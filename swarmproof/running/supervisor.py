@@ -23,7 +23,7 @@ from swarmproof.records.run_directory import CONTROL_SOCKET, FAULTS_JSONL, RunDi
 from swarmproof.running.building import build_targets
 from swarmproof.runtime.control import ControlServer, Reply, Request
 from swarmproof.runtime.guard import Guard
-from swarmproof.runtime.process import ChildProcess
+from swarmproof.runtime.node import Node
 from swarmproof.targets.base import Surroundings, Target, start_all, stop_all
 from swarmproof.targets.cluster import ClusterTarget
 from swarmproof.targets.tables import TargetTable
@@ -49,7 +49,7 @@ class Supervisor:
         self.run = run
         self.say = say
         self.guard = Guard()
-        self.deaths: list[tuple[ChildProcess, str]] = []
+        self.deaths: list[tuple[Node, str]] = []
         # What targets did by themselves, such as to replace a leader: when (monotonic ns), and a sentence.
         self.actions: list[tuple[int, str]] = []
         # Set by `swarmproof down`, and by whoever wants the end; the main thread waits for it.
@@ -206,7 +206,7 @@ class Supervisor:
 
     # Called from other threads.
 
-    def _on_death(self, child: ChildProcess, sentence: str) -> None:
+    def _on_death(self, child: Node, sentence: str) -> None:
         if self.engine.explains_death(child):
             return
         self.deaths.append((child, sentence))

@@ -14,11 +14,12 @@ from urllib.parse import urlsplit
 
 from swarmproof.aliases import keep_released_names
 from swarmproof.disks.disk import Disk
-from swarmproof.network.links import LinkControl
+from swarmproof.network.links import Network
 from swarmproof.redaction import redact
 from swarmproof.runtime.errors import NoSuchTarget, TargetError
 from swarmproof.runtime.guard import Guard
-from swarmproof.runtime.process import ChildProcess, State
+from swarmproof.runtime.node import Node, NodeSpec, Runtime
+from swarmproof.runtime.process import LocalRuntime, State
 from swarmproof.stores.advice import Advice
 from swarmproof.stores.systems import CLOCK, SYSTEMS
 from swarmproof.targets.clocks import NodeClock
@@ -51,7 +52,7 @@ class Member(ABC):
     """One process of a target, as a fault sees it."""
 
     name: str
-    process: ChildProcess
+    process: Node
     #: What its data lies on, if faults are to act on that, and how that forgets names.
     disk: Disk | None = None
     disk_names: Names | None = None
@@ -61,6 +62,8 @@ class Member(ABC):
     logs: ClassVar[str] = "**/*"
     #: Its wall clock, if faults are to set that.
     clock: NodeClock | None = None
+    #: Where it listens, if the server there may be a process other than its own.
+    endpoint: tuple[str, int] | None = None
 
     @property
     def data(self) -> Path | None:
@@ -152,13 +155,18 @@ class Context(NamedTuple):
 
     guard: Guard
     nodes_dir: Path
-    on_death: Callable[[ChildProcess, str], None] | None = None
-    link_control: LinkControl | None = None  # None: no links, everybody dials everybody
+    on_death: Callable[[Node, str], None] | None = None
+    link_control: Network | None = None  # None: no links, everybody dials everybody
     users: int = 0  # who will connect at the same time, as far as it is known
     say: Callable[[str], None] = lambda text: None  # gets what a target does by itself, a line at a time
     disk: Names | None = None  # its nodes keep their data on disks that faults can reach; how these forget names
     clock: bool = False  # its nodes have clocks of their own, which faults can set
     has_other_clusters: bool = False  # so its nodes have its name in theirs
+    runtime: Runtime | None = None  # None: local processes
+
+    def node(self, spec: NodeSpec) -> Node:
+        """A node in this context's runtime, not started yet."""
+        return (self.runtime or LocalRuntime(self.guard)).create(spec)
 
 
 def room_for(users: int, arguments: Sequence[str], *options: str) -> list[str]:

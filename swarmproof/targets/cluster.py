@@ -15,8 +15,9 @@ from urllib.parse import urlsplit
 
 from swarmproof.network.links import CLIENTS, OTHERS, PEERS, LinkPlan, link_name
 from swarmproof.runtime.errors import TargetNotReady, TargetNotStarted
+from swarmproof.runtime.node import NodeSpec
 from swarmproof.runtime.ports import free_ports, is_free
-from swarmproof.runtime.process import ChildProcess, State
+from swarmproof.runtime.process import State
 from swarmproof.stores.systems import LEADER, REPLICATED, SYSTEMS
 from swarmproof.targets.base import (
     LOOPBACK,
@@ -60,14 +61,8 @@ class ClusterMember(Member):
         self.port = port
         self.peer_port = peer_port
         self.data_dir: Path = around.nodes_dir / name / "data"
-        self.process = ChildProcess(
-            name,
-            command,
-            directory=around.nodes_dir / name,
-            guard=around.guard,
-            env=env,
-            user=user,
-            on_death=around.on_death,
+        self.process = around.node(
+            NodeSpec(name, command, around.nodes_dir / name, env=env, user=user, on_death=around.on_death)
         )
 
     def connect(self, timeout_s: float = CALL_TIMEOUT_S) -> NodeConnection:

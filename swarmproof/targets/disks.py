@@ -22,7 +22,7 @@ from swarmproof.runtime.errors import TargetError, TargetNotStarted
 from swarmproof.runtime.guard import Guard
 
 if TYPE_CHECKING:
-    from swarmproof.runtime.process import ChildProcess
+    from swarmproof.runtime.node import Node
     from swarmproof.targets.base import Member
 
 Names = Literal["journal", "strict"]
@@ -66,7 +66,7 @@ def _watch(member: "Member", disk: Disk) -> None:
     """End the node when our file system fails, and report that failure as ours, not as a crash of the node."""
     report = member.process.on_death
 
-    def on_death(child: "ChildProcess", sentence: str) -> None:
+    def on_death(child: "Node", sentence: str) -> None:
         if not disk.is_healthy() and member.disk is disk:
             _reported.add(disk)
             sentence = _failure(member)

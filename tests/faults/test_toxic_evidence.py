@@ -8,8 +8,9 @@ import pytest
 
 from swarmproof.faults import network
 from swarmproof.faults.catalogue import CATALOGUE
-from swarmproof.faults.fault import CLIENT_LINKS, PEER_LINKS, NoEffect, Strike
+from swarmproof.faults.fault import CLIENT_LINKS, PEER_LINKS, Injection, NoEffect
 from swarmproof.faults.selection import Choice
+from swarmproof.stores.systems import SYSTEMS
 
 FAULT = CATALOGUE["link"]
 
@@ -20,7 +21,7 @@ class FakeMember:
 
 
 class FakeCluster:
-    kind = "raft"
+    capabilities = SYSTEMS["raft"].capabilities
 
     def __init__(self) -> None:
         self.members = [FakeMember(f"n{number}") for number in (1, 2, 3)]
@@ -51,13 +52,13 @@ class FakeBoard:
             first[name] = first.get(name, 0) + count
 
 
-def struck(*toxics: str, links: str = CLIENT_LINKS, framed: bool = True) -> tuple[Strike, FakeBoard]:
+def struck(*toxics: str, links: str = CLIENT_LINKS, framed: bool = True) -> tuple[Injection, FakeBoard]:
     cluster: Any = FakeCluster()
     names = ["clients>n2"] if links == CLIENT_LINKS else ["n1>n2", "n2>n1", "n2>n3", "n3>n2"]
     link_control: Any = FakeBoard([*names, "clients>n1", "n1>n3"], framed)
     choice = Choice([cluster.members[1]], "by name", cluster)
-    strike = Strike(1, choice, {}, toxics, links, 1.0, random.Random(1), link_control, [])
-    FAULT.begin(strike)
+    strike = Injection(1, choice, {}, toxics, links, 1.0, random.Random(1), link_control, [])
+    FAULT.inject(strike)
     assert set(link_control.applied) == set(names)
     link_control.count = {name: link_control.count[name] for name in names}
     return strike, link_control
@@ -68,7 +69,7 @@ def at_once(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(network, "SILENT_FOR_S", 0.0)
 
 
-def seen(strike: Strike) -> list[str | None]:
+def seen(strike: Injection) -> list[str | None]:
     FAULT.evidence(strike)  # the first look of those that wait for silence
     return list(FAULT.evidence(strike))
 

@@ -16,8 +16,8 @@ from urllib.parse import urlsplit
 from swarmproof.network.linked_hosts import through_links
 from swarmproof.network.links import CLIENTS, LinkPlan, link_name
 from swarmproof.runtime.errors import TargetError, TargetNotStarted
+from swarmproof.runtime.node import NodeSpec
 from swarmproof.runtime.ports import free_ports, is_free
-from swarmproof.runtime.process import ChildProcess
 from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, Member, Surroundings, Target, accepts
 from swarmproof.targets.clocks import give_clocks, refuse_without_clocks
 from swarmproof.targets.disks import check_disk, is_dead, put_on_disks, settle_disks
@@ -118,14 +118,8 @@ class CommandMember(Member):
         self._data = data
         self._ready = ready
         self._ready_within_s = ready_within_s
-        self.process = ChildProcess(
-            name,
-            command,
-            directory=around.nodes_dir / name,
-            guard=around.guard,
-            env=env,
-            cwd=cwd,
-            on_death=around.on_death,
+        self.process = around.node(
+            NodeSpec(name, command, around.nodes_dir / name, env=env, cwd=cwd, on_death=around.on_death)
         )
 
     @property

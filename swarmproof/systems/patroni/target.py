@@ -11,8 +11,8 @@ from pathlib import Path
 from typing import ClassVar, Final
 
 from swarmproof.runtime.errors import TargetNotStarted
+from swarmproof.runtime.node import Node, NodeSpec
 from swarmproof.runtime.ports import free_ports
-from swarmproof.runtime.process import ChildProcess
 from swarmproof.stores.advice import LOST_WRITE, NOT_SYNCED, Advice
 from swarmproof.systems.etcd.target import find_etcd
 from swarmproof.systems.postgres.cluster import ACCESS, PostgresCluster
@@ -49,7 +49,7 @@ class PatroniTarget(PostgresCluster):
         ),
         NOT_SYNCED: NOTHING_UNSYNCED,
     }
-    _etcd: ChildProcess | None = None
+    _etcd: Node | None = None
 
     def prepare(self) -> None:
         """Start etcd, write each Patroni's configuration. Errors: TargetError."""
@@ -60,7 +60,7 @@ class PatroniTarget(PostgresCluster):
         command = [find_etcd(), "--name", "n1", "--data-dir", str(home / "data"), "--initial-cluster", f"n1={urls[1]}"]
         command += ["--listen-client-urls", urls[0], "--advertise-client-urls", urls[0]]
         command += ["--listen-peer-urls", urls[1], "--initial-advertise-peer-urls", urls[1]]
-        self._etcd = ChildProcess(home.name, command, directory=home, guard=self._around.guard)
+        self._etcd = self._around.node(NodeSpec(home.name, command, home))
         self._around.guard.protect(home / "data")
         self._etcd.start()
         self._etcd.wait_until(lambda: accepts(LOOPBACK, client_port), READY_WITHIN_S, f"listen on port {client_port}")

@@ -6,9 +6,9 @@ Stores write the dump under another name and rename it, so the moment shows from
 import time
 from collections.abc import Sequence
 from pathlib import Path
-from typing import ClassVar
 
 from swarmproof.faults.processes import Kill
+from swarmproof.stores.systems import COMPACTION
 from swarmproof.targets.base import Member
 
 # Where the stores here keep their dumps: PySyncObj, our own nodes, etcd; below the node's data directory.
@@ -24,7 +24,7 @@ LOOK_AGAIN_S = 0.0002
 class KillCompacting(Kill):
     name = "kill-compacting"
     summary = "SIGKILL as soon as a majority has written a new dump of its state: in the middle of a log compaction"
-    kinds: ClassVar[Sequence[str]] = ("raft", "etcd", "pysyncobj")  # whose dumps compaction.py knows
+    requires = (COMPACTION,)
 
     def await_moment(self, victims: Sequence[Member]) -> str | None:
         if not wait_for_compaction(victims):

@@ -14,8 +14,8 @@ from typing import ClassVar, Final
 
 from swarmproof.protocols.kv import OK, PUT, KvRequest
 from swarmproof.runtime.errors import TargetNotStarted
+from swarmproof.runtime.node import NodeSpec
 from swarmproof.runtime.ports import free_ports
-from swarmproof.runtime.process import ChildProcess
 from swarmproof.stores.advice import LOST_WRITE, Advice
 from swarmproof.systems.rabbitmq.node import ANSWERING, HOST, Leaderships, RabbitMqMember
 from swarmproof.systems.rabbitmq.store import ACCOUNT, PREFIX
@@ -181,9 +181,7 @@ class RabbitMqTarget(StoreTarget):
             "ERL_CRASH_DUMP_SECONDS": "0",  # it would be written to where the user stands
         }
         command = [NAME_SERVER, "-port", str(self._epmd_port), "-address", LOOPBACK]
-        self._epmd = ChildProcess(
-            self._home.name, command, directory=self._home, guard=self._around.guard, env=environment
-        )
+        self._epmd = self._around.node(NodeSpec(self._home.name, command, directory=self._home, env=environment))
         names = self._node_names()
         self._servers: list[RabbitMqMember] = []
         for place, (name, port, asking_port) in enumerate(zip(names, ports, asking_ports, strict=True)):

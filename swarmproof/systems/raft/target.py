@@ -9,6 +9,7 @@ import re
 import secrets
 from collections.abc import Collection, Sequence
 
+from swarmproof.faults.storage import DISK_FAULTS_NAME
 from swarmproof.runtime.own_python import own_environment, own_program
 from swarmproof.runtime.ports import free_ports
 from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, Context, room_for
@@ -16,8 +17,6 @@ from swarmproof.targets.cluster import ClusterMember, ClusterTarget
 
 STARTUP_LINE = re.compile(r"^raft listening on (\S+):(\d+)", re.MULTILINE)
 SECRET_BYTES = 32
-# In the folder of a node: while it holds something, the node obeys it (swarmproof/faults/storage.py).
-DISK_FAULTS_NAME = "disk-faults"
 
 
 class RaftMember(ClusterMember):

@@ -11,8 +11,8 @@ from typing import Any, ClassVar, Final
 
 from swarmproof.network.links import OTHERS, PEERS, LinkPlan, link_name
 from swarmproof.runtime.errors import TargetNotReady
+from swarmproof.runtime.node import NodeSpec
 from swarmproof.runtime.ports import free_ports
-from swarmproof.runtime.process import ChildProcess
 from swarmproof.stores.answering import words_of
 from swarmproof.stores.store import Node
 from swarmproof.stores.systems import CLOCK
@@ -49,12 +49,8 @@ class OtherMaster(Member):
         self.name = name
         self.port, self.bus_port, self.announced_bus_port = free_ports(3)
         self.configuration = around.nodes_dir / name / CONFIGURATION
-        self.process = ChildProcess(
-            name,
-            [find_redis(), str(self.configuration)],
-            directory=around.nodes_dir / name,
-            guard=around.guard,
-            on_death=around.on_death,
+        self.process = around.node(
+            NodeSpec(name, [find_redis(), str(self.configuration)], around.nodes_dir / name, on_death=around.on_death)
         )
 
     def start(self, timeout_s: float = READY_WITHIN_S) -> None:

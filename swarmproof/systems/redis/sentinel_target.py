@@ -10,8 +10,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
+from swarmproof.runtime.node import NodeSpec
 from swarmproof.runtime.ports import free_ports
-from swarmproof.runtime.process import ChildProcess
 from swarmproof.stores.store import Node
 from swarmproof.systems.redis.store import RedisStore
 from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, Context, Member, MemberRow, Target
@@ -37,12 +37,13 @@ class SentinelMember(Member):
         self.name = name
         self.port = port
         self.configuration = around.nodes_dir / name / "sentinel.conf"
-        self.process = ChildProcess(
-            name,
-            [program, str(self.configuration), "--sentinel"],
-            directory=around.nodes_dir / name,
-            guard=around.guard,
-            on_death=around.on_death,
+        self.process = around.node(
+            NodeSpec(
+                name,
+                [program, str(self.configuration), "--sentinel"],
+                around.nodes_dir / name,
+                on_death=around.on_death,
+            )
         )
 
     def start(self, timeout_s: float = READY_WITHIN_S) -> None:

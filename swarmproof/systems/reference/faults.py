@@ -68,7 +68,7 @@ class F00dMode(Fault):
     name = "mode"
     summary = "a F00D server behaves as one of its modes says: TIMEOUT, DISCONNECT, DELAY ... or a script of them"
     selectors: ClassVar[Sequence[str]] = ("all",)
-    kinds: ClassVar[Sequence[str]] = ("f00d",)
+    requires = ("modes",)
     accepts = (MODE,)
     silences = False
 
@@ -99,7 +99,7 @@ class RpcErrors(Fault):
     name = "rpc-errors"
     summary = "a WebSocket RPC server answers a share of the calls with an error"
     selectors: ClassVar[Sequence[str]] = ("all",)
-    kinds: ClassVar[Sequence[str]] = ("websocket_rpc",)
+    requires = ("rpc errors",)
     accepts = (SHARE,)
     silences = False
 

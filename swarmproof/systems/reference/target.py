@@ -5,9 +5,9 @@ from collections.abc import Collection, Mapping, Sequence
 
 from swarmproof.network.links import CLIENTS, LinkPlan, link_name
 from swarmproof.runtime.errors import TargetNotStarted
+from swarmproof.runtime.node import NodeSpec
 from swarmproof.runtime.own_python import own_environment, own_program
 from swarmproof.runtime.ports import free_ports, is_free
-from swarmproof.runtime.process import ChildProcess
 from swarmproof.targets.base import (
     LOOPBACK,
     READY_WITHIN_S,
@@ -48,13 +48,8 @@ class ServerMember(Member):
         self.port = port
         self._startup_line = re.compile(rf"^{kind} listening on (\S+):(\d+)", re.MULTILINE)
         command = own_program(f"swarmproof.servers.{kind}", "--host", LOOPBACK, "--port", str(port), *arguments)
-        self.process = ChildProcess(
-            name,
-            command,
-            directory=around.nodes_dir / name,
-            guard=around.guard,
-            env=own_environment(),
-            on_death=around.on_death,
+        self.process = around.node(
+            NodeSpec(name, command, around.nodes_dir / name, env=own_environment(), on_death=around.on_death)
         )
 
     def start(self, timeout_s: float = READY_WITHIN_S) -> None:
