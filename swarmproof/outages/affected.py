@@ -50,14 +50,19 @@ class Affected(NamedTuple):
 
 
 class _Target(NamedTuple):
+    name: str
     kind: str
     members: frozenset[str]
     ports: frozenset[int]
+    is_cluster: bool
+    #: Whether another target may use it: one depends on it, or the plan fixes its ports.
+    is_shared: bool
+    has_dependencies: bool
 
     @property
     def protocol(self) -> str | None:
-        """None: whatever the command of the user speaks."""
-        return PROTOCOLS.get(self.kind)
+        """None if it is unknown, as for a command."""
+        return PROTOCOLS.get(self.kind, WITH_HISTORY if self.is_cluster else None)
 
 
 class Clients:
@@ -68,32 +73,52 @@ class Clients:
         self._targets = _targets_in(facts)
         load = facts.get("load")
         host = load.get("host") if isinstance(load, dict) else None
-        self._loaded_ports = _ports(host) if isinstance(host, str) else frozenset()
+        ports = _ports(host) if isinstance(host, str) else frozenset()
+        self._loaded = [target for target in self._targets if target.ports & ports]
+        clusters = [target for target in self._targets if target.is_cluster]
+        #: Of several clusters, the names of those that the users did not address. The history is not about them.
+        self.other_clusters: set[str] = set()
+        if len(clusters) > 1:
+            reads = facts.get("final_reads")
+            written = [one for one in clusters if isinstance(reads, dict) and one.name in reads]
+            self._loaded += written if self._loaded else []
+            self.other_clusters = {one.name for one in clusters if one not in (*self._loaded, *written)}
+
+    def misses(self, fault: FaultRecord) -> bool:
+        """Whether it hit only clusters that neither the users nor another target use."""
+        hit = self._hit_by(fault)
+        return bool(hit) and all(map(self._is_unused, hit))
 
     def affected_by(self, fault: FaultRecord) -> Affected:
         """The operations of the clients of those that were hit."""
         if not self._targets:  # nobody says what there was: the history, if there is one, is what faults are about
             of_history = self._of(WITH_HISTORY)
             return Affected(of_history or self._names, True)
-        chosen = {name.strip() for name in fault.chosen.split(",")}
-        hit = [target for target in self._targets if target.members & chosen]
+        hit = self._hit_by(fault)
         if fault.kind == COMMAND and not hit:  # it may have done anything to anybody
             return Affected(self._names, self._names == self._of(WITH_HISTORY))
+        hit = [target for target in hit if not self._is_unused(target)]
         found = {name for target in hit for name in self._operations_of(target)}
         operations = tuple(name for name in self._names if name in found)
         if operations:
             return Affected(operations, operations == self._of(WITH_HISTORY, operations))
         return Affected((), bool(hit) and all(target.protocol == WITH_HISTORY for target in hit))
 
+    def _hit_by(self, fault: FaultRecord) -> list[_Target]:
+        chosen = {name.strip() for name in fault.chosen.split(",")}
+        return [target for target in self._targets if target.members & chosen]
+
+    def _is_unused(self, target: _Target) -> bool:
+        return target.name in self.other_clusters and not target.is_shared
+
     def _operations_of(self, target: _Target) -> Sequence[str]:
         if len(self._targets) == 1:
             return self._names
-        loaded = [other for other in self._targets if other.ports & self._loaded_ports]
-        if loaded:
+        if loaded := self._loaded:
             # One address for all users. Anything may be behind an application; our own servers call nobody.
-            is_used = target in loaded or any(other.kind == COMMAND for other in (target, *loaded))
+            is_used = target in loaded or any(other.kind == COMMAND or other.has_dependencies for other in (target, *loaded))
             return self._names if is_used else ()
-        others = [other for other in self._targets if other is not target]
+        others = [other for other in self._targets if other is not target and not self._is_unused(other)]
         theirs = {name for other in others if other.protocol for name in self._of(other.protocol)}
         return [name for name in self._names if name not in theirs]
 
@@ -106,13 +131,20 @@ def _targets_in(facts: Mapping[str, Any]) -> list[_Target]:
     plan = facts.get("plan")
     tables = _objects(plan.get("target")) if isinstance(plan, dict) else []
     ready = {str(table.get("name") or table.get("kind")): str(table.get("ready") or "") for table in tables}
+    targets = _objects(facts.get("targets"))
+    shared = [table.get("name") or table.get("kind") for table in tables if table.get("ports")]
+    shared += [name for one in targets if isinstance(one.get("depends_on"), list) for name in one["depends_on"]]
     return [
         _Target(
+            str(target.get("name")),
             str(target.get("kind")),
             frozenset({str(member.get("name")) for member in _objects(target.get("members"))}),
             _ports(str(target.get("address"))) | _ports(_probe(ready.get(str(target.get("name")), ""))),
+            is_cluster=bool(target.get("cluster")),
+            is_shared=target.get("name") in shared,
+            has_dependencies=bool(target.get("depends_on")),
         )
-        for target in _objects(facts.get("targets"))
+        for target in targets
     ]
 
 

@@ -11,6 +11,9 @@ from swarmproof.redaction import redact, redact_data
 
 _MAX_MESSAGE_CHARS = 2_000
 
+#: The path of a key, such as ("target", 1, "env").
+Place = tuple[int | str, ...]
+
 
 class PlanError(Exception):
     """A plan that cannot be used. The text is one sentence for the person who wrote it."""
@@ -18,6 +21,22 @@ class PlanError(Exception):
     def __str__(self) -> str:
         text, half = redact(super().__str__()), _MAX_MESSAGE_CHARS // 2
         return text if len(text) <= _MAX_MESSAGE_CHARS else f"{text[:half]}...{text[-half:]}"
+
+
+class PlacedError(ValueError):
+    """An error in the value at `place`. `excerpt` finds the line within a value that has several."""
+
+    def __init__(self, message: str, place: Place, excerpt: str = "") -> None:
+        super().__init__(message)
+        self._place = place
+        self._excerpt = excerpt
+
+    def located(self, text: str, where: str) -> str:
+        """The message with the plan's name and the line in its `text`."""
+        first = line_of(text, self._place)
+        lines = enumerate(text.split("\n")[(first or 1) - 1 :], first or 1)
+        line = next((n for n, one in lines if self._excerpt in one and not one.lstrip().startswith("#")), first)
+        return f"{where}, line {line}: {self}" if line else f"{where}: {self}"
 
 
 def sentence_for(
@@ -28,6 +47,8 @@ def sentence_for(
     # A key that is not known explains a missing one: the misspelt key comes first.
     mistakes.sort(key=lambda mistake: mistake["type"] != "extra_forbidden")
     first = mistakes[0]
+    if isinstance(cause := first.get("ctx", {}).get("error"), PlacedError):
+        return cause.located(text, where)
     place = [part for part in first["loc"] if part not in kinds or first["loc"].index(part) != 2]
     place = [
         part for part in place if not (isinstance(part, str) and part.startswith(("function-", "tuple[", "list[")))

@@ -6,13 +6,11 @@ import shlex
 from collections.abc import Mapping
 from typing import Any, Final
 
-from swarmproof.plan.errors import PlanError, line_of
+from swarmproof.plan.errors import Place, PlacedError, PlanError
 from swarmproof.redaction import remember
 
 _REFERENCE: Final = re.compile(r"\{(?P<literal>\{env\.\w+\})\}|\{env\.(?:(?P<name>[A-Za-z_]\w*)\})?", re.ASCII)
 _SHELL_PART: Final = re.compile(r"""'[^']*'|"(?:[^"\\]|\\.)*+"|(?:[^'"\\]|\\.)++|.+""", re.DOTALL)
-
-_Place = tuple[int | str, ...]
 
 
 def with_variables(values: Mapping[str, Any], text: str, where: str) -> dict[str, Any]:
@@ -26,7 +24,7 @@ class _Expansion:
         self._text = text
         self._where = where
 
-    def expand(self, value: Any, place: _Place) -> Any:
+    def expand(self, value: Any, place: Place) -> Any:
         if isinstance(value, dict):
             return {key: self.expand(item, (*place, key)) for key, item in value.items()}
         if isinstance(value, list):
@@ -43,7 +41,7 @@ class _Expansion:
                     raise self._error(place, "", f"the command is not a command line: {error}") from error
         return _REFERENCE.sub(lambda found: found["literal"] or self._value(found, place), value)
 
-    def _for_shell(self, part: str, place: _Place) -> str:
+    def _for_shell(self, part: str, place: Place) -> str:
         """The shell reads the variable itself, so its value is neither recorded nor taken for shell syntax."""
         before, after = {'"': ("", ""), "'": ("'\"", "\"'")}.get(part[0], ('"', '"'))
 
@@ -55,7 +53,7 @@ class _Expansion:
 
         return _REFERENCE.sub(reference, part)
 
-    def _value(self, found: re.Match[str], place: _Place) -> str:
+    def _value(self, found: re.Match[str], place: Place) -> str:
         name = found["name"]
         if name is None:
             raise self._error(place, found[0], "write a variable as {env.NAME}, with letters, digits and _ in its name")
@@ -66,8 +64,5 @@ class _Expansion:
         remember(variable if place == ("title",) else {"env": variable})
         return variable[name]
 
-    def _error(self, place: _Place, reference: str, reason: str) -> PlanError:
-        first = line_of(self._text, place) or 1
-        lines = enumerate(self._text.split("\n")[first - 1 :], first)
-        line = next((number for number, one in lines if reference in one and not one.lstrip().startswith("#")), first)
-        return PlanError(f"{self._where}, line {line}: {reason}")
+    def _error(self, place: Place, reference: str, reason: str) -> PlanError:
+        return PlanError(PlacedError(reason, place, reference).located(self._text, self._where))

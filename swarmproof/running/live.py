@@ -98,7 +98,8 @@ class LiveProgress:
         for cluster in self._clusters:
             found = cluster.leader()
             name = cluster.member_of(found.node).name if found is not None else None
-            parts.append(f"leader {name} (term {found.term})" if found is not None else "no leader")
+            state = f"leader {name} (term {found.term})" if found is not None else "no leader"
+            parts.append(f"{cluster.name}: {state}" if len(self._clusters) > 1 else state)
         return "   ".join(parts)
 
     def _counts(self) -> list[str]:
@@ -183,7 +184,7 @@ class LiveProgress:
     @staticmethod
     def _cluster(cluster: ClusterTarget) -> Text:
         """`raft    n1 leader (term 2)   n2 follower   n3 EXITED`."""
-        text = Text(f"{cluster.name:<8}", style="dim")
+        text = Text(f"{cluster.name:<7} ", style="dim")
         for row in cluster.rows():
             well = row.state == "running" and row.role
             word = (row.role or "silent") if row.state == "running" else row.state.upper()

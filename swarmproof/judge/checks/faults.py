@@ -109,6 +109,9 @@ def _judge(case: Case, fault: FaultRecord) -> tuple[str, dict[str, Any]]:
     }
     if not fault.took_effect:
         return f"did not take effect{': ' + fault.error if fault.error else ''}", detail
+    if Clients(case.facts, ()).misses(fault):
+        detail["succeeded_before"] = 0
+        return "met no load: neither the users nor another target use that cluster", detail
     succeeded = _successes_before(case, fault.requested_ns)
     detail["succeeded_before"] = succeeded
     if not succeeded:

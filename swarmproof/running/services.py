@@ -1,0 +1,124 @@
+"""Starts and stops targets in dependency order, and independent ones in parallel."""
+
+import queue
+import threading
+from collections.abc import Callable, Sequence
+from graphlib import TopologicalSorter
+from typing import Final
+
+from swarmproof.plan.graph import Edges
+from swarmproof.redaction import redact
+from swarmproof.runtime.ending import undisturbed
+from swarmproof.runtime.memory import start_or_run
+from swarmproof.runtime.process import State
+from swarmproof.targets.base import Target
+from swarmproof.targets.disks import settle_disks
+
+_POLL_S: Final = 0.05
+
+
+def start_all(targets: Sequence[Target], say: Callable[[str], None], order: Edges | None = None) -> None:
+    """Start each target when those before it in `order` are ready; without an order, one at a time.
+
+    The first failure or a signal cancels the starts in progress and stops everything. Errors: TargetError.
+    """
+    by_name = {target.name: target for target in targets}
+
+    def start(target: Target) -> None:
+        target.resolve(by_name)
+        target.start()
+        say(f"{target.name} ready at {redact(target.address)}" if target.address else f"{target.name} ready")
+
+    walk = _Walk(start)
+    try:
+        walk.run(_predecessors(targets, order))
+        if len(targets) > 1:  # one target, such as an init step, may have written to another
+            settle_disks([member for target in targets for member in target.members])
+    except BaseException:
+        with undisturbed():
+            walk.cancel()
+            stop_all(list(walk.threads), order)
+        raise
+
+
+def stop_all(targets: Sequence[Target], order: Edges | None = None) -> list[str]:
+    """Stop each target after those that depend on it, even if some fail. Returns a message for each failure."""
+    problems: list[str] = []
+    members = [member for target in targets for member in target.members]
+    for member in members:
+        member.process.on_death = None
+
+    def stop(target: Target) -> None:
+        try:
+            target.stop()
+        except Exception as error:
+            problems.append(f"{target.name}: {error}")
+
+    before = _predecessors(targets, order)
+    walk = _Walk(stop)
+    try:
+        walk.run({target: [other for other in targets if target in before[other]] for target in targets})
+    except BaseException:
+        with undisturbed():
+            walk.cancel()
+        raise
+    return problems + [
+        f"{member.name} could not be stopped (pid {member.process.pid})"
+        for member in members
+        if member.process.state in (State.RUNNING, State.PAUSED)
+    ]
+
+
+def _predecessors(targets: Sequence[Target], order: Edges | None) -> dict[Target, Sequence[Target]]:
+    """Companions follow their target, and whoever waits for a target also waits for its companions."""
+    if order is None:
+        return {target: targets[:number] for number, target in enumerate(targets)}
+    owner = {target: target.name for target in targets}
+    owner |= {companion: target.name for target in targets for companion in target.companions}
+    return {
+        target: [
+            *(other for other in targets if owner[other] in order[owner[target]]),
+            *(other for other in targets[:number] if owner[other] == owner[target]),
+        ]
+        for number, target in enumerate(targets)
+    }
+
+
+class _Walk:
+    """Applies an action to the targets of a graph, each in a thread. Only the caller's thread begins new ones."""
+
+    def __init__(self, action: Callable[[Target], None]) -> None:
+        self.threads: dict[Target, threading.Thread] = {}
+        self._action = action
+        self._results: queue.SimpleQueue[Target | BaseException] = queue.SimpleQueue()
+
+    def run(self, predecessors: dict[Target, Sequence[Target]]) -> None:
+        """Raises the first error at once; `cancel` ends what is still in progress."""
+        sorter = TopologicalSorter(predecessors)
+        sorter.prepare()
+        while sorter.is_active():
+            for target in sorter.get_ready():
+                self.threads[target] = threading.Thread(target=self._apply, args=(target,), daemon=True)
+                start_or_run(self.threads[target])
+            try:
+                result = self._results.get(timeout=_POLL_S)  # a signal that another thread receives wakes nobody
+            except queue.Empty:
+                continue
+            if isinstance(result, BaseException):
+                raise result
+            sorter.done(result)
+
+    def cancel(self) -> None:
+        """Repeats, because a target may start another process after the last one was killed."""
+        while busy := [target for target, thread in self.threads.items() if thread.is_alive()]:
+            for target in busy:
+                target.cancel()
+            self.threads[busy[0]].join(_POLL_S)
+
+    def _apply(self, target: Target) -> None:
+        try:
+            self._action(target)
+        except BaseException as error:
+            self._results.put(error)
+        else:
+            self._results.put(target)
