@@ -74,7 +74,7 @@ class Status:
 
     @property
     def nodes(self) -> list[dict[str, Any]]:
-        """Rows of `name kind address pid state role term`, one for each process of the targets."""
+        """Rows of `name kind address pid state role term cluster elects`, one for each process of the targets."""
         rows = (self.reply or {}).get("targets")
         return [row for row in rows if isinstance(row, dict)] if isinstance(rows, list) else []
 
@@ -84,9 +84,16 @@ class Status:
         faults = (self.reply or {}).get("faults")
         return [fault for fault in faults if isinstance(fault, dict)] if isinstance(faults, list) else []
 
-    def leader(self) -> tuple[str, int] | None:
-        """Name and term of the node that leads the highest term; None while nobody does."""
-        leading = [(int(row.get("term") or 0), str(row["name"])) for row in self.nodes if row.get("role") == "leader"]
+    @property
+    def clusters(self) -> list[str]:
+        """The names of the clusters that elect a leader."""
+        return list(dict.fromkeys(row["cluster"] for row in self.nodes if row.get("cluster") and row.get("elects")))
+
+    def leader(self, cluster: str | None = None) -> tuple[str, int] | None:
+        """Name and term of the leader of `cluster`, by default the first one; None while it has no leader."""
+        cluster = cluster or next(iter(self.clusters), None)
+        rows = [row for row in self.nodes if row.get("cluster") == cluster and row.get("role") == "leader"]
+        leading = [(int(row.get("term") or 0), str(row["name"])) for row in rows]
         if not leading:
             return None
         term, name = max(leading)

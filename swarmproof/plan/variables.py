@@ -9,7 +9,7 @@ from typing import Any, Final
 from swarmproof.plan.errors import Place, PlacedError, PlanError
 from swarmproof.redaction import remember
 
-_REFERENCE: Final = re.compile(r"\{(?P<literal>\{env\.\w+\})\}|\{env\.(?:(?P<name>[A-Za-z_]\w*)\})?", re.ASCII)
+_REFERENCE: Final = re.compile(r"\{(?P<literal>\{env\.\w+\})\}|(?<!\$)\{env\.(?:(?P<name>[A-Za-z_]\w*)\})?", re.ASCII)
 _SHELL_PART: Final = re.compile(r"""'[^']*'|"(?:[^"\\]|\\.)*+"|(?:[^'"\\]|\\.)++|.+""", re.DOTALL)
 
 

@@ -2,6 +2,7 @@
 
 import queue
 import threading
+import time
 from collections.abc import Callable, Sequence
 from graphlib import TopologicalSorter
 from typing import Final
@@ -15,6 +16,8 @@ from swarmproof.targets.base import Target
 from swarmproof.targets.disks import settle_disks
 
 _POLL_S: Final = 0.05
+#: A start that does not notice the end of its processes by then is abandoned. The guard ends what it still starts.
+_CANCEL_WITHIN_S: Final = 3.0
 
 
 def start_all(targets: Sequence[Target], say: Callable[[str], None], order: Edges | None = None) -> None:
@@ -55,13 +58,7 @@ def stop_all(targets: Sequence[Target], order: Edges | None = None) -> list[str]
             problems.append(f"{target.name}: {error}")
 
     before = _predecessors(targets, order)
-    walk = _Walk(stop)
-    try:
-        walk.run({target: [other for other in targets if target in before[other]] for target in targets})
-    except BaseException:
-        with undisturbed():
-            walk.cancel()
-        raise
+    _Walk(stop).run({target: [other for other in targets if target in before[other]] for target in targets})
     return problems + [
         f"{member.name} could not be stopped (pid {member.process.pid})"
         for member in members
@@ -109,10 +106,14 @@ class _Walk:
             sorter.done(result)
 
     def cancel(self) -> None:
-        """Repeats, because a target may start another process after the last one was killed."""
-        while busy := [target for target, thread in self.threads.items() if thread.is_alive()]:
-            for target in busy:
-                target.cancel()
+        """Terminate the processes of the targets in progress, including those that they start meanwhile."""
+        deadline = time.monotonic() + _CANCEL_WITHIN_S
+        terminated: set[int | None] = {None}
+        while time.monotonic() < deadline and (busy := [one for one in self.threads if self.threads[one].is_alive()]):
+            for process in (member.process for target in busy for member in target.members):
+                if (pid := process.pid) not in terminated:
+                    terminated.add(pid)
+                    process.terminate()
             self.threads[busy[0]].join(_POLL_S)
 
     def _apply(self, target: Target) -> None:

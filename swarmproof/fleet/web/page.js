@@ -300,7 +300,7 @@ function tiles() {
   const shown = [["State", data.state], ["Time", `${Math.max(0, data.now).toFixed(0)} s`], ["Users", grouped(data.users)],
     ["Rate", `${grouped(data.rate)}/s`], ["p50", ms(t.count ? t.p50 : null)], ["p99", ms(t.count ? t.p99 : null)],
     ["Failed", grouped(t.failed)], ["Unknown", grouped(t.unknown)], ["Dropped", grouped(t.dropped)],
-    ["Leader", data.leader ? `${data.leader.name}, term ${data.leader.term}` : data.nodes.some((n) => n.role) ? "nobody" : "–"]];
+    ["Leader", data.clusters.map(({ leader }) => leader ? `${leader.name}, term ${leader.term}` : "none").join("; ") || "–"]];
   const box = $("tiles");
   if (box.children.length !== shown.length)
     box.replaceChildren(...shown.map(([name]) => element("div", {}, element("dt", {}, name), element("dd"))));
@@ -327,12 +327,14 @@ function tables() {
 // ---- the buttons ------------------------------------------------------------------------------------------------
 
 function isCluster() {
-  return data.nodes.some((row) => row.role || ["raft", "etcd", "pysyncobj"].includes(row.kind));
+  return data.nodes.some((row) => row.cluster);
 }
 
 function targets() {
   const names = data.nodes.filter((row) => row.state !== undefined).map((row) => row.name);
-  const wanted = [...(isCluster() ? ["leader", "follower", "majority"] : []), ...names];
+  const several = new Set(data.nodes.map((row) => row.cluster).filter(Boolean)).size > 1;
+  const roles = data.clusters.flatMap(({ name }) => ["leader", "follower", "majority"].map((role) => several ? `${role} of ${name}` : role));
+  const wanted = [...roles, ...names];
   const select = $("target"), chosen = select.value;
   if (select.dataset.key === wanted.join()) return;
   select.dataset.key = wanted.join();
@@ -353,8 +355,8 @@ function isOff(button) {
 function buttons() {
   const s = data.supervisor, idle = !["running", "spawning"].includes(data.state);
   const why = isLost() ? "The web UI does not answer." : !s.available ? s.reason
-    : idle ? "No test is running, so nothing is to be broken: start one in Locust."
-    : s.links ? "" : !isCluster() ? "Partition is for clusters: there is one server only of each kind here." : "Partition needs links between the nodes: set `links = true` in the plan's [[target]].";
+    : idle ? "No test is running: start one in Locust to inject faults."
+    : s.links ? "" : !isCluster() ? "Partition needs a cluster, and this plan has none." : "Partition needs links between the nodes: set `links = true` in the plan's [[target]].";
   setText($("why-not"), why && why[0].toUpperCase() + why.slice(1) + (why.endsWith(".") ? "" : "."));
   for (const button of document.querySelectorAll("[data-action]")) {
     const able = !isLost() && s.available && (button.dataset.action === "heal" ? !idle || s.active.length > 0

@@ -21,8 +21,7 @@ from flask import Blueprint, Response, has_request_context, jsonify, request
 from gevent.lock import BoundedSemaphore
 
 from swarmproof.faults.catalogue import CATALOGUE
-from swarmproof.faults.fault import CLUSTER_KINDS
-from swarmproof.faults.selection import CLUSTER_SELECTORS, normal_target
+from swarmproof.faults.selection import CLUSTER_SELECTORS, normal_target, split_target
 from swarmproof.fleet import thresholds, web_hosts
 from swarmproof.fleet.launch import is_planned
 from swarmproof.fleet.live import Live
@@ -231,7 +230,7 @@ def carry_out(live: Live, body: dict[str, Any]) -> str:
             f"there is no action {str(kind)[:MAX_TARGET_CHARS]!r}; there are: {', '.join((*KINDS, 'heal'))}"
         )
     if not live.is_loading:
-        raise BadRequest("no test is running, so nothing is to be broken: start one in Locust", 409)
+        raise BadRequest("no test is running: start one in Locust to inject faults", 409)
     if not isinstance(target, str) or not target.strip() or len(target) > MAX_TARGET_CHARS or "@" in target:
         raise BadRequest("name a target: leader, follower, a node, or a server by its name")
     if heal_after is not None:
@@ -254,16 +253,17 @@ def _refuse_if_in_vain(live: Live, kind: str, target: str) -> None:
         raise BadRequest(
             "there are no links between the nodes to cut: set `links = true` in the plan's [[target]]", 409
         )
-    alone = {row.get("name") for row in status.nodes if row.get("kind") not in CLUSTER_KINDS}
+    selector, cluster = split_target(target)
+    nodes = {row.get("name") for row in status.nodes if row.get("cluster") and cluster in (None, row["cluster"])}
     for fault in status.active:
         known = CATALOGUE.get(str(fault.get("kind")))
         victims = str(fault.get("chosen")).split(", ")
-        # Who leads may be told wrongly while a node of the cluster is silent; a server beside it says nothing of that.
-        in_doubt = target in CLUSTER_SELECTORS and not alone.issuperset(victims)
+        # A cluster's roles may be out of date while one of its nodes is unresponsive.
+        in_doubt = selector in CLUSTER_SELECTORS and not nodes.isdisjoint(victims)
         if known is not None and known.silences and (in_doubt or normal_target(target) in victims):
             raise BadRequest(
-                f"{kind} {target} did not take effect: {fault['kind']} {fault['chosen']} is under way, by a plan or "
-                "by somebody else; wait until it is healed, or heal it",
+                f"{kind} {target} did not take effect: {fault['kind']} {fault['chosen']} is still active; "
+                "wait until it is healed, or heal it",
                 409,
             )
 

@@ -106,14 +106,14 @@ def fault_rows(live: Live) -> list[Row]:
     ]
     if not rows:
         rows.append({"at": "now", "what": "supervisor", "target": "", "seen": status.reason})
-    elif any(row.get("role") for row in status.nodes):
-        found = status.leader()
-        text = f"{found[0]} leads term {found[1]}" if found else "nobody leads at the moment"
+    for cluster in reversed(status.clusters):
+        found = status.leader(cluster)
+        text = f"{found[0]} leads term {found[1]}" if found else f"{cluster} has no leader"
         rows.insert(0, {"at": "now", "what": "leader", "target": found[0] if found else "", "seen": text})
     outages = live.outages()
     rows += [_fault(live, fault, outages.get(fault.id, {})) for fault in reversed(live.faults())]
     if not live.faults():
-        rows.append({"at": "", "what": "no fault has struck yet", "target": "", "seen": ""})
+        rows.append({"at": "", "what": "no fault injected yet", "target": "", "seen": ""})
     empty = dict.fromkeys(COLUMNS[FAULTS], "")
     return [empty | row for row in rows]
 

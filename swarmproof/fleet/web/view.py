@@ -25,7 +25,6 @@ def view(live: Live, now_ns: int) -> dict[str, Any]:
     status = live.status()
     now = standing(live)
     counts, examples = live.violations()
-    leader = status.leader()
     return {
         "state": live.state,
         "now": round(live.elapsed_s(now_ns if live.is_loading else live.end_ns or now_ns), 1) if live.start_ns else 0,
@@ -59,7 +58,8 @@ def view(live: Live, now_ns: int) -> dict[str, Any]:
             ][:MAX_MARKS],
         },
         "nodes": status.nodes,
-        "leader": {"name": leader[0], "term": leader[1]} if leader else None,
+        "leader": _leader(status.leader()),
+        "clusters": [{"name": name, "leader": _leader(status.leader(name))} for name in status.clusters],
         "supervisor": {
             "available": status.reply is not None,
             "reason": status.reason,
@@ -75,6 +75,10 @@ def view(live: Live, now_ns: int) -> dict[str, Any]:
         },
         "report": bool(live.run and live.run.file(REPORT_HTML).exists() and now.is_final),
     }
+
+
+def _leader(found: tuple[str, int] | None) -> dict[str, Any] | None:
+    return {"name": found[0], "term": found[1]} if found else None
 
 
 def _total(live: Live) -> dict[str, float]:

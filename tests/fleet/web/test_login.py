@@ -85,7 +85,7 @@ def test_login_base_path_and_a_run_without_a_supervisor(tmp_path: Path) -> None:
         page.get_by_label("Threshold").fill("p99{clock tick}<5s; rate>1000000")
         page.get_by_role("button", name="Start").click()
         page.get_by_role("tab", name="Faults").click()
-        expect(page.get_by_role("cell", name="no fault has struck yet")).to_be_visible()
+        expect(page.get_by_role("cell", name="no fault injected yet")).to_be_visible()
         page.get_by_role("link", name="Live page").click()
         page.locator("#response path.p50").wait_for(state="attached")
         assert page.get_by_role("button", name="Kill").is_disabled()

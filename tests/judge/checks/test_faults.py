@@ -52,3 +52,14 @@ def test_a_fault_that_was_not_healed_makes_the_run_unknown(tmp_path: Path) -> No
     check = judge(write_run(tmp_path, history, faults=[kill], start_ns=START_NS)).check("faults")
     assert check.verdict == UNKNOWN
     assert "was not healed as planned: n1 did not come back" in check.reason
+
+
+@pytest.mark.parametrize(("victim", "needs", "verdict"), [("a", [], VALID), ("b", [], UNKNOWN), ("b", ["b"], VALID)])
+def test_a_fault_on_an_unused_cluster_proves_nothing(victim: str, needs: list[str], verdict: str, tmp_path: Path) -> None:
+    kill = fault(1, KILL_S, START_NS)
+    kill.chosen = f"{victim}-n1"
+    run = write_run(tmp_path, simulate(3, start_ns=START_NS, seconds=8.0), faults=[kill], start_ns=START_NS)
+    a, b = ({"name": name, "cluster": True, "members": [{"name": f"{name}-n1"}]} for name in "ab")
+    reads = {"a": {"keys": 1, "nodes": {"a-n1": 1}}}
+    run.update_json("run.json", {"targets": [{**a, "depends_on": needs}, b], "final_reads": reads})
+    assert judge(run).check("faults").verdict == verdict
