@@ -27,13 +27,14 @@ from typing import Any, NamedTuple
 
 from swarmproof.plan.schema import Plan, built_in_plans, load_plan
 from swarmproof.running.building import build_targets
+from swarmproof.running.services import start_all, stop_all
 from swarmproof.runtime.errors import TargetError
 from swarmproof.runtime.guard import Guard
 from swarmproof.stores.address import parse_store_host
 from swarmproof.stores.asyncio_store import LoneAsyncioStore, is_asyncio
 from swarmproof.stores.schemes import store_class
 from swarmproof.stores.store import Node, Store
-from swarmproof.targets.base import Surroundings, Target, start_all, stop_all
+from swarmproof.targets.base import Surroundings, Target
 from swarmproof.targets.cluster import ClusterTarget
 
 ROOT = Path(__file__).resolve().parent.parent

@@ -15,6 +15,7 @@ from swarmproof.judge.read_back import ReadBack
 from swarmproof.judge.run_events import RunEvents, no_events, run_events
 from swarmproof.judge.stale_reads import StaleReads, stale_reads
 from swarmproof.judge.verdict import Examined, plural
+from swarmproof.outages.affected import Clients
 from swarmproof.records.clocks import read_clocks
 from swarmproof.records.events import LIST_APPEND
 from swarmproof.records.faults import FaultRecord, read_faults
@@ -70,8 +71,9 @@ class Case:
         #: What was done with more than single keys.
         self.events = events or no_events()
         self.faults = faults or []
-        #: Who led the cluster, by time.
-        self.leaders = leaders or []
+        self.clients = Clients(facts or {}, ())
+        #: Who led the cluster that the users addressed, by time.
+        self.leaders = [leader for leader in leaders or () if leader.cluster not in self.clients.other_clusters]
         self.latency = latency
         self.protocol = protocol
         self.facts = facts or {}

@@ -4,31 +4,10 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
+from swarmproof.aliases import keep_released_names
 from swarmproof.records.faults import FaultRecord
+from swarmproof.stores.systems import SYSTEMS
 
-#: Kind of target -> the first word of its operations' names, which is the protocol that its clients speak.
-PROTOCOLS: Final[Mapping[str, str]] = {
-    "envelope": "envelope",
-    "f00d": "f00d",
-    "websocket_echo": "websocket",
-    "websocket_performance": "websocket",
-    "websocket_load": "websocket",
-    "websocket_security": "websocket",
-    "websocket_rpc": "rpc",
-    "websocket_tools": "tools",
-    "raft": "kv",
-    "etcd": "kv",
-    "pysyncobj": "kv",
-    "postgres": "kv",
-    "patroni": "kv",
-    "redis": "kv",
-    "redis-cluster": "kv",
-    "zookeeper": "kv",
-    "nats": "kv",
-    "structures": "kv",
-    "galera": "kv",
-    "rabbitmq": "queue",
-}
 #: The protocol whose operations are written down one by one, in the history.
 WITH_HISTORY: Final = "kv"
 COMMAND: Final = "command"
@@ -58,11 +37,8 @@ class _Target(NamedTuple):
     #: Whether another target may use it: one depends on it, or the plan fixes its ports.
     is_shared: bool
     has_dependencies: bool
-
-    @property
-    def protocol(self) -> str | None:
-        """None if it is unknown, as for a command."""
-        return PROTOCOLS.get(self.kind, WITH_HISTORY if self.is_cluster else None)
+    #: The first word of its clients' operation names; "" if unknown, as for a command.
+    protocol: str
 
 
 class Clients:
@@ -83,6 +59,11 @@ class Clients:
             written = [one for one in clusters if isinstance(reads, dict) and one.name in reads]
             self._loaded += written if self._loaded else []
             self.other_clusters = {one.name for one in clusters if one not in (*self._loaded, *written)}
+        self._other_nodes = {name for one in clusters if one.name in self.other_clusters for name in one.members}
+
+    def is_elsewhere(self, fault: FaultRecord) -> bool:
+        """Whether it hit only `other_clusters`."""
+        return self._other_nodes.issuperset(fault.chosen.split(", "))
 
     def misses(self, fault: FaultRecord) -> bool:
         """Whether it hit only clusters that neither the users nor another target use."""
@@ -116,7 +97,9 @@ class Clients:
             return self._names
         if loaded := self._loaded:
             # One address for all users. Anything may be behind an application; our own servers call nobody.
-            is_used = target in loaded or any(other.kind == COMMAND or other.has_dependencies for other in (target, *loaded))
+            is_used = target in loaded or any(
+                other.kind == COMMAND or other.has_dependencies for other in (target, *loaded)
+            )
             return self._names if is_used else ()
         others = [other for other in self._targets if other is not target and not self._is_unused(other)]
         theirs = {name for other in others if other.protocol for name in self._of(other.protocol)}
@@ -140,12 +123,20 @@ def _targets_in(facts: Mapping[str, Any]) -> list[_Target]:
             str(target.get("kind")),
             frozenset({str(member.get("name")) for member in _objects(target.get("members"))}),
             _ports(str(target.get("address"))) | _ports(_probe(ready.get(str(target.get("name")), ""))),
+            protocol=_protocol(target),
             is_cluster=bool(target.get("cluster")),
             is_shared=target.get("name") in shared,
             has_dependencies=bool(target.get("depends_on")),
         )
         for target in targets
     ]
+
+
+def _protocol(target: Mapping[str, Any]) -> str:
+    if "protocol" in target:
+        return str(target["protocol"])
+    system = SYSTEMS.get(str(target.get("kind")))  # older runs do not record it
+    return system.protocol if system else ""
 
 
 def _probe(ready: str) -> str:
@@ -159,3 +150,6 @@ def _ports(text: str) -> frozenset[int]:
 
 def _objects(value: Any) -> list[dict[str, Any]]:
     return [item for item in value if isinstance(item, dict)] if isinstance(value, list) else []
+
+
+keep_released_names(__name__)

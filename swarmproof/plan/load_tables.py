@@ -17,9 +17,9 @@ class StageTable(BaseModel):
     model_config = STRICT
 
     rate: str | int | float
-    """Requests a second, or a ramp such as `"0..5000"`."""
+    """Requests per second, or a ramp such as `"0..5000"`."""
     duration: Duration | None = Field(None, gt=0)
-    """How long the stage lasts. Only the last may go without."""
+    """How long the stage lasts. Optional for the last stage."""
 
     def __str__(self) -> str:
         return f"{self.rate}" if self.duration is None else f"{self.rate} for {self.duration:.12g}s"
@@ -31,25 +31,25 @@ class LoadTable(BaseModel):
     model_config = STRICT
 
     locustfile: PathText
-    """A built-in scenario by name, or locustfiles and folders between commas, seen from the plan."""
+    """A built-in scenario by name, or locustfiles and folders (comma-separated, relative to the plan)."""
     users: int = Field(20, ge=1)
-    """How many users there are."""
+    """Number of users."""
     spawn_rate: float | None = Field(None, gt=0)
-    """Users started a second; all at once by default."""
+    """Users started per second; all at once by default."""
     rate: Rate | None = None
-    """Open load: requests a second of all users together, whether or not the server keeps up."""
+    """Open-loop load: total requests per second, whether or not the server keeps up."""
     stage: list[StageTable] = []
-    """Open load in stages, as `[[load.stage]]` tables, in the place of `rate`."""
+    """Open-loop load in stages, as `[[load.stage]]` tables, instead of `rate`."""
     arrivals: Literal["constant", "poisson"] = "constant"
-    """Open load: evenly spaced, or at random as from many independent clients."""
+    """Open-loop load: evenly spaced, or at random as from many independent clients."""
     max_lateness: Duration | None = Field(None, gt=0)
-    """Open load: a request that no user could send for so long is dropped and counted; 10 s by default."""
+    """Open-loop load: a request that no user could send within this time is dropped and counted; 10 s by default."""
     run_time: Duration | None = None
-    """How long the load lasts. Needed, here or as `-t`, but for `--web` and a locustfile whose load shape ends."""
+    """Duration of the load. Required here or as `-t`, except with `--web` or a load shape that ends."""
     workers: int = Field(0, ge=0, le=256)
     """Locust worker processes; 0 is one process for everything."""
     host: str | None = None
-    """The system under test, when it is not a target of the plan."""
+    """The address to load: an external system, or a reference such as `{app.url}`."""
     engine: bool = False
     """Drive all connections in one loop instead of running tasks, for throughput."""
     options: dict[str, Option] = {}

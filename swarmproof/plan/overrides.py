@@ -9,7 +9,7 @@ from swarmproof.faults.schedule import FaultMistake, parse_fault
 from swarmproof.fleet.option_words import read_options
 from swarmproof.judge.checks.limits import ThresholdError, split_limit
 from swarmproof.judge.claims import ANY_CLAIMS
-from swarmproof.plan.errors import PlanError
+from swarmproof.plan.errors import PlacedError, PlanError
 from swarmproof.plan.fault_table import FaultTable
 from swarmproof.plan.schema import Plan
 from swarmproof.records.periods import parse_duration_s, parse_load_rate
@@ -65,7 +65,10 @@ def override(plan: Plan, given: Overrides) -> Plan:
         raise PlanError("arrivals are of an open load; give it a rate with --rate")
     changed = plan.model_copy(update=changes)
     try:
+        changed.check_references()
         changed.check_fault_targets()
+    except PlacedError as error:
+        raise PlanError(f"--host: {error}") from error
     except FaultMistake as error:
         raise PlanError(f"--fault: {error}") from error
     changed.check_claims()

@@ -21,12 +21,14 @@ from swarmproof.plan.aims import Aims
 from swarmproof.plan.errors import PlanError, sentence_for
 from swarmproof.plan.fault_table import FaultTable
 from swarmproof.plan.for_locustfile import LOCUSTFILE_SUFFIX, text_for_locustfile
+from swarmproof.plan.graph import Graph
 from swarmproof.plan.load_tables import LoadTable, StageTable
 from swarmproof.plan.text import read_plan_text
 from swarmproof.plan.toml import parse_toml
 from swarmproof.plan.variables import with_variables
 from swarmproof.redaction import remember
 from swarmproof.stores.systems import SYSTEMS
+from swarmproof.targets.references import Reference
 from swarmproof.targets.tables import STRICT, TABLES, TargetTable
 
 BUILT_IN_PACKAGE = "swarmproof.plans"
@@ -54,19 +56,19 @@ class Plan(BaseModel):
     title: str = ""
     """One line about the plan, shown in the console and the report."""
     seed: int = Field(1, ge=0)
-    """Decides everything random: moments, victims, arrivals."""
+    """Seeds all random choices: fault times, fault targets and arrivals."""
     claims: AnyClaim = LINEARIZABLE
-    """What the store promises, by which it is [judged](verdicts.md#claims). Each workload has its default."""
+    """The [consistency model](verdicts.md#claims) to check. Each workload has its default."""
     target: list[TargetTable] = []
-    """What to start, as `[[target]]` tables."""
+    """The services to start, as `[[target]]` tables."""
     load: LoadTable
     """The load, as a `[load]` table."""
     fault: list[FaultTable] = []
-    """What to break, as `[[fault]]` tables."""
+    """The faults to inject, as `[[fault]]` tables."""
     thresholds: dict[str, Threshold] = {}
-    """Limits that a run must keep."""
+    """Thresholds that a run must pass."""
     evidence: dict[str, int | float | str | bool] = {}
-    """What a run must show to be called valid."""
+    """Minimum evidence for a VALID verdict."""
 
     @field_validator("thresholds")
     @classmethod
@@ -81,8 +83,13 @@ class Plan(BaseModel):
         for name in names:
             if names.count(name) > 1:
                 raise ValueError(f"two targets are called {name!r}; give one of them another `name`")
+        self.check_references()
         self.check_fault_targets()
         return self
+
+    def check_references(self) -> list[Reference]:
+        """Check all references and dependencies; returns the references of the load's host. Errors: PlacedError."""
+        return Graph(self.target).references(self.load.host or "", ("load", "host"))
 
     @property
     def stated_claims(self) -> str | None:
@@ -112,7 +119,11 @@ class Plan(BaseModel):
 
     def targets_to_start(self) -> list[TargetTable]:
         """The same, with disks and clocks where a fault needs them."""
-        return Aims(self.target).with_all_needed(self.fault)
+        tables = Aims(self.target).with_all_needed(self.fault)
+        if not self.check_references():
+            return tables
+        # A plan that uses references does not rely on the listed order.
+        return [table.model_copy(update={"depends_on": table.depends_on or []}) for table in tables]
 
     def faults(self) -> list[FaultSpec]:
         """The faults in the order of the plan."""

@@ -95,7 +95,7 @@ class LiveProgress:
         parts = [f"{elapsed_s:5.0f}{of} s", *self._counts()]
         if self._last.get("p99_us"):
             parts.append(f"p99 {float(self._last['p99_us']) / 1000:.1f} ms")
-        for cluster in self._clusters:
+        for cluster in (one for one in self._clusters if one.has_leader):
             found = cluster.leader()
             name = cluster.member_of(found.node).name if found is not None else None
             state = f"leader {name} (term {found.term})" if found is not None else "no leader"
@@ -186,8 +186,8 @@ class LiveProgress:
         """`raft    n1 leader (term 2)   n2 follower   n3 EXITED`."""
         text = Text(f"{cluster.name:<7} ", style="dim")
         for row in cluster.rows():
-            well = row.state == "running" and row.role
-            word = (row.role or "silent") if row.state == "running" else row.state.upper()
+            well = row.state == "running" and (row.role or not cluster.has_leader)
+            word = (row.role or ("running" if well else "silent")) if row.state == "running" else row.state.upper()
             term = f" (term {row.term})" if row.role == "leader" else ""
             style = "bold green" if row.role == "leader" else "" if well else "bold red"
             text.append(f"{row.name} {word}{term}   ", style=style)

@@ -41,7 +41,8 @@ from swarmproof.runtime.memory import OUT_OF_MEMORY, is_out_of_memory
 from swarmproof.runtime.ports import free_ports
 from swarmproof.targets.base import Target
 from swarmproof.targets.disks import lost_disks
-from swarmproof.targets.tables import CommandTable, TargetTable
+from swarmproof.targets.references import expand
+from swarmproof.targets.tables import TargetTable
 
 LOOK_AGAIN_S = 0.1
 # Locust imports, its workers connect and the first second passes before there is a line of progress.
@@ -359,19 +360,15 @@ def _may_have_shape(request: RunRequest) -> bool:
 
 def _hosts(request: RunRequest, scenario: Path, targets: Sequence[Target]) -> dict[str, str]:
     load = request.plan.load
+    host = load.host and expand(load.host, {target.name: target for target in targets})
     if is_built_in(scenario):
-        return hosts_for(scenario.stem, targets, load.host, load.options)
-    return hosts_for_own(scenario, targets, load.host, load.options)
+        return hosts_for(scenario.stem, targets, host, load.options)
+    return hosts_for_own(scenario, targets, host, load.options)
 
 
 def started_in(folder: Path | None, tables: Sequence[TargetTable]) -> list[TargetTable]:
     """Commands start in the folder of their plan: a relative `cwd`, or none, is seen from there."""
-    return [
-        table.model_copy(update={"cwd": str((folder / (table.cwd or "")).resolve())})
-        if folder is not None and isinstance(table, CommandTable)
-        else table
-        for table in tables
-    ]
+    return [table if folder is None else table.relative_to(folder) for table in tables]
 
 
 def _web_port() -> int:

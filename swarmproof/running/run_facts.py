@@ -11,12 +11,14 @@ from typing import Any
 
 from swarmproof.faults import power
 from swarmproof.faults.schedule import ScheduledFault
+from swarmproof.plan.graph import Graph
 from swarmproof.plan.schema import Plan
 from swarmproof.plan.toml import redact_plan_text
 from swarmproof.redaction import redact_data
 from swarmproof.stores.advice import open_advice
-from swarmproof.systems.command.target import CommandTarget
+from swarmproof.stores.systems import SYSTEMS
 from swarmproof.targets.base import Target
+from swarmproof.targets.cluster import ClusterTarget
 from swarmproof.targets.tables import StoreTable
 
 PACKAGES = ("swarmproof", "locust", "gevent", "msgpack", "websockets", "numpy")
@@ -26,6 +28,7 @@ def facts_at_start(
     name: str, plan: Plan, text: str, schedule: Sequence[ScheduledFault], targets: Sequence[Target]
 ) -> dict[str, Any]:
     """The part of run.json that is known before the load begins."""
+    dependencies = Graph(plan.target).dependencies
     facts = {
         "name": name,
         "title": plan.title,
@@ -47,6 +50,9 @@ def facts_at_start(
                 "name": target.name,
                 "kind": target.kind,
                 "address": target.address,
+                "protocol": SYSTEMS[target.kind].protocol if target.kind in SYSTEMS else "",
+                "cluster": isinstance(target, ClusterTarget),
+                "depends_on": list(dependencies.get(target.name, ())),
                 "members": [
                     {"name": member.name, "command": member.process.command, "pid": member.process.pid}
                     for member in target.members
@@ -70,7 +76,7 @@ def facts_at_start(
 def _limits(schedule: Sequence[ScheduledFault], targets: Sequence[Target]) -> list[str]:
     """What this run cannot check. How a program syncs is unknown only for the user's own."""
     limits = [limit for target in targets for limit in target.limits()]
-    own = [member for target in targets if isinstance(target, CommandTarget) for member in target.members]
+    own = [member for target in targets if not isinstance(target, ClusterTarget) for member in target.members]
     if any(member.disk is not None for member in own) and any(fault.spec.kind == power.POWER for fault in schedule):
         limits += power.LIMITS
     return limits

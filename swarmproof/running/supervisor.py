@@ -18,15 +18,21 @@ from swarmproof.faults.probe import PROBE_KEY, Probe
 from swarmproof.faults.probe_history import SupervisorHistory
 from swarmproof.faults.schedule import parse_fault
 from swarmproof.network.links import CLIENTS, LinkControl
+from swarmproof.plan.graph import Graph
 from swarmproof.records.faults import FaultRecord, append_fault
 from swarmproof.records.run_directory import CONTROL_SOCKET, FAULTS_JSONL, RunDirectory
 from swarmproof.running.building import build_targets
+from swarmproof.running.services import start_all, stop_all
 from swarmproof.runtime.control import ControlServer, Reply, Request
 from swarmproof.runtime.guard import Guard
 from swarmproof.runtime.node import Node
-from swarmproof.targets.base import Surroundings, Target, start_all, stop_all
+from swarmproof.targets.base import Context, Target
 from swarmproof.targets.cluster import ClusterTarget
 from swarmproof.targets.tables import TargetTable
+
+
+def _membership(target: Target) -> dict[str, Any]:
+    return {"cluster": target.name, "elects": target.has_leader} if isinstance(target, ClusterTarget) else {}
 
 
 class Supervisor:
@@ -48,6 +54,7 @@ class Supervisor:
         """`folder`: where the plan's commands run."""
         self.run = run
         self.say = say
+        self._graph = Graph(tables)
         self.guard = Guard()
         self.deaths: list[tuple[Node, str]] = []
         # What targets did by themselves, such as to replace a leader: when (monotonic ns), and a sentence.
@@ -72,7 +79,7 @@ class Supervisor:
             )
             if self.link_control is not None:
                 self.link_control.process.on_death = self._on_death
-            around = Surroundings(self.guard, run.nodes_dir, self._on_death, self.link_control, users, self._on_action)
+            around = Context(self.guard, run.nodes_dir, self._on_death, self.link_control, users, self._on_action)
             self.targets: list[Target] = build_targets(tables, around)
             self.history = SupervisorHistory(run)
             self._commands = Commands(self.guard, run.nodes_dir, folder)
@@ -122,12 +129,12 @@ class Supervisor:
         """Start all targets, wait until each answers, then listen for commands. Errors: TargetError, ControlError."""
         self.guard.protect(self.run.file(CONTROL_SOCKET))
         self._control = ControlServer(self.run, self.handle)
-        start_all(self.targets, self.say)
+        start_all(self.targets, self.say, self._graph.start_order())
 
     def stop_targets(self) -> None:
         """Continue what is paused, stop everything. Idempotent."""
         self.engine.abandon()
-        for problem in stop_all(self.targets):
+        for problem in stop_all(self.targets, self._graph.dependencies):
             self.say(problem)
         if self.link_control is not None:
             self.link_control.stop()
@@ -193,7 +200,7 @@ class Supervisor:
         return {
             "run": str(self.run.path),
             "pid": os.getpid(),
-            "targets": [row._asdict() for target in self.targets for row in target.rows()],
+            "targets": [row._asdict() | _membership(target) for target in self.targets for row in target.rows()],
             "faults": [
                 {"id": record.id, "kind": record.kind, "chosen": record.chosen, "observed": record.observed}
                 for record in self.engine.active()

@@ -16,14 +16,14 @@ from swarmproof.aliases import keep_released_names
 from swarmproof.disks.disk import Disk
 from swarmproof.network.links import Network
 from swarmproof.redaction import redact
-from swarmproof.runtime.errors import NoSuchTarget, TargetError
+from swarmproof.runtime.errors import NoSuchTarget
 from swarmproof.runtime.guard import Guard
 from swarmproof.runtime.node import Node, NodeSpec, Runtime
-from swarmproof.runtime.process import LocalRuntime, State
+from swarmproof.runtime.process import LocalRuntime
 from swarmproof.stores.advice import Advice
 from swarmproof.stores.systems import CLOCK, SYSTEMS
 from swarmproof.targets.clocks import NodeClock
-from swarmproof.targets.disks import Names, remove_disks, settle_disks
+from swarmproof.targets.disks import Names, remove_disks
 
 # From start to answering: a loaded 2-core machine imports gevent in about 1 s; the rest is room.
 READY_WITHIN_S = 30.0
@@ -94,6 +94,9 @@ class Target(ABC):
     def capabilities(self) -> Set[str]:
         """What faults can require of it: those of its table, or else of its kind."""
         return SYSTEMS[self.kind].capabilities if self.kind in SYSTEMS else {CLOCK}
+
+    def resolve(self, targets: "Mapping[str, Target]") -> None:  # noqa: B027  optional
+        """Replace references to `targets`. Called just before `start`, when its dependencies are ready."""
 
     def references(self) -> Mapping[str, str]:
         """The values of `{name.url}` and the like, through its client links if it has any. Final once started."""
@@ -199,41 +202,6 @@ def member_named(targets: Sequence[Target], name: str) -> Member:
                 return member
             names.append(member.name)
     raise NoSuchTarget(f"there is no {name!r} here; there are: {', '.join(names) or 'no targets'}")
-
-
-def start_all(targets: Sequence[Target], say: Callable[[str], None]) -> None:
-    """Start targets one after the other; when one fails, those before it are stopped. Errors: TargetError."""
-    started: list[Target] = []
-    try:
-        for target in targets:
-            started.append(target)
-            target.start()
-            say(f"{target.name} ready at {redact(target.address)}" if target.address else f"{target.name} ready")
-        # A later target, such as an init step, may have written to an earlier one.
-        settle_disks([member for target in targets[:-1] for member in target.members])
-    except BaseException:
-        stop_all(started)
-        raise
-
-
-def stop_all(targets: Sequence[Target]) -> list[str]:
-    """Stop all targets, whatever happens to one of them; what went wrong, as sentences."""
-    problems: list[str] = []
-    for target in targets:
-        for member in target.members:
-            member.process.on_death = None
-    for target in reversed(targets):
-        try:
-            target.stop()
-        except (TargetError, OSError) as error:
-            problems.append(f"{target.name}: {error}")
-    problems.extend(
-        f"{member.name} could not be stopped (pid {member.process.pid})"
-        for target in targets
-        for member in target.members
-        if member.process.state in (State.RUNNING, State.PAUSED)
-    )
-    return problems
 
 
 keep_released_names(__name__)

@@ -1,14 +1,13 @@
 """References in the texts of a plan: `{NAME.FIELD}` of a target, and a command's own `{port}` and `{data}`."""
 
 import re
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 from typing import Final, NamedTuple, Protocol
 
 from swarmproof.runtime.errors import TargetError
 
-ADDRESS_FIELDS: Final = ("url", "host", "port")
 #: `{NAME.FIELD}` with one of these fields is a reference even if NAME is no target, so that a typing error is found.
-_COMMON_FIELDS: Final = (*ADDRESS_FIELDS, "user", "database", "nodes")
+_COMMON_FIELDS: Final = ("url", "host", "port", "user", "database", "nodes")
 #: Except with these names, as in the f-string of an inline script. `{env.NAME}` is replaced when the plan is parsed.
 _VARIABLES: Final = ("self", "args", "env")
 _BRACES: Final = re.compile(r"\$\{+[\w.-]*\}|\{\{(?!port\})(?P<escaped>[\w.-]+)\}\}|\{(?P<key>[\w.-]+)\}", re.ASCII)
@@ -36,7 +35,9 @@ def references_in(text: str, names: Collection[str]) -> list[Reference]:
     return [reference for key in keys_in(text) if (reference := _reference(key, names))]
 
 
-def expand(text: str, targets: Mapping[str, Referable], own: Mapping[str, str] | None = None) -> str:
+def expand(
+    text: str, targets: Mapping[str, Referable], own: Mapping[str, str] | None = None, quote: Callable[[str], str] = str
+) -> str:
     """Replace references and the keys of `own`, in one pass. Doubled braces escape them. Errors: TargetError."""
     values = own or {}
 
@@ -45,13 +46,13 @@ def expand(text: str, targets: Mapping[str, Referable], own: Mapping[str, str] |
             return f"{{{key}}}" if key in values or _reference(key, targets) else found[0]
         key = found["key"] or ""
         if key in values:
-            return values[key]
+            return quote(values[key])
         name, _, field = key.rpartition(".")
         if name not in targets:
             return found[0]
         if (value := targets[name].references().get(field)) is None:
             raise TargetError(f"cannot resolve {found[0]}: {name} has no {field}")
-        return value
+        return quote(value)
 
     return _BRACES.sub(replace, text)
 

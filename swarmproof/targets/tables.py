@@ -3,7 +3,8 @@
 import os
 import re
 from collections.abc import Iterator, Mapping, Set
-from typing import Annotated, Any, Final, Literal
+from pathlib import Path
+from typing import Annotated, Any, Final, Literal, Self
 
 from pydantic import (
     AfterValidator,
@@ -71,6 +72,14 @@ class TargetTableBase(BaseModel):
     def build(self, context: Context) -> Target:
         """The target, not started yet. Errors: TargetError."""
         raise PluginError(f"{type(self).__name__} must define build(context)")
+
+    def templates(self) -> list[tuple[str, str]]:
+        """(key, text) for each text that may contain references. Its target replaces them in `resolve`."""
+        return []
+
+    def relative_to(self, folder: Path) -> Self:
+        """The table with its relative paths resolved against the plan's folder."""
+        return self
 
     def warnings(self, faults: Mapping[str, str]) -> list[str]:
         """Shown before the run. `faults`: kind -> description of the first fault of that kind on this target."""

@@ -9,7 +9,7 @@ import pytest
 import swarmproof
 from swarmproof.records.faults import read_faults
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
-from tests.components import require
+from tests.components import require, require_postgres
 
 SHOP = Path(__file__).with_name("shop")
 PLAN = {
@@ -31,7 +31,7 @@ PLAN = {
 
 @pytest.mark.timeout(180)
 def test_an_application_feels_a_link_fault_on_its_cache(tmp_path: Path) -> None:
-    require("postgres")
+    require_postgres()
     require("redis-server")
     result = swarmproof.run_plan(PLAN, users=3, out=tmp_path)
     assert result.ok

@@ -20,6 +20,7 @@ from swarmproof.network.links import LinkControl
 from swarmproof.protocols.kv import PUT, KvRequest
 from swarmproof.records.faults import FaultRecord
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.running.services import start_all, stop_all
 from swarmproof.runtime.errors import TargetError
 from swarmproof.runtime.guard import Guard
 from swarmproof.runtime.process import State
@@ -30,7 +31,7 @@ from swarmproof.systems.raft.target import RaftTarget
 from swarmproof.systems.redis.cluster_target import RedisClusterTarget
 from swarmproof.systems.redis.target import RedisTarget
 from swarmproof.systems.zookeeper.target import ZooKeeperTarget
-from swarmproof.targets.base import LOOPBACK, Surroundings, start_all, stop_all
+from swarmproof.targets.base import LOOPBACK, Surroundings
 from swarmproof.targets.cluster import LEADER_WITHIN_S, ClusterTarget
 from swarmproof.targets.kv_client import KvConnection, KvUnavailable
 from tests.components import require, require_nats, require_zookeeper

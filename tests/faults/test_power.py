@@ -21,12 +21,13 @@ from swarmproof.plan.schema import parse_plan
 from swarmproof.protocols.kv import GET, OK, PUT, KvRequest
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.running.run_facts import facts_at_start
+from swarmproof.running.services import start_all, stop_all
 from swarmproof.runtime.errors import TargetNotStarted
 from swarmproof.runtime.guard import Guard
 from swarmproof.runtime.process import State
 from swarmproof.systems.command.target import CommandTarget
 from swarmproof.systems.raft.target import RaftTarget
-from swarmproof.targets.base import Surroundings, Target, start_all, stop_all
+from swarmproof.targets.base import Surroundings, Target
 from tests.components import require_disks
 from tests.faults.conftest import Harness
 from tests.processes import process_with, wait_until

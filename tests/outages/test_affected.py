@@ -4,8 +4,9 @@ from typing import Any
 
 import pytest
 
-from swarmproof.outages.affected import PROTOCOLS, Affected, Clients
+from swarmproof.outages.affected import Affected, Clients
 from swarmproof.records.faults import FaultRecord
+from swarmproof.stores.systems import SYSTEMS
 from swarmproof.users.envelope.user import EnvelopeClient
 from swarmproof.users.f00d.user import F00DClient
 from swarmproof.users.kv.raft import RaftKvClient
@@ -116,4 +117,4 @@ def test_the_protocols_are_named_as_their_users_name_them() -> None:
         "websocket_tools": WebSocketToolsClient,
         "raft": RaftKvClient,
     }
-    assert {kind: PROTOCOLS[kind] for kind in spoken} == {kind: c.request_type for kind, c in spoken.items()}
+    assert {kind: SYSTEMS[kind].protocol for kind in spoken} == {kind: c.request_type for kind, c in spoken.items()}

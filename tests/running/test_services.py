@@ -11,7 +11,7 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.running.supervisor import Supervisor
 from swarmproof.runtime.errors import TargetNotStarted
 from swarmproof.runtime.process import State
-from swarmproof.systems.command.table import CommandTable
+from swarmproof.systems.command.config import CommandTable
 
 SERVE = "echo up; while :; do sleep 0.05; done"
 

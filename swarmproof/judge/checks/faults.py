@@ -109,7 +109,7 @@ def _judge(case: Case, fault: FaultRecord) -> tuple[str, dict[str, Any]]:
     }
     if not fault.took_effect:
         return f"did not take effect{': ' + fault.error if fault.error else ''}", detail
-    if Clients(case.facts, ()).misses(fault):
+    if case.clients.misses(fault):
         detail["succeeded_before"] = 0
         return "met no load: neither the users nor another target use that cluster", detail
     succeeded = _successes_before(case, fault.requested_ns)
@@ -118,7 +118,8 @@ def _judge(case: Case, fault: FaultRecord) -> tuple[str, dict[str, Any]]:
         return f"met no load: nothing succeeded in the {LOAD_BEFORE_S} s before it", detail
     if fault.kind in DEADLY and _hits_recorded_users(case, fault):
         # Only in a cluster can the supervisor wait for a commit before it kills.
-        within_ms = AT_RISK_MS if is_on_cluster(fault) else LOAD_BEFORE_S * 1000
+        is_direct = is_on_cluster(fault) and not case.clients.is_elsewhere(fault)
+        within_ms = AT_RISK_MS if is_direct else LOAD_BEFORE_S * 1000
         at_risk, read_back = _writes_at_risk(case, fault, within_ms)
         detail["writes_at_risk"], detail["writes_at_risk_read_back"] = at_risk, read_back
         needed = case.required("writes_before_kill", MIN_WRITES_AT_RISK)

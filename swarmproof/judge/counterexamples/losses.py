@@ -148,6 +148,7 @@ def _faults_of(case: Case, node: str, until_ns: int | None) -> list[FaultRecord]
     struck = [
         fault
         for fault in case.faults
+        if not case.clients.is_elsewhere(fault)
         if fault.took_effect and node in _victims(fault) and (until_ns is None or moment_of(fault) <= until_ns)
     ]
     return sorted(struck, key=moment_of)

@@ -206,8 +206,10 @@ def _targets(case: Case) -> list[dict[str, Any]]:
 
 
 def _of_target(case: Case, name: str) -> dict[str, Any]:
-    """What run.json says beside the cluster; {} when nothing. A run has one cluster at most."""
-    return next((told for target in _targets(case) if isinstance(told := target.get(name), dict) and told), {})
+    """What run.json records for the cluster that the users addressed; {} if nothing, or if there are several."""
+    targets = [target for target in _targets(case) if str(target.get("name")) not in case.clients.other_clusters]
+    found = [value for target in targets if isinstance(value := target.get(name), dict) and value]
+    return found[0] if len(found) == 1 else {}
 
 
 def _listed(names: list[str]) -> str:

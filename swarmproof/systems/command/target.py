@@ -1,7 +1,4 @@
-"""A command of the user's as a target: any program, in any language, ready by a probe or a line in its log.
-
-In the command, `env`, `ready` and `host`, `{port}` stands for the port that the target was given.
-"""
+"""A command of the user's as a target: any program, in any language, ready by a probe or a line in its log."""
 
 import os
 import re
@@ -18,9 +15,10 @@ from swarmproof.network.links import CLIENTS, LinkPlan, link_name
 from swarmproof.runtime.errors import TargetError, TargetNotStarted
 from swarmproof.runtime.node import NodeSpec
 from swarmproof.runtime.ports import free_ports, is_free
-from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, Member, Surroundings, Target, accepts
+from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, Context, Member, Target, accepts
 from swarmproof.targets.clocks import give_clocks, refuse_without_clocks
 from swarmproof.targets.disks import check_disk, is_dead, put_on_disks, settle_disks
+from swarmproof.targets.references import expand, keys_in
 from swarmproof.targets.tables import with_home
 
 READY_FORMS = '"tcp", "tcp:PORT", "tcp:HOST:PORT", "http://HOST:PORT/PATH", or "log:REGULAR EXPRESSION"'
@@ -102,18 +100,19 @@ class CommandMember(Member):
         name: str,
         command: Sequence[str],
         ready: Ready,
-        around: Surroundings,
+        around: Context,
         *,
         env: Mapping[str, str] | None,
         cwd: Path | None,
         ready_within_s: float,
         data: Path | None,
         port: int | None = None,
+        probes_itself: bool = True,
     ) -> None:
         self.name = name
         #: Where it listens, if that is known.
         self.endpoint = (LOOPBACK, port) if port is not None else None
-        if not isinstance(ready, LogReady):
+        if probes_itself and not isinstance(ready, LogReady):
             self.endpoint = (ready.host, ready.port)
         self._data = data
         self._ready = ready
@@ -154,7 +153,7 @@ class CommandTarget(Target):
     def __init__(
         self,
         command: str | Sequence[str],
-        around: Surroundings,
+        around: Context,
         *,
         name: str,
         ready: str = "tcp",
@@ -173,35 +172,65 @@ class CommandTarget(Target):
         self.name = name
         self._around = around
         self._link_control = around.link_control if CLIENTS in links else None
-        self._asked_port = port
-        self._port = port if port is not None else _port_told(command, ready, env) or free_ports(1)[0]
         try:
             words = shlex.split(command) if isinstance(command, str) else list(command)
         except ValueError as error:
             raise TargetError(f"command = {command!r} is not a command line: {error}") from error
         if not words:
             raise TargetError(f"the command of target {name} is empty; give the program and its arguments")
-        words = [self._with_port(with_home(word)) for word in words]
-        if around.clock:
-            refuse_without_clocks(name, self.kind, str((cwd or Path()) / words[0]) if os.sep in words[0] else words[0])
+        self._words, self._env = [with_home(word) for word in words], env or {}
+        self._ready_text, self._ready_within_s, self._host, self._cwd = ready, ready_within_s, host, cwd
+        texts = [*words, ready, *self._env.values()]
+        if port is None and not uses_own_port(name, texts) and is_own_probe(name, ready):
+            # The program chooses its port, and `ready` says which.
+            port = getattr(parse_ready(expand(ready, {}, {f"{name}.host": LOOPBACK}), 0), "port", None)
+        self._has_port = port is not None or uses_own_port(name, texts)
+        self._port = port or free_ports(1)[0]
         self._client_port = free_ports(1)[0] if self._link_control is not None else self._port
-        self._ready = parse_ready(self._with_port(ready), self._port)
-        scheme = "http" if isinstance(self._ready, HttpReady) else "tcp"
-        self.address = (host or f"{scheme}://127.0.0.1:{{port}}").replace("{port}", str(self._client_port))
-        # Otherwise the port is only our own pick, which the program never learns.
-        has_port = port is not None or not isinstance(self._ready, LogReady) or _is_given_port(command, ready, env)
-        self.address = through_links(self.address, self.links) if has_port or host else ""
+        fresh = (around.nodes_dir / name / "data").absolute()
+        self._makes_data = "data" in keys_in(*(texts if data is None else [data]))
+        if self._makes_data:
+            self._data: Path | None = Path(expand(data or "{data}", {}, {"data": str(fresh)}))
+        else:
+            self._data = _folder(name, data, cwd)
+        self._data_text = str(fresh if self._makes_data or self._data is None else self._data.absolute())
+        self.resolve({})
+        if around.clock:
+            program = self._member.process.command[0]
+            refuse_without_clocks(name, self.kind, str((cwd or Path()) / program) if os.sep in program else program)
+
+    def resolve(self, targets: Mapping[str, Target]) -> None:
+        # A command's references to itself bypass the proxy: they say where to listen.
+        own = {"port": str(self._port), "data": self._data_text}
+        own |= {f"{self.name}.port": own["port"], f"{self.name}.host": LOOPBACK}
+        is_http = self._ready_text.startswith(("http:", f"{{{self.name}.url}}"))
+        host = self._host or f"{'http' if is_http else 'tcp'}://{LOOPBACK}:{{port}}"
+        own[f"{self.name}.url"] = expand(host, targets, own)
+        address = through_links(expand(host, targets, {**own, "port": str(self._client_port)}), self.links)
+        self.address = address if self._has_port or self._host else ""
+
+        is_log = self._ready_text.startswith("log:")
+        self._probes_itself = is_own_probe(self.name, self._ready_text)
+        ready = expand(self._ready_text, targets, own, re.escape if is_log else str)
+        # A probe of another target can be parsed only once that target is known.
+        self._ready = parse_ready(ready if targets or is_log or self._probes_itself else "tcp", self._port)
         self._member = CommandMember(
-            name,
-            words,
+            self.name,
+            [expand(word, targets, own) for word in self._words],
             self._ready,
-            around,
-            env=env and {variable: self._with_port(value) for variable, value in env.items()},
-            cwd=cwd,
-            ready_within_s=ready_within_s,
-            data=_folder(name, data, cwd),
-            port=self._port if has_port else None,
+            self._around,
+            env={variable: expand(value, targets, own) for variable, value in self._env.items()} or None,
+            cwd=self._cwd,
+            ready_within_s=self._ready_within_s,
+            data=self._data,
+            port=self._port if self._has_port else None,
+            probes_itself=self._probes_itself,
         )
+
+    def references(self) -> Mapping[str, str]:
+        if self._has_port:  # `host` need not be a URL
+            return {"url": self.address, "host": LOOPBACK, "port": str(self._client_port)}
+        return {"url": self.address}
 
     @property
     def members(self) -> Sequence[CommandMember]:
@@ -213,11 +242,13 @@ class CommandTarget(Target):
 
     def start(self) -> None:
         ready = self._ready
-        if isinstance(ready, TcpReady | HttpReady) and not is_free(ready.port, ready.host):
+        if self._probes_itself and not isinstance(ready, LogReady) and not is_free(ready.port, ready.host):
             raise TargetNotStarted(
                 f"cannot start {self.name}: port {ready.port} is in use; "
                 "stop the program that uses it or choose another port"
             )
+        if self._makes_data and self._data is not None:
+            self._data.mkdir(parents=True, exist_ok=True)
         try:
             if self._link_control is not None:
                 self._link_control.open(
@@ -231,9 +262,6 @@ class CommandTarget(Target):
             self.stop()
             raise
 
-    def _with_port(self, text: str) -> str:
-        return text.replace("{port}", str(self._port))
-
 
 def _folder(name: str, data: str | None, cwd: Path | None) -> Path | None:
     """Errors: TargetNotStarted when it is not there."""
@@ -245,14 +273,11 @@ def _folder(name: str, data: str | None, cwd: Path | None) -> Path | None:
     return folder
 
 
-def _is_given_port(command: str | Sequence[str], ready: str, env: Mapping[str, str] | None) -> bool:
-    words = [command] if isinstance(command, str) else [*command]
-    return any("{port}" in word for word in (*words, ready, *(env or {}).values()))
+def uses_own_port(name: str, texts: Sequence[str]) -> bool:
+    """Whether these texts pass the command its port."""
+    return not {"port", f"{name}.port", f"{name}.url"}.isdisjoint(keys_in(*texts))
 
 
-def _port_told(command: str | Sequence[str], ready: str, env: Mapping[str, str] | None) -> int | None:
-    """The port in `ready`, of a command that is not given one: it listens where it likes, and `ready` says where."""
-    if _is_given_port(command, ready, env):
-        return None
-    found = parse_ready(ready, 0)
-    return found.port or None if isinstance(found, TcpReady | HttpReady) else None
+def is_own_probe(name: str, ready: str) -> bool:
+    """Whether `ready` connects to the command itself, as opposed to reading its log or probing another target."""
+    return not ready.startswith("log:") and all(key.rpartition(".")[0] in ("", name) for key in keys_in(ready))

@@ -382,7 +382,7 @@ def test_two_people_who_press_kill_at_once_both_get_a_sentence(story: Story) -> 
     for status, reply in story.at_once:
         assert status in (200, 409)
         assert "Traceback" not in str(reply)
-        assert "is gone" in reply.get("said", "") or "is under way" in reply.get("error", "")
+        assert "is gone" in reply.get("said", "") or "heal" in reply.get("error", "")
     assert 200 in [status for status, _ in story.at_once]
 
 

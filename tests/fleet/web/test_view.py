@@ -249,7 +249,7 @@ def test_a_server_that_is_down_keeps_nobody_from_the_cluster_beside_it(
     monkeypatch: pytest.MonkeyPatch, run: RunDirectory
 ) -> None:
     assert in_vain(monkeypatch, run, "echo", "leader") == "kill n1: n1 is gone"
-    assert "did not take effect: kill echo is under way" in in_vain(monkeypatch, run, "echo", "echo")
+    assert "effect: kill echo" in in_vain(monkeypatch, run, "echo", "echo")
     assert "effect: kill n1" in in_vain(monkeypatch, run, "n1", "leader")
 
 

@@ -55,7 +55,9 @@ def test_a_fault_that_was_not_healed_makes_the_run_unknown(tmp_path: Path) -> No
 
 
 @pytest.mark.parametrize(("victim", "needs", "verdict"), [("a", [], VALID), ("b", [], UNKNOWN), ("b", ["b"], VALID)])
-def test_a_fault_on_an_unused_cluster_proves_nothing(victim: str, needs: list[str], verdict: str, tmp_path: Path) -> None:
+def test_a_fault_on_an_unused_cluster_proves_nothing(
+    victim: str, needs: list[str], verdict: str, tmp_path: Path
+) -> None:
     kill = fault(1, KILL_S, START_NS)
     kill.chosen = f"{victim}-n1"
     run = write_run(tmp_path, simulate(3, start_ns=START_NS, seconds=8.0), faults=[kill], start_ns=START_NS)
