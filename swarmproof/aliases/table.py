@@ -101,6 +101,7 @@ NAMES: Final[dict[str, Renamed]] = {
         **_in("plan.fault_table", "FAULT_OPTIONS Text"),
         **_in("plan.load_tables", "Option Rate"),
     },
+    "report.page": _in("aliases.pages", "PAGE SCRIPT STATIC_PAGE STYLE stacked_table"),
     "report.comparing": {"RECOVERY": "outages.recovery:WORDS"},
     "running.run": {
         **_in("running.read_back", "ALL_BACK_WITHIN_S LAST_WRITE_WITHIN_S REPLICATED_WITHIN_S"),

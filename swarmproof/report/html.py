@@ -5,16 +5,12 @@ is written: it can be zoomed and read off by hover, needs no network, and nothin
 The price is 4.8 MB a page. The counterexample is plain SVG, and every number also stands in a table.
 """
 
-import json
 import re
 import shlex
 import time
-from html import escape
 from pathlib import Path
-from string import Template
 from typing import Any
 
-from swarmproof.records.latency import RESPONSE, SERVICE, Summary
 from swarmproof.records.run_directory import REPORT_HTML, RunDirectory, write_atomically
 from swarmproof.report.contents import Contents, read_contents
 from swarmproof.report.failures import failure_rows
@@ -22,7 +18,7 @@ from swarmproof.report.health_section import breaker_section, generator_section,
 from swarmproof.report.key_history import key_history
 from swarmproof.report.numbers import count, times_of
 from swarmproof.report.outage_section import faults_section
-from swarmproof.report.page import PAGE, SCRIPT, STYLE, stacked_table
+from swarmproof.report.page import render
 from swarmproof.report.result import texts
 from swarmproof.report.series import (
     arrivals,
@@ -32,14 +28,12 @@ from swarmproof.report.series import (
     slow_operations,
     time_series,
 )
-from swarmproof.report.table import COLUMNS, cells
+from swarmproof.report.table import COLUMNS, latency_tables
 from swarmproof.report.timeline import timeline
 from swarmproof.report.transaction_cycle import transaction_cycle
-from swarmproof.report.wording import encodable, operation_line, operation_times, verdict_sentence
+from swarmproof.report.wording import operation_line, operation_times, verdict_sentence
 
-#: Examples of broken replies that go into the page.
-_MAX_EXAMPLES = 10
-_MAX_HEX_BYTES = 48
+_COLOURS = {"valid": "valid", "invalid": "invalid", "unknown": "unknown", "missed": "unknown"}
 
 
 def write_html(run: RunDirectory, contents: Contents | None = None) -> Path:
@@ -50,79 +44,40 @@ def write_html(run: RunDirectory, contents: Contents | None = None) -> Path:
 
 
 def render_html(contents: Contents) -> str:
-    series = time_series(contents)
     data = {
-        "series": series,
+        "series": time_series(contents),
         "slow": slow_operations(contents),
         "arrivals": arrivals(contents),
         "curves": percentile_curves(contents),
         "faults": fault_bands(contents),
         "leaders": leader_ribbon(contents),
     }
-    sections = [
-        _verdict(contents),
-        _counterexample(contents),
-        _charts(contents) if series else "",
-        faults_section(contents),
-        _operations(contents),
-        _failures(contents),
-        _violations(contents),
-        breaker_section(contents),
-        targets_section(contents),
-        generator_section(contents),
-        _about(contents),
-    ]
-    page = Template(PAGE).substitute(
-        title=escape(contents.title),
-        style=STYLE,
-        body="\n".join(section for section in sections if section),
-        plotly=f"<script>{_plotlyjs()}</script>" if series else "",
-        data=_json(data),
-        script=SCRIPT if series else "",
+    return render(
+        "run.html",
+        contents=contents,
+        started=_when(contents),
+        summary=verdict_sentence(contents),
+        explanations=_explanations(contents),
+        headline=_headline(contents),
+        checks=[_check(check) for check in contents.checks],
+        counterexample=_counterexample(contents),
+        faults_section=faults_section(contents),
+        columns=COLUMNS,
+        latencies=latency_tables(contents.latency),
+        failures=[(count(number), operation, text) for number, operation, text in failure_rows(contents.failures)],
+        violations=[(*key, count(number)) for key, number in sorted(contents.violations.items())],
+        health_sections=[breaker_section(contents), targets_section(contents), generator_section(contents)],
+        command=reproduction(contents),
+        about=_about(contents),
+        data=data,
+        plotly=_plotlyjs,
     )
-    return encodable(page)
 
 
 def _plotlyjs() -> str:
     from plotly.offline import get_plotlyjs  # half a second that only pages with charts need
 
     return str(get_plotlyjs())
-
-
-def _json(data: Any) -> str:
-    """JSON that can stand inside a script element, whatever an operation is called."""
-    return json.dumps(data, separators=(",", ":")).replace("<", "\\u003c").replace("\u2028", "").replace("\u2029", "")
-
-
-def _verdict(contents: Contents) -> str:
-    result = contents.result
-    apart = [check for check in contents.checks if check.get("verdict") == "not applicable"]
-    table = _checks([check for check in contents.checks if check not in apart])
-    if apart:
-        names = ", ".join(str(check.get("name", "")) for check in apart)
-        table += f"<details><summary>not applicable: {escape(names)}</summary>{_checks(apart)}</details>"
-    notes = "".join(f"<li>{escape(note)}</li>" for note in contents.notes)
-    notes = f"<ul class='notes'>{notes}</ul>" if notes else ""
-    # What was lost is the answer; the one operation that proves it has a section of its own.
-    lead = _explained(contents)
-    if result.colour != "invalid" or not lead:
-        lead = f'<p class="lead">{escape(verdict_sentence(contents))}</p>{lead}'
-    return (
-        f'<header><p class="kicker">{escape(contents.title)}{_when(contents)}</p>'
-        f'<h1 class="{result.colour}">{result.headline}</h1>{lead}'
-        f"{_headline(contents)}{notes}</header>{_facts(contents)}" + (f"<section>{table}</section>" if table else "")
-    )
-
-
-def _facts(contents: Contents) -> str:
-    result = contents.result
-    if result.exit_code is None:
-        return ""
-    rows = {"clients saw": [contents.clients_saw], "lost": [result.lost], "not checked": result.not_checked}
-    body = "".join(
-        f"<tr><th>{name}</th><td>{'<br>'.join(map(escape, lines))}</td></tr>" for name, lines in rows.items() if lines
-    )
-    return f"<section><table class='about'>{body}</table></section>"
 
 
 def _examined(examined: object) -> str:
@@ -135,30 +90,23 @@ def _examined(examined: object) -> str:
     from_s, to_s = examined.get("from_s"), examined.get("to_s")
     if isinstance(from_s, int | float) and isinstance(to_s, int | float):
         parts.append(f"{from_s:.1f} to {to_s:.1f} s")
-    return f"<br><small>examined {escape(' · '.join(parts))}</small>"
+    return " · ".join(parts)
 
 
-def _explained(contents: Contents) -> str:
-    """What happened in the store's own words, with the page that says how to prevent it."""
-    parts = []
-    for told in (check.get("explanation") for check in contents.checks):
-        if not isinstance(told, dict) or not told.get("sentence"):
-            continue
-        page = str(told.get("page") or "")
-        link = f' <a href="{escape(page)}">{escape(page)}</a>' if page.startswith(("https://", "http://")) else ""
-        sentence = re.sub("`([^`]+)`", r"<code>\1</code>", escape(str(told["sentence"])))
-        parts.append(f'<p class="lead">{sentence}{link}</p>')
-    return "".join(parts)
+def _explanations(contents: Contents) -> list[tuple[list[str], str]]:
+    """Each store-specific explanation, split into alternating text and code, with its documentation link."""
+    found = []
+    for explanation in (check.get("explanation") for check in contents.checks):
+        if isinstance(explanation, dict) and explanation.get("sentence"):
+            page = str(explanation.get("page") or "")
+            link = page if page.startswith(("https://", "http://")) else ""
+            found.append((re.split("`([^`]+)`", str(explanation["sentence"])), link))
+    return found
 
 
-def _checks(checks: list[dict[str, Any]]) -> str:
-    rows = "".join(
-        f"<tr><td>{escape(str(check.get('name', '')))}</td>"
-        f'<td><span class="badge {_class(check.get("verdict"))}">{escape(str(check.get("verdict", "")))}</span></td>'
-        f"<td>{escape(str(check.get('reason', '')))}{_examined(check.get('examined'))}</td></tr>"
-        for check in checks
-    )
-    return f"<table class='checks'><thead><tr><th>check<th>result<th>reason</tr></thead>{rows}</table>" if rows else ""
+def _check(check: dict[str, Any]) -> dict[str, str]:
+    fields = {name: str(check.get(name, "")) for name in ("name", "verdict", "reason")}
+    return fields | {"colour": _COLOURS.get(fields["verdict"], "none"), "examined": _examined(check.get("examined"))}
 
 
 def _when(contents: Contents) -> str:
@@ -186,135 +134,42 @@ def _headline(contents: Contents) -> str:
     if contents.faults:
         effective = sum(fault.took_effect for fault in contents.faults)
         parts.append(f"{effective} of {len(contents.faults)} faults took effect")
-    return f'<p class="headline">{escape(" · ".join(parts))}</p>' if parts else ""
+    return " · ".join(parts)
 
 
-def _class(verdict: Any) -> str:
-    known = {"valid": "valid", "invalid": "invalid", "unknown": "unknown", "missed": "unknown"}
-    return known.get(str(verdict), "none")
-
-
-def _counterexample(contents: Contents) -> str:
+def _counterexample(contents: Contents) -> dict[str, object]:
     example = contents.counterexample
     if example is None:
-        return ""
-    sentence = escape(str(example.get("sentence", "")))
-    operations = [operation for operation in example.get("operations") or [] if isinstance(operation, dict)]
+        return {}
     fault = example.get("fault")
-    columns = ["operation", "client", "node", "time from start", *(["from the fault"] if fault else [])]
     rows = [
         [
-            f"<code>{escape(operation_line(operation))}</code>",
-            escape("" if operation.get("client") is None else str(operation["client"])),
-            escape(str(operation.get("node") or "")),
-            *(
-                f"<span class='times'>{operation_times(operation, after_fault=after_fault)}</span>"
-                for after_fault in ([False, True] if fault else [False])
-            ),
+            operation_line(operation),
+            _text(operation.get("client")),
+            operation.get("node") or "",
+            operation_times(operation, after_fault=False),
+            *([operation_times(operation, after_fault=True)] if fault else []),
         ]
-        for operation in operations
+        for operation in example.get("operations") or []
+        if isinstance(operation, dict)
     ]
-    table = stacked_table(columns, rows) if rows else ""
-    return (
-        f'<section><h2>The first wrong answer</h2><p class="because">{sentence}</p>'
-        f'<div class="scroll">{transaction_cycle(example) or timeline(example)}</div>'
-        f"{table}{key_history(contents, example)}</section>"
-    )
+    return {
+        "sentence": example.get("sentence", ""),
+        "diagram": transaction_cycle(example) or timeline(example),
+        "columns": ["operation", "client", "node", "time from start", *(["time from fault"] if fault else [])],
+        "rows": rows,
+        "key_history": key_history(contents, example),
+    }
 
 
-def _charts(contents: Contents) -> str:
-    led = bool(contents.leaders) or any(fault.before.get("leader") for fault in contents.faults)
-    ribbon = " The strip below is the leader and its term." if led else ""
-    faults = (
-        " Orange: a fault, from its effect to its heal (green), darker until requests worked again."
-        if contents.faults
-        else ""
-    )
-    return (
-        '<section><h2>Response time</h2><p class="pick"><label>of <select id="operation"></select></label></p>'
-        '<div id="latency" class="chart"></div>'
-        "<p class='soft'>Per second. Dots: the slowest operations (beyond the p99 of the run), in the second in which "
-        f"they ended.{faults}{ribbon}</p>"
-        '<h2>Rate</h2><div id="rate" class="chart low"></div>'
-        '<h2>Percentiles</h2><div id="curve" class="chart"></div>'
-        "<p class='soft'>During faults: the seconds in which one struck, lasted or was healed. After faults: what "
-        "follows the last of them.</p>"
-        "<noscript><p>The charts need JavaScript; every figure also stands in the tables.</p></noscript></section>"
-    )
-
-
-def _operations(contents: Contents) -> str:
-    names = contents.latency.operations()
-    if not names:
-        return ""
-    head = "".join(f"<th>{column}" for column in COLUMNS)
-    body = ""
-    for kind, title in (
-        (RESPONSE, "Response time: from when the operation was due"),
-        (SERVICE, "Service time: from its first byte"),
-    ):
-        body += f"<tr class='part'><td colspan='{len(COLUMNS)}'>{title}</td></tr>"
-        body += "".join(_operation_row(contents.latency.summary(name, kind)) for name in names)
-        if len(names) > 1:
-            body += _operation_row(contents.latency.summary(None, kind))
-    return (
-        f"<section><h2>Operations</h2><div class='scroll'><table class='numbers'><thead><tr>{head}</tr></thead>{body}"
-        "</table></div></section>"
-    )
-
-
-def _operation_row(summary: Summary) -> str:
-    return "<tr>" + "".join(f"<td>{escape(cell)}</td>" for cell in cells(summary)) + "</tr>"
-
-
-def _failures(contents: Contents) -> str:
-    rows = "".join(
-        f"<tr><td>{count(number)}</td><td>{escape(operation)}</td><td class='text'>{escape(text)}</td></tr>"
-        for number, operation, text in failure_rows(contents.failures)
-    )
-    if not rows:
-        return ""
-    return (
-        "<section><h2>What failed, and why</h2><table class='failures'><thead><tr><th>count<th>where<th>reason</tr>"
-        f"</thead>{rows}</table></section>"
-    )
-
-
-def _violations(contents: Contents) -> str:
-    if not contents.violations:
-        return ""
-    rows = "".join(
-        f"<tr><td>{escape(kind)}</td><td>{escape(operation)}</td><td>{count(number)}</td></tr>"
-        for (kind, operation), number in sorted(contents.violations.items())
-    )
-    examples = "".join(
-        f"<li>{contents.elapsed_s(example.at_ns):.3f} s, {escape(example.operation)}: {escape(example.kind)}"
-        f"{escape(f', {example.detail}' if example.detail else '')}"
-        f"<br><small>expected <code>{example.expected[:_MAX_HEX_BYTES].hex(' ') or 'nothing'}</code> "
-        f"got <code>{example.got[:_MAX_HEX_BYTES].hex(' ') or 'nothing'}</code></small></li>"
-        for example in contents.examples[:_MAX_EXAMPLES]
-    )
-    return (
-        "<section><h2>Replies that were not what was asked for</h2><table><thead><tr><th>kind<th>operation<th>count"
-        f"</tr></thead>{rows}</table><details><summary>First examples</summary><ul>{examples}</ul></details></section>"
-    )
-
-
-def _about(contents: Contents) -> str:
-    facts = contents.facts
-    rows = [
-        ("to repeat", f"<code>{escape(reproduction(contents))}</code>"),
-        ("seed", escape(str(facts.get("seed", "")))),
-        ("host", escape(_text(facts.get("host")))),
-        ("versions", escape(_text(facts.get("versions") or contents.load.get("versions")))),
-        (
-            "load",
-            escape(_text({name: contents.load.get(name) for name in ("locustfile", "users", "spawn_rate", "host")})),
-        ),
-        ("records", f"<code>{escape(str(contents.run.path))}</code>"),
-    ]
-    body = "".join(f"<tr><th>{name}</th><td>{value}</td></tr>" for name, value in rows if value)
-    return f"<section><h2>This run</h2><table class='about'>{body}</table></section>"
+def _about(contents: Contents) -> dict[str, str]:
+    facts, load = contents.facts, contents.load
+    return {
+        "seed": _text(facts.get("seed")),
+        "host": _text(facts.get("host")),
+        "versions": _text(facts.get("versions") or load.get("versions")),
+        "load": _text({name: load.get(name) for name in ("locustfile", "users", "spawn_rate", "host")}),
+    }
 
 
 def _text(value: Any) -> str:

@@ -6,7 +6,6 @@ forward one, cannot be put in any order. Zones are worked out here from the hist
 """
 
 from dataclasses import dataclass
-from html import escape
 from typing import Any, Final
 
 import numpy as np
@@ -16,6 +15,7 @@ from swarmproof.judge.order.lineage import Lineage
 from swarmproof.judge.order.linearizability import Limits, check
 from swarmproof.records.operations import HistoryError, Operation, read_operations
 from swarmproof.report.contents import BROKEN, Contents
+from swarmproof.report.page import element, render, svg
 
 #: Around the counterexample, on both sides: as much as it lasts, and no less than this.
 _LEAST_MARGIN_S: Final = 0.05
@@ -160,19 +160,16 @@ def _draw(
         lanes[lane : lane + 1] = [start + width + _GAP]
         parts.append(_bar(op, start, top + _LANE * lane, width, hit=(op.id, op.client) in blamed))
     height = top + _LANE * max(1, len(lanes)) + 4
-    return (
-        f'<figure><div class="scroll"><svg class="timeline" viewBox="0 0 {_WIDTH} {height}" role="img" '
-        f'aria-label="All operations on the key around the contradiction, and the zones of its values">'
-        f"{''.join(parts)}</svg></div><figcaption>{_legend(touching, len(operations), left_out)}</figcaption></figure>"
-    )
+    diagram = svg("timeline", "Operations on the key around the violation", _WIDTH, height, *parts)
+    return render("key_history.html", diagram=diagram, zones=touching, operations=len(operations), omitted=left_out)
 
 
 def _axis(begin_s: float, end_s: float, x: Any) -> list[str]:
-    parts = []
+    parts: list[str] = []
     for part in range(5):
         at_s = begin_s + (end_s - begin_s) * part / 4
         anchor = ("start", "middle", "middle", "middle", "end")[part]
-        parts.append(f'<text class="time" x="{x(at_s):.1f}" y="14" text-anchor="{anchor}">{at_s:.3f} s</text>')
+        parts.append(element("text", "time", f"{at_s:.3f} s", x=x(at_s), y=14, text_anchor=anchor))
     return parts
 
 
@@ -184,10 +181,10 @@ def _zone(zone: Zone, x: Any, top: float) -> list[str]:
     anchor, at = ("end", start - 4) if start > _WIDTH * 0.6 else ("start", end + 4)
     if end > _WIDTH * 0.7 and start <= _WIDTH * 0.6:
         anchor, at = ("end", start - 4) if start > _WIDTH * 0.35 else ("start", start + 4)
-    label = escape(f"{zone.value} · {'all this time' if zone.forward else 'some moment'}")
+    label = f"{zone.value} · {'throughout' if zone.forward else 'at some point'}"
     return [
-        f'<rect class="zone {kind}" x="{start:.1f}" y="{top}" width="{width:.1f}" height="{_ZONE - 4}" rx="2"/>',
-        f'<text class="zonetext" x="{at:.1f}" y="{top + 10}" text-anchor="{anchor}">{label}</text>',
+        element("rect", f"zone {kind}", x=start, y=top, width=width, height=_ZONE - 4, rx=2),
+        element("text", "zonetext", label, x=at, y=top + 10, text_anchor=anchor),
     ]
 
 
@@ -195,24 +192,5 @@ def _bar(op: Operation, start: float, top: float, width: float, *, hit: bool) ->
     is_read = op.op == "get" or op.ok is False
     kind = ("read" if is_read else "write") + ("" if op.return_ns is not None else " open") + ("" if hit else " other")
     value = _short(op.out if is_read else op.value)
-    title = escape(f"{op.op} {value} by client {op.client}, {op.status}")
-    return (
-        f'<rect class="{kind}" x="{start:.1f}" y="{top}" width="{width:.1f}" height="{_LANE - 2}" rx="1.5">'
-        f"<title>{title}</title></rect>"
-    )
-
-
-def _legend(zones: list[Zone], operations: int, left_out: int) -> str:
-    words = [
-        f"All {operations} operations on this key around the contradiction: writes "
-        '<span class="key write"></span>, reads <span class="key read"></span>, those of the counterexample solid'
-        + (f"; {left_out} farther away are not drawn" if left_out else "")
-        + "."
-    ]
-    if zones:
-        words.append(
-            "Above them, when the store must have held each value: all this time (orange), or at some moment in it "
-            "(blue). Two values held at the same time, or one that can only have been held while another was, are a "
-            "contradiction: no order of the operations explains the answers."
-        )
-    return " ".join(words)
+    title = element("title", None, f"{op.op} {value} by client {op.client}, {op.status}")
+    return element("rect", kind, title, x=start, y=top, width=width, height=_LANE - 2, rx=1.5)

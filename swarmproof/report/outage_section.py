@@ -1,16 +1,15 @@
-"""Faults as the page tells them: one sentence each, a table of what they cost, and how the figures spread by kind."""
+"""The report section on faults: a summary of each, its impact, and the distribution by kind of fault."""
 
 import statistics
 from collections import defaultdict
 from collections.abc import Sequence
-from html import escape
 from typing import Final
 
 from swarmproof.outages.recovery import SECONDS, WORDS, bound_of
 from swarmproof.records.faults import FaultRecord
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, duration
-from swarmproof.report.page import stacked_table
+from swarmproof.report.page import element, render, svg
 from swarmproof.report.wording import fault_line
 
 #: Columns of outages.csv that the table shows: name, heading, unit.
@@ -19,20 +18,13 @@ _TABLE: Final = (
     ("failed", "failed", ""),
     ("unknown", "unknown", ""),
     ("delayed", "delayed", ""),
-    ("lost_operations", "operations not done", ""),
+    ("lost_operations", "missed operations", ""),
     ("p99_before_us", "p99 before", "us"),
     ("p99_during_us", "p99 during", "us"),
     ("p99_after_us", "p99 after", "us"),
 )
 #: Figures whose spread over the faults of a kind is drawn.
 _SPREAD: Final = tuple((name, words) for name, words, unit in _TABLE if unit == "s")
-
-_ROUNDED: Final = (
-    " ≤ and ≥: of operations that are not written down one by one it is known what ended in each second; a gap is then "
-    "the seconds in a row in which no client had a success."
-)
-
-_MAX_NAMES: Final = 50
 
 _STRIP_WIDTH: Final = 320
 _STRIP_HEIGHT: Final = 18
@@ -43,37 +35,29 @@ def faults_section(contents: Contents) -> str:
     """All about the faults of a run, "" when there were none."""
     if not contents.faults:
         return ""
-    items = "".join(
-        f'<li class="{"" if fault.took_effect else "unknown"}">{escape(fault_line(fault, contents.fault_at_s(fault)))}'
-        f"<br><small>asked for: {escape(fault.target)}{escape(f', {fault.why}' if fault.why else '')}"
-        f"{escape(f'; seen: {fault.observed}' if fault.observed else '')}"
-        f"{_healed(contents, fault)}</small></li>"
-        for fault in contents.faults
+    faults = [
+        (fault, fault_line(fault, contents.fault_at_s(fault)), _healed(contents, fault)) for fault in contents.faults
+    ]
+    return render(
+        "faults.html", faults=faults, requests=_requests(contents), outages=_outages(contents), spread=_spread(contents)
     )
-    tables = _requests(contents) + _outages(contents) + _spread(contents)
-    return f"<section><h2>Faults</h2><ul class='faults'>{items}</ul>{tables}</section>"
 
 
-def _requests(contents: Contents) -> str:
+def _requests(contents: Contents) -> list[list[str]]:
     """The liveness check's table of request names, the worst first."""
     evidence = next((check.get("evidence") for check in contents.checks if check.get("name") == "liveness"), None)
     found = evidence.get("requests") if isinstance(evidence, dict) else None
     rows = [row for row in found if isinstance(row, dict)] if isinstance(found, list) else []
-    if not rows:
-        return ""
     rows.sort(key=lambda row: (row.get("recovered") is not False, -(_number(row.get("outage_s", "")) or 0)))
-    cells = [
+    return [
         [
-            escape(str(row.get("name"))),
+            str(row.get("name")),
             _cell(row, "outage_s", "s"),
             _cell(row, "failed", ""),
-            {"True": "yes", "False": "no"}.get(str(row.get("recovered")), "not known"),
+            {"True": "yes", "False": "no"}.get(str(row.get("recovered")), "unknown"),
         ]
-        for row in rows[:_MAX_NAMES]
+        for row in rows
     ]
-    columns = ["request", "longest outage, at most", "failed or unanswered", "recovered in time"]
-    more = f"<p class='soft'>verdict.json has all {count(len(rows))} names.</p>" if len(rows) > _MAX_NAMES else ""
-    return f"<h3>What the clients saw</h3>{stacked_table(columns, cells, 'numbers wrap')}{more}"
 
 
 def _healed(contents: Contents, fault: FaultRecord) -> str:
@@ -84,26 +68,15 @@ def _healed(contents: Contents, fault: FaultRecord) -> str:
     return f"; healed at {contents.elapsed_s(fault.healed_ns):.1f} s"
 
 
-def _outages(contents: Contents) -> str:
+def _outages(contents: Contents) -> dict[str, object]:
     """What each fault cost the clients; columns that no fault has are left out."""
     rows = contents.outages
     columns = [column for column in _TABLE if any(row.get(column[0]) for row in rows)]
     rounded = any(row.get("source") == SECONDS for row in rows)
     if not columns:
-        return ""
-    cells = [
-        [escape(_fault_name(contents, row)), *(escape(_cell(row, name, unit)) for name, _, unit in columns)]
-        for row in rows
-    ]
-    return (
-        "<h3>What each of them cost</h3>"
-        + stacked_table(["fault", *(words for _, words, _ in columns)], cells, "numbers wrap")
-        + "<p class='soft'>Times count from the fault. Delayed: acknowledged, but only after more than 100 ms. "
-        "Operations not done: what the rate before the fault would have done meanwhile. p99: of the 5 s before, of the "
-        "fault, and of the 5 s after; fewer than 100 operations have none. –: not known."
-        + (_ROUNDED if rounded else "")
-        + "</p>"
-    )
+        return {}
+    cells = [[_fault_name(contents, row), *(_cell(row, name, unit) for name, _, unit in columns)] for row in rows]
+    return {"columns": ["fault", *(words for _, words, _ in columns)], "rows": cells, "rounded": rounded}
 
 
 def _fault_name(contents: Contents, row: dict[str, str]) -> str:
@@ -131,7 +104,7 @@ def _number(text: str) -> float | None:
     return value if abs(value) < 1e15 else None
 
 
-def _spread(contents: Contents) -> str:
+def _spread(contents: Contents) -> dict[str, object]:
     """Per kind of fault and figure: how many, min, median, max, and a dot for each fault."""
     gathered: dict[tuple[str, str], list[float]] = defaultdict(list)
     for row in contents.outages:
@@ -143,20 +116,20 @@ def _spread(contents: Contents) -> str:
                 gathered[row.get("kind", "?"), f"{words} ({bound})" if bound else words].append(value)
     values = {key: found for key, found in gathered.items() if len(found) > 1}  # one fault alone has no spread
     if not values:
-        return ""
+        return {}
     longest = max(max(found) for found in values.values())
     rows = [
         [
-            escape(kind),
-            escape(words),
+            kind,
+            words,
             str(len(found)),
             *(f"{figure:.2f} s" for figure in (min(found), statistics.median(found), max(found))),
             _strip(found, longest),
         ]
         for (kind, words), found in sorted(values.items())
     ]
-    columns = ["kind", "figure", "faults", "min", "median", "max", f"0 to {longest:.2f} s"]
-    return f"<h3>By kind of fault</h3>{stacked_table(columns, rows, 'spread')}"
+    columns = ["kind", "metric", "faults", "min", "median", "max", f"0 to {longest:.2f} s"]
+    return {"columns": columns, "rows": rows}
 
 
 def _strip(values: Sequence[float], longest: float) -> str:
@@ -168,10 +141,10 @@ def _strip(values: Sequence[float], longest: float) -> str:
 
     middle = _STRIP_HEIGHT / 2
     median = x(statistics.median(values))
-    dots = "".join(f'<circle cx="{x(value):.1f}" cy="{middle}" r="3.5"/>' for value in values)
-    return (
-        f'<svg class="strip" viewBox="0 0 {_STRIP_WIDTH} {_STRIP_HEIGHT}" aria-hidden="true">'
-        f'<line class="axis" x1="{_STRIP_EDGE}" x2="{_STRIP_WIDTH - _STRIP_EDGE}" y1="{middle}" y2="{middle}"/>'
-        f'<line class="range" x1="{x(min(values)):.1f}" x2="{x(max(values)):.1f}" y1="{middle}" y2="{middle}"/>'
-        f'<line class="median" x1="{median:.1f}" x2="{median:.1f}" y1="2" y2="{_STRIP_HEIGHT - 2}"/>{dots}</svg>'
-    )
+    parts = [
+        element("line", "axis", x1=_STRIP_EDGE, x2=_STRIP_WIDTH - _STRIP_EDGE, y1=middle, y2=middle),
+        element("line", "range", x1=x(min(values)), x2=x(max(values)), y1=middle, y2=middle),
+        element("line", "median", x1=median, x2=median, y1=2, y2=_STRIP_HEIGHT - 2),
+        *(element("circle", cx=x(value), cy=middle, r=3.5) for value in values),
+    ]
+    return svg("strip", "One dot per fault", _STRIP_WIDTH, _STRIP_HEIGHT, *parts)

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from typing import Final
 
-from swarmproof.records.latency import Summary
+from swarmproof.records.latency import RESPONSE, SERVICE, LatencyStore, Summary
 from swarmproof.report.numbers import count, rate, times_of
 
 COLUMNS: Final = (
@@ -17,6 +17,15 @@ def cells(summary: Summary) -> list[str]:
     percentiles = (summary.p50_us, summary.p90_us, summary.p95_us, summary.p99_us, summary.p999_us, summary.p9999_us)
     counts = [count(number) for number in (summary.count, summary.failed, summary.unknown)]
     return [summary.operation, *counts, rate(summary.rate), *times_of(summary, (*percentiles, summary.max_us))]
+
+
+def latency_tables(store: LatencyStore) -> dict[str, list[list[str]]]:
+    """The rows for response time and for service time, by title. Empty if nothing was recorded."""
+    names: list[str | None] = [*store.operations()]
+    if len(names) > 1:
+        names.append(None)
+    titles = {RESPONSE: "Response time: from when the request was due", SERVICE: "Service time: from when it was sent"}
+    return {title: [cells(store.summary(name, kind)) for name in names] for kind, title in titles.items() if names}
 
 
 def table_lines(summaries: Sequence[Summary]) -> list[str]:

@@ -3,9 +3,9 @@
 Plain SVG: it prints, it scales, and its colours are the page's.
 """
 
-from html import escape
 from typing import Any
 
+from swarmproof.report.page import element, svg
 from swarmproof.report.wording import client_and_node, operation_line
 
 _WIDTH = 900
@@ -42,24 +42,17 @@ def timeline(example: dict[str, Any]) -> str:
         times.append(fault_s)
     scale = _Scale(times)
     height = _TOP + _ROW * len(operations) + 8
-    parts = [
-        f'<svg class="timeline" viewBox="0 0 {_WIDTH} {height}" role="img" '
-        f'aria-label="The operations of the counterexample on a time axis">'
-    ]
-    parts += scale.axis(height)
+    parts = scale.axis(height)
     if near and isinstance(fault_s, int | float):
         x = scale.x(fault_s)
-        label = escape(f"{fault.get('kind', 'fault')} {fault.get('chosen', '')}".strip())
+        label = f"{fault.get('kind', 'fault')} {fault.get('chosen', '')}".strip()
         anchor = "end" if x > _WIDTH * 0.7 else "start"
-        parts.append(f'<line class="fault" x1="{x:.1f}" x2="{x:.1f}" y1="{_TOP - 6}" y2="{height - 4}"/>')
+        parts.append(element("line", "fault", x1=x, x2=x, y1=_TOP - 6, y2=height - 4))
         shift = -5 if anchor == "end" else 5
-        parts.append(
-            f'<text class="faulttext" x="{x + shift:.1f}" y="{height - 6}" text-anchor="{anchor}">{label}</text>'
-        )
+        parts.append(element("text", "faulttext", label, x=x + shift, y=height - 6, text_anchor=anchor))
     for number, operation in enumerate(operations):
         parts += _bar(scale, number, operation)
-    parts.append("</svg>")
-    return "".join(parts)
+    return str(svg("timeline", "Timeline of the counterexample", _WIDTH, height, *parts))
 
 
 class _Scale:
@@ -83,10 +76,10 @@ class _Scale:
         parts: list[str] = []
         last_label = -100.0
         for at_s, place in zip(self.times, self.places, strict=True):
-            parts.append(f'<line class="tick" x1="{place:.1f}" x2="{place:.1f}" y1="20" y2="{height - 4}"/>')
+            parts.append(element("line", "tick", x1=place, x2=place, y1=20, y2=height - 4))
             if place - last_label >= 66:
                 anchor = "end" if place > _WIDTH - 60 else "start"
-                parts.append(f'<text class="time" x="{place:.1f}" y="14" text-anchor="{anchor}">{at_s:.3f} s</text>')
+                parts.append(element("text", "time", f"{at_s:.3f} s", x=place, y=14, text_anchor=anchor))
                 last_label = place
         return parts
 
@@ -109,6 +102,6 @@ def _bar(scale: _Scale, number: int, operation: dict[str, Any]) -> list[str]:
         anchor, x = "end", float(_WIDTH - _RIGHT)
     width = max(end - start, _MIN_BAR)
     return [
-        f'<rect class="{kind}" x="{start:.1f}" y="{top + 18}" width="{width:.1f}" height="14" rx="3"/>',
-        f'<text class="op" x="{x:.1f}" y="{top + 12}" text-anchor="{anchor}">{escape(text)}</text>',
+        element("rect", kind, x=start, y=top + 18, width=width, height=14, rx=3),
+        element("text", "op", text, x=x, y=top + 12, text_anchor=anchor),
     ]

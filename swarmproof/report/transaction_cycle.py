@@ -3,9 +3,9 @@
 Plain SVG, as `timeline.py`. Between two transactions stands what shows that the upper one came before the lower one.
 """
 
-from html import escape
 from typing import Any, Final
 
+from swarmproof.report.page import element, svg
 from swarmproof.report.wording import client_and_node, operation_line, operation_times
 
 _WIDTH: Final = 900
@@ -28,23 +28,21 @@ def transaction_cycle(example: dict[str, Any]) -> str:
         return ""  # a longer one than can be listed is told in its sentence
     step = _BOX + _BETWEEN
     height = _TOP + step * len(transactions) + 6
-    parts = [
-        f'<svg class="timeline cycle" viewBox="0 0 {_WIDTH} {height}" role="img" '
-        'aria-label="Each transaction came before the one below it, and the last one before the first">',
-        '<defs><marker id="tip" viewBox="0 0 8 8" refX="7" refY="4" markerWidth="7" markerHeight="7" orient="auto">'
-        '<path class="tip" d="M0 0L8 4L0 8z"/></marker></defs>',
-    ]
+    tip = element("path", "tip", d="M0 0L8 4L0 8z")
+    size = {"viewBox": "0 0 8 8", "markerWidth": 7, "markerHeight": 7}
+    parts: list[str] = [element("marker", None, tip, id="tip", refX=7, refY=4, orient="auto", **size)]
     for number, (transaction, reason) in enumerate(zip(transactions, reasons, strict=True)):
         parts += _box(transaction, _TOP + step * number)
         below = _TOP + step * number + _BOX
         is_last = number == len(transactions) - 1
         if not is_last:
-            parts.append(f'<path class="arrow" d="M{_LEFT + 20} {below}v{_BETWEEN - 2}"/>')
+            parts.append(element("path", "arrow", d=f"M{_LEFT + 20} {below}v{_BETWEEN - 2}"))
         said = f"{reason}, so it came before {transactions[0].get('name')}" if is_last else str(reason)
-        parts.append(f'<text class="why" x="{_LEFT + 32}" y="{below + 21}">{escape(_short(said))}</text>')
+        parts.append(element("text", "why", _short(said), x=_LEFT + 32, y=below + 21))
     first, last = _TOP + _BOX // 2, _TOP + step * (len(transactions) - 1) + _BOX // 2
-    parts.append(f'<path class="arrow" d="M{_LEFT} {last}H{_BACK}V{first}H{_LEFT - 2}"/>')
-    return "".join([*parts, "</svg>"])
+    parts.append(element("path", "arrow", d=f"M{_LEFT} {last}H{_BACK}V{first}H{_LEFT - 2}"))
+    label = "Dependency cycle: each transaction precedes the next, and the last precedes the first"
+    return str(svg("timeline cycle", label, _WIDTH, height, *parts))
 
 
 def _box(transaction: dict[str, Any], top: int) -> list[str]:
@@ -52,9 +50,9 @@ def _box(transaction: dict[str, Any], top: int) -> list[str]:
     who = f"{transaction.get('name')}   {client_and_node(transaction)}   {times}"
     did = operation_line(transaction).partition(": ")[2]
     return [
-        f'<rect class="box" x="{_LEFT}" y="{top}" width="{_WIDTH - _LEFT - 2}" height="{_BOX}" rx="4"/>',
-        f'<text class="time" x="{_LEFT + 10}" y="{top + 17}">{escape(who)}</text>',
-        f'<text class="op" x="{_LEFT + 10}" y="{top + 36}">{escape(_short(did))}</text>',
+        element("rect", "box", x=_LEFT, y=top, width=_WIDTH - _LEFT - 2, height=_BOX, rx=4),
+        element("text", "time", who, x=_LEFT + 10, y=top + 17),
+        element("text", "op", _short(did), x=_LEFT + 10, y=top + 36),
     ]
 
 

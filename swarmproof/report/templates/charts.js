@@ -1,0 +1,112 @@
+"use strict";
+const data = JSON.parse(document.getElementById("data").textContent);
+const pick = document.getElementById("operation");
+for (const name of Object.keys(data.series)) pick.add(new Option(name, name));
+const css = name => getComputedStyle(document.documentElement).getPropertyValue(name).trim();
+const span = Object.values(data.series)[0].t;
+const step = span.length > 1 ? span[1] - span[0] : 1;
+const range = [Math.min(0, span[0] - step), span[span.length - 1] + step];
+
+function faultMarks() {
+  const shapes = [], annotations = [], room = 0.13 * (range[1] - range[0]);
+  let last = -Infinity, level = 0;
+  for (const fault of data.faults) {
+    const colour = fault.took_effect ? css("--orange") : css("--grey");
+    shapes.push({type: "line", xref: "x", yref: "paper", x0: fault.from, x1: fault.from, y0: 0, y1: 1,
+      line: {color: colour, width: 1, dash: "dot"}});
+    const band = to => shapes.push({type: "rect", xref: "x", yref: "paper", x0: fault.from, x1: to, y0: 0, y1: 1,
+      fillcolor: css("--band"), line: {width: 0}, layer: "below"});
+    const healed = fault.healed === null ? fault.to : fault.healed;
+    if (fault.took_effect) band(Math.max(healed, fault.to));
+    if (fault.to > fault.from && fault.to < healed) band(fault.to);  // twice the colour
+    if (fault.healed !== null)
+      shapes.push({type: "line", xref: "x", yref: "paper", x0: fault.healed, x1: fault.healed, y0: 0, y1: 1,
+        line: {color: css("--valid"), width: 1, dash: "dot"}});
+    level = fault.from - last < room ? (level + 1) % 3 : 0;
+    last = fault.from;
+    if (data.faults.length <= 16)
+      annotations.push({yshift: 11 * level, xref: "x", yref: "paper", x: fault.from, y: 1, yanchor: "bottom",
+        xanchor: "left",
+        text: fault.text.replace(/</g, "&lt;") + (fault.took_effect ? "" : " (no effect)"), showarrow: false,
+        font: {size: 11, color: colour}});
+  }
+  return {shapes, annotations};
+}
+function layout(extra) {
+  const axis = {gridcolor: css("--grid"), linecolor: css("--line"), zeroline: false, automargin: true};
+  const low = extra.yaxis.ticksuffix === "/s";
+  const base = {paper_bgcolor: "rgba(0,0,0,0)", plot_bgcolor: "rgba(0,0,0,0)", margin: {l: 60, r: 12, t: 44, b: 40},
+    font: {color: css("--ink"), family: "system-ui,-apple-system,Segoe UI,sans-serif", size: 12},
+    hovermode: "x unified",
+    hoverlabel: {bgcolor: css("--card"), bordercolor: css("--line"), font: {color: css("--ink")}},
+    legend: {orientation: "h", x: 1, xanchor: "right", y: low ? -0.42 : -0.2, yanchor: "top", traceorder: "normal"}};
+  return {...base, ...extra, xaxis: {...axis, ...extra.xaxis}, yaxis: {...axis, ...extra.yaxis}};
+}
+const options = {responsive: true, displaylogo: false, displayModeBar: false};
+const line = (x, y, name, colour, more) => ({x, y, name, mode: "lines+markers", marker: {size: 3, color: colour},
+  line: {color: colour, width: 1.6}, connectgaps: false, text: y.map(duration), hovertemplate: "%{text}", ...more});
+const decades = {"10 us": 0.01, "100 us": 0.1, "1 ms": 1, "10 ms": 10, "100 ms": 100,
+  "1 s": 1e3, "10 s": 1e4, "100 s": 1e5};
+const ms = {type: "log", tickvals: Object.values(decades), ticktext: Object.keys(decades)};
+const duration = v => v === null ? "" : v < 1 ? `${Math.round(v * 1000)} us` : v < 1000 ? `${+v.toPrecision(3)} ms`
+  : `${(v / 1000).toFixed(2)} s`;
+
+const nodes = [...new Set(data.leaders.map(l => l.leader).filter(Boolean))].sort();
+const clusters = [...new Set(data.leaders.map(l => l.cluster))].slice(0, 3);
+const strip = 0.055;
+function ribbon(marks) {
+  const hues = ["--blue", "--valid", "--unknown", "--orange", "--grey"], whole = range[1] - range[0];
+  for (const led of data.leaders) {
+    const row = clusters.indexOf(led.cluster);
+    if (row < 0) continue;
+    const colour = led.leader ? css(hues[nodes.indexOf(led.leader) % hues.length]) : css("--invalid");
+    marks.shapes.push({type: "rect", xref: "x", yref: "paper", x0: led.from, x1: led.to, y0: row * strip,
+      y1: row * strip + strip * 0.85, fillcolor: colour, opacity: led.leader ? 0.35 : 0.8, line: {width: 0}});
+    if (led.leader && (led.to - led.from) / whole > 0.05)
+      marks.annotations.push({xref: "x", yref: "paper", x: (led.from + led.to) / 2, y: row * strip + strip * 0.42,
+        text: `${led.leader} · term ${led.term}`.replace(/</g, "&lt;"), showarrow: false, yanchor: "middle",
+        font: {size: 10, color: css("--ink")}});
+  }
+  return marks;
+}
+function draw() {
+  const s = data.series[pick.value], slow = data.slow[pick.value];
+  const seconds = {title: {text: "seconds from the start of the load", standoff: 4}, range};
+  const dots = {x: slow.t, y: slow.ms, name: "slowest", mode: "markers", type: "scatter",
+    marker: {size: slow.count.map(n => Math.min(14, 5 + 2 * Math.log2(n))), color: css("--orange"), opacity: 0.55},
+    text: slow.ms.map((v, i) => `${duration(v)}${slow.count[i] > 1 ? ` (${slow.count[i]} times)` : ""}`),
+    hovertemplate: "%{text}"};
+  Plotly.react("latency", [dots, line(s.t, s.max, "max", css("--grey")), line(s.t, s.p99, "p99", css("--orange")),
+    line(s.t, s.p50, "p50", css("--blue"))],
+    layout({...ribbon(faultMarks()), xaxis: {...seconds, anchor: "free", position: 0},
+      yaxis: {...ms, domain: [clusters.length ? clusters.length * strip + 0.02 : 0, 1]}}), options);
+  const area = (y, name, colour) => ({x: s.t, y, name, mode: "lines", stackgroup: "all",
+    line: {width: 0.8, color: colour}, hovertemplate: "%{y:,.1f}/s"});
+  const rates = [area(s.ok, "acknowledged", css("--blue")), area(s.failed, "failed", css("--invalid")),
+    area(s.unknown, "unknown", css("--unknown"))];
+  const come = data.arrivals;
+  if (come.t && pick.selectedIndex === 0) {
+    const due = (y, name, colour, dash) => ({x: come.t, y, name, mode: "lines", hovertemplate: "%{y:,.1f}/s",
+      line: {width: 1.6, color: colour, dash}});
+    rates.push(due(come.offered, "offered", css("--ink"), "dot"));
+    rates.push(due(come.dropped, "dropped", css("--invalid"), "dash"));
+  }
+  Plotly.react("rate", rates,
+    layout({...faultMarks(), xaxis: seconds, yaxis: {rangemode: "tozero", ticksuffix: "/s"}}), options);
+  const nines = [1, 2, 10, 100, 1000, 10000, 100000];
+  const colours = {"whole run": "--grey", "before faults": "--blue", "during faults": "--orange",
+    "after faults": "--valid"};
+  const curves = Object.entries(data.curves[pick.value] || {}).map(([name, c]) =>
+    line(c.x, c.ms, name, css(colours[name]), {mode: "lines", line: {width: name === "whole run" ? 1.4 : 2.2,
+      color: css(colours[name]), dash: name === "whole run" ? "dash" : "solid"}}));
+  Plotly.react("curve", curves, layout({margin: {l: 60, r: 12, t: 12, b: 40},
+    xaxis: {type: "log", tickvals: nines, ticktext: ["0", "p50", "p90", "p99", "p99.9", "p99.99", "p99.999"],
+      unifiedhovertitle: {text: "percentile"}},
+    yaxis: ms}), options);
+}
+pick.addEventListener("change", draw);
+matchMedia("(prefers-color-scheme: dark)").addEventListener("change", draw);
+const fit = () => { for (const name of ["latency", "rate", "curve"]) Plotly.Plots.resize(name); };
+addEventListener("beforeprint", fit);
+addEventListener("afterprint", fit);
+draw();
