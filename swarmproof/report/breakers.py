@@ -18,7 +18,7 @@ def breaker_lines(found: Breakers, start_ns: int | None) -> list[str]:
     if more > 0:
         lines.append(f"... and {count(more)} more changes")
     lines += [
-        f"{address}: {count(refused)} calls refused (counted apart: they are neither requests nor failures)"
+        f"{address}: {count(refused)} calls refused (not counted as requests or failures)"
         for address, refused in sorted(found.refused.items())
         if refused
     ]

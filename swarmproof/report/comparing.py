@@ -16,8 +16,8 @@ PERCENTILES: Final = {"p50": 50.0, "p90": 90.0, "p99": 99.0, "p99.9": 99.9}
 _MOST_DIFFERENCES: Final = 40
 
 HONESTY: Final = (
-    "higher, lower: they differ by more than either run varied within itself (rank test, 1 %); whether the next two "
-    "runs would differ so, two runs cannot tell"
+    "higher, lower: the difference exceeds the variation within each run (rank test, 1 %); "
+    "repeat the runs to confirm it"
 )
 
 

@@ -140,14 +140,14 @@ class Contents:
 def read_contents(run: RunDirectory) -> Contents:
     """Read what there is; never fails on what there is not."""
     contents = Contents(run)
-    contents.facts = _read_object(contents, RUN_JSON, "it is not known what this run was (no run.json)")
+    contents.facts = _read_object(contents, RUN_JSON, "the run's configuration is unknown (no run.json)")
     contents.verdict = _read_object(
-        contents, VERDICT_JSON, f"the run has not been judged yet; `swarmproof check {run.path}` does it"
+        contents, VERDICT_JSON, f"the run has not been judged yet; run `swarmproof check {run.path}`"
     )
     contents.counterexample = _read_object(contents, COUNTEREXAMPLE_JSON, "") or None
 
     def damaged_latencies(path: Path) -> None:
-        contents.notes.append(f"{path} is damaged: what it holds behind the damage is missing here")
+        contents.notes.append(f"{path} is damaged: the rest of the file was skipped")
 
     contents.faults = _read(contents, "faults", lambda: read_faults(run), [])
     contents.latency = _read(contents, "latencies", lambda: LatencyStore.load(run, damaged_latencies), LatencyStore())
@@ -162,9 +162,7 @@ def read_contents(run: RunDirectory) -> Contents:
     contents.outages = _read(contents, "outages", lambda: redact_data(_read_outages(run)), [])
     contents.breakers = _read(contents, "circuit breakers", lambda: read_breakers(run), Breakers())
     problems = contents.facts.get("harness_problems")
-    contents.notes += [
-        f"the harness had a problem: {text}" for text in (problems if isinstance(problems, list) else [])
-    ]
+    contents.notes += [f"harness error: {text}" for text in (problems if isinstance(problems, list) else [])]
     ending = _how_it_stands(contents)
     if ending:
         contents.notes.insert(0, ending)
@@ -211,16 +209,13 @@ def _how_it_stands(contents: Contents) -> str:
     silent_s = _age_s(run, PROGRESS_JSONL)
     if silent_s is not None and silent_s < _GONE_AFTER_S:
         last = contents.progress[-1].get("elapsed_s") if contents.progress else None
-        so_far = f"its first {last:.0f} s" if isinstance(last, int | float) else "what there is so far"
-        return f"the run is still going; this shows {so_far}"
+        so_far = f"its first {last:.0f} s" if isinstance(last, int | float) else "the data so far"
+        return f"the run is in progress; this shows {so_far}"
     if silent_s is None and run.file(CONTROL_SOCKET).exists():
-        return "the run has only begun: there is no load yet"
+        return "the run has just started: there is no load yet"
     if silent_s is None and not contents.latency.operations():
-        return "nothing was loaded in this run: it ended before any load, or is no run at all"
-    return (
-        "the run did not come to its end: it crashed or was killed, and nothing of it says how; "
-        "this shows what it left behind"
-    )
+        return "no load was recorded: the run ended early, or this is not a run directory"
+    return "the run did not finish: it crashed or was killed without recording a cause; the results are partial"
 
 
 def _age_s(run: RunDirectory, name: str) -> float | None:
@@ -254,6 +249,6 @@ def _read_object(contents: Contents, name: str, missing: str) -> dict[str, Any]:
             contents.notes.append(missing)
         return {}
     if not isinstance(value, dict):
-        contents.notes.append(f"{name} does not hold a JSON object")
+        contents.notes.append(f"{name} does not contain a JSON object")
         return {}
     return value

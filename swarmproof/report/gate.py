@@ -80,16 +80,16 @@ def read_change(text: str) -> Change:
     """`p99 > +10%`, `rate < -5%`, `fail_ratio{GET /} > +0.1%`. Errors: GateError."""
     match = _FORM.fullmatch(text)
     if match is None:
-        raise GateError(f"cannot read {text!r}: write a figure, > or <, and a change with its sign, such as {EXAMPLE}")
+        raise GateError(f"cannot read {text!r}: expected a metric, > or <, and a signed change, such as {EXAMPLE}")
     metric, by = match["metric"], float(match["number"].replace(" ", "")) / 100
     if metric not in METRICS:
-        raise GateError(f"there is no figure {metric!r} to compare in {text!r}; there are {', '.join(METRICS)}")
+        raise GateError(f"unknown metric {metric!r} in {text!r}; choose from {', '.join(METRICS)}")
     above = match["sign"] == ">"
     if above != (by >= 0) and by:
         raise GateError(f"{text!r} would fail runs that did not change; write > with + and < with -")
     operation = match["operation"]
     if metric == RECOVERY and operation is not None:
-        raise GateError(f"{text!r}: recovery is of the whole run, it has no operation")
+        raise GateError(f"{text!r}: recovery applies to the whole run and takes no operation")
     return Change(text.strip(), metric, operation.strip() if operation is not None else None, above, by)
 
 
@@ -112,7 +112,7 @@ def _judge(change: Change, base: Contents, run: Contents) -> Outcome:
         before, after = _recoveries(base, run)
         whole = [_median(values) if values else None for values in (before, after)]
         blur = 1.0 if any(row.get("source") == SECONDS for row in (*base.outages, *run.outages)) else 0.0
-        needed = f"this takes {LEAST_STRETCHES} faults in each run that it recovered from"
+        needed = f"this requires {LEAST_STRETCHES} faults in each run that it recovered from"
         return _decide(change, whole, [before, after], needed, blur)
     names = [_find(change, contents.latency) for contents in (base, run)]
     if change.operation is not None and None in names:
@@ -124,7 +124,7 @@ def _judge(change: Change, base: Contents, run: Contents) -> Outcome:
     stores = [contents.latency for contents in (base, run)]
     whole = [_figure(change.metric, *_whole(store, name)) for store, name in zip(stores, names, strict=True)]
     parts = [_stretches(change.metric, store, name) for store, name in zip(stores, names, strict=True)]
-    needed = f"this takes {LEAST_STRETCHES * LEAST_STRETCH_S} s or more of load in each run"
+    needed = f"this requires {LEAST_STRETCHES * LEAST_STRETCH_S} s or more of load in each run"
     if change.metric in PERCENTILES:
         needed += f", with {count(math.ceil(_least_samples(change.metric) * LEAST_STRETCHES))} requests"
     sizes = [sum(store.outcomes(name)[:3]) for store, name in zip(stores, names, strict=True)]

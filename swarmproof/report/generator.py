@@ -12,13 +12,10 @@ def generator_lines(load: dict[str, Any]) -> list[str]:
     """Of run.json's `load`; [] when it says nothing."""
     lines = [_own_delay(load), _busy_seconds(load), arrivals_text(load), clock_text(load)]
     if load.get("kernel_times") is False:
-        lines.append(
-            "the kernel did not say when replies came, though --receive-times kernel asked it to: response times end "
-            "when this process had read them"
-        )
+        lines.append("--receive-times kernel is unavailable, so response times end when the generator read the reply")
     lines.append(unanswered_text(load.get("unanswered")))
     lines += [
-        f"{feed['file']} was used up: users who asked for more than its {some(feed['rows'], 'row')} got none"
+        f"{feed['file']} ran out after {some(feed['rows'], 'row')}; further reads got no data"
         for feed in load.get("used_up_feeds") or ()
     ]
     lines.append(cross_check(load.get("little")))
@@ -39,7 +36,7 @@ def _own_delay(load: dict[str, Any]) -> str:
     share = load.get("generator_cpu_share")
     if isinstance(share, int | float):
         parts.append(f"used {share:.0%} of a core")
-    return f"the generator itself {', '.join(parts)}" if parts else ""
+    return f"the generator {', '.join(parts)}" if parts else ""
 
 
 def _worst(max_s: Any) -> str:
@@ -55,8 +52,8 @@ def _busy_seconds(load: dict[str, Any]) -> str:
     if isinstance(start_ns, int):
         named = ", ".join(f"{max(0, second - start_ns // 1_000_000_000)} s" for second in lagged[:_SECONDS_NAMED])
         which = f" (at {named}{', ...' if len(lagged) > _SECONDS_NAMED else ''})"
-    whose = "that second's latencies" if len(lagged) == 1 else "the latencies of those seconds"
-    return f"in {some(len(lagged), 'second')}{which} the generator was too busy: don't trust {whose}"
+    whose = "that second" if len(lagged) == 1 else "those seconds"
+    return f"the generator was overloaded for {some(len(lagged), 'second')}{which}: latencies in {whose} are unreliable"
 
 
 def arrivals_text(load: dict[str, Any]) -> str:
@@ -67,7 +64,7 @@ def arrivals_text(load: dict[str, Any]) -> str:
     parts = [f"{count(issued)} issued"] if isinstance(issued, int) else []
     parts += [f"{count(dropped)} dropped" if dropped else "none dropped"] if isinstance(dropped, int) else []
     parts += [f"{count(unissued)} due when the run ended"] if unissued else []
-    text = f"arrivals at {load['rate']} a second: {', '.join(parts) or 'nobody said what became of them'}"
+    text = f"arrivals at {load['rate']} per second: {', '.join(parts) or 'no counts were recorded'}"
     if dropped:
         text += " (no user was free in time: use more users (-u, --depth) or workers, or a lower rate)"
     return text
@@ -86,18 +83,18 @@ def unanswered_text(unanswered: Any) -> str:
 def cross_check(little: Any) -> str:
     """Of run.json's `load.little`: do the measured times fill the users' time (Little's law)? "" when nobody asked.
 
-    A user waits for a reply or thinks; with `--depth` each of its requests under way counts as one.
+    A user waits for a reply or thinks; with `--depth` each of its requests in flight counts as one.
     """
     if not isinstance(little, dict) or "found" not in little:
         return ""
     found, expected = float(little["found"]), float(little["lanes"])
-    what = "users waiting or thinking" if little.get("think_ms") else "requests under way"
+    what = "users waiting or thinking" if little.get("think_ms") else "requests in flight"
     text = f"{_about(found)} {what}, {_about(expected)} expected"
     match little.get("holds"):
         case True:
             return f"cross-check passed: {text}"
         case False:
-            return f"cross-check FAILED: {text}; the generator lost a part of its users' time, use more workers"
+            return f"cross-check FAILED: {text}; some of the users' time is unaccounted for; use more workers"
     return f"the run was too short for a cross-check: {text}"
 
 
@@ -113,7 +110,7 @@ def clock_text(load: dict[str, Any]) -> str:
     if not apart:
         return ""
     error_s = max(float(clock.get("error_s") or 0.0) for clock in apart)
-    return f"{len(apart)} of {len(known)} workers have clocks of their own, known to ±{in_words(error_s)}"
+    return f"{len(apart)} of {len(known)} workers have separate clocks, with offsets known to ±{in_words(error_s)}"
 
 
 def lost_text(load: dict[str, Any]) -> str:
@@ -126,8 +123,8 @@ def lost_text(load: dict[str, Any]) -> str:
     if unreported:
         parts.append(f"{unreported} requests recorded but not reported are missing from Locust's table only")
     if about:
-        parts.append(f"about {about} requests are lost altogether")
+        parts.append(f"about {about} requests are missing from all results")
     if arrivals := load.get("lost_arrivals_about"):
-        parts.append(f"about {arrivals} arrivals are in no count: not issued, or not reported")
+        parts.append(f"about {arrivals} arrivals were not issued or not reported")
     who = f"{len(lost)} workers were" if len(lost) > 1 else "one worker was"
-    return f"{who} lost: {'; '.join(parts) or 'nothing that was recorded is missing'}"
+    return f"{who} lost: {'; '.join(parts) or 'no recorded data is missing'}"

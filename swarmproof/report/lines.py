@@ -26,7 +26,7 @@ STYLE_OF_VERDICT: Final = {
     "missed": "bold yellow",
 }
 
-_THRESHOLD: Final = {"valid": "kept  ", "missed": "MISSED", "unknown": "UNKNOWN"}
+_THRESHOLD: Final = {"valid": "passed", "missed": "MISSED", "unknown": "UNKNOWN"}
 
 #: What reading figures may raise that somebody else wrote.
 _UNREADABLE: Final = (ValueError, TypeError, KeyError, AttributeError, OverflowError)
@@ -50,7 +50,7 @@ def generator_texts(load: dict[str, Any]) -> list[str]:
     try:
         return generator_lines(load)
     except _UNREADABLE:
-        return ["what the generator said of itself cannot be read"]
+        return ["the load generator's statistics cannot be read"]
 
 
 def outage_lines(recovery: Any) -> list[Line]:

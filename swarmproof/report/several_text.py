@@ -10,7 +10,7 @@ def comparison_lines(found: Comparison) -> list[str]:
     """The whole comparison, without a final newline."""
     lines = [_run_line("A", found.a), _run_line("B", found.b)]
     operations = _table(
-        ["operation", "figure", "A", "B", "B / A", "B is"],
+        ["operation", "metric", "A", "B", "B / A", "B is"],
         [row for pair in found.operations for row in pair_rows(pair)],
         left=(0, 1, 5),
     )
@@ -24,7 +24,7 @@ def comparison_lines(found: Comparison) -> list[str]:
         lines += ["", *_table(["check", "A", "B"], rows, left=(0, 1, 2))]
     if found.differences:
         rows = [[entry.what, entry.a, entry.b] for entry in found.differences]
-        lines += ["", *_table(["different", "A", "B"], rows, left=(0, 1, 2))]
+        lines += ["", *_table(["setting", "A", "B"], rows, left=(0, 1, 2))]
     else:
         lines += ["", "plan, seed, versions and host are the same"]
     for label, names in (("A", found.only_a), ("B", found.only_b)):

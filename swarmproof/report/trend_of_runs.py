@@ -109,7 +109,7 @@ def sentences_of(rows: Sequence[RunRow]) -> list[str]:
     """What can be said of the newest run beside the earlier ones; nothing where they cannot be compared."""
     plans = list(dict.fromkeys(row.plan for row in rows))
     if len(plans) > 1:
-        return [f"these are runs of {len(plans)} plans ({', '.join(plans)}): their figures are no trend"]
+        return [f"the runs use {len(plans)} plans ({', '.join(plans)}), so no trend is computed"]
     invalid = [row.name for row in rows if row.verdict == "invalid"]
     found = [f"{len(invalid)} of {len(rows)} runs are invalid: {', '.join(invalid[:5])}"] if invalid else []
     measured = [row for row in rows if row.count]
@@ -119,7 +119,7 @@ def sentences_of(rows: Sequence[RunRow]) -> list[str]:
     if len(earlier) < LEAST_EARLIER:
         return [
             *found,
-            f"with {len(measured)} runs nobody can tell a trend from chance; {LEAST_EARLIER + 1} or more can",
+            f"a trend requires at least {LEAST_EARLIER + 1} runs, found {len(measured)}",
         ]
     for name, words, show in _FIGURES:
         values = [value for row in earlier if (value := getattr(row, name)) is not None]
@@ -129,7 +129,7 @@ def sentences_of(rows: Sequence[RunRow]) -> list[str]:
         low, high = min(values), max(values)
         where = "above" if value > high else "below" if value < low else "within"
         found.append(
-            f"{words} of the newest run is {show(value)}, {where} what the {len(values)} earlier ones had "
+            f"{words} of the newest run is {show(value)}, {where} the range of the {len(values)} earlier runs "
             f"({show(low)} to {show(high)}, median {show(statistics.median(values))})"
         )
     return found

@@ -17,23 +17,23 @@ _HAPPENED = {
     "kill": "{who} killed",
     "kill-compacting": "{who} killed while compacting its log",
     "kill-election": "{who} killed during an election",
-    "rolling-kill": "{who} killed one after the other",
+    "rolling-kill": "{who} killed in sequence",
     "term": "{who} terminated",
-    "power": "power of {who} cut",
+    "power": "power cut on {who}",
     "pause": "{who} paused",
-    "partition": "{who} cut off",
-    "partition-out": "{who} no longer heard by the others",
-    "partition-in": "{who} no longer hearing the others",
-    "link": "links of {who} with {how}",
+    "partition": "{who} partitioned",
+    "partition-out": "outbound traffic of {who} blocked",
+    "partition-in": "inbound traffic of {who} blocked",
+    "link": "{how} applied to the links of {who}",
     "disconnect": "clients of {who} disconnected",
     "slow-fsync": "disk of {who} slowed down",
     "disk-full": "disk of {who} full",
-    "io-error": "disk of {who} broken",
-    "log-truncate": "log of {who} cut short",
+    "io-error": "I/O errors injected on {who}",
+    "log-truncate": "log of {who} truncated",
     "bit-flip": "a bit flipped in the log of {who}",
-    "mode": "{who} told to answer with {how}",
+    "mode": "{who} switched to {how}",
     "command": "{how} run against {who}",
-    "rpc-errors": "{who} told to answer with errors",
+    "rpc-errors": "RPC errors injected on {who}",
 }
 
 #: Of these the first sentence says all: that the process was gone, or stood still.
@@ -56,7 +56,7 @@ def node(name: Any) -> str:
 
 
 def what_happened(fault: FaultRecord, at_s: float) -> str:
-    """``leader n1 killed at 10.0 s``, ``links of n2 with latency=60ms at 14.0 s``."""
+    """``leader n1 killed at 10.0 s``, ``latency=60ms applied to the links of n2 at 14.0 s``."""
     chosen = node(fault.chosen) or fault.target or "target"
     leader = fault.target == "leader" or (bool(fault.chosen) and node(fault.before.get("leader")) == chosen)
     who = f"leader {chosen}" if leader and chosen != "leader" else chosen
@@ -65,7 +65,7 @@ def what_happened(fault: FaultRecord, at_s: float) -> str:
         return f"{fault.kind} of {who} at {at_s:.1f} s"
     cut_s = fault.figures.get("cut_s")
     if cut_s is not None:
-        known = known.replace("{who}", f"{{who}} cut off for {cut_s:.2f} s, then", 1)
+        known = known.replace("{who}", f"{{who}} partitioned for {cut_s:.2f} s, then", 1)
     # Not with str.format: names are the user's, and may hold braces.
     text = fault.how.join(part.replace("{who}", who) for part in known.split("{how}"))
     return f"{text} at {at_s:.1f} s"
@@ -89,7 +89,7 @@ def what_came_of_it(fault: FaultRecord) -> list[str]:
         parts.append(f"first acknowledged write after {first_ack_s:.2f} s")
     says_all, away_s = fault.kind in _SAYS_ALL, fault.figures.get("away_s")
     if says_all and new_leader_s is None and away_s is not None:  # what was seen of the others has it
-        parts.insert(0, f"started again after {away_s:.2f} s")
+        parts.insert(0, f"restarted after {away_s:.2f} s")
     seen = effect_of(fault)
     if seen and not (parts and says_all):
         parts.insert(0, seen)
@@ -107,7 +107,7 @@ def _what_clients_saw(fault: FaultRecord) -> list[str]:
     recovery_s = fault.figures.get("recovery_s")
     if recovery_s is None or (recovery_s <= (fault.figures.get("first_ack_s") or -1) + _SAME_MOMENT_S):
         return []
-    return [f"all requests working again within {recovery_s:.2f} s" if recovery_s else "no outage for the clients"]
+    return [f"all requests recovered within {recovery_s:.2f} s" if recovery_s else "no outage for the clients"]
 
 
 def effect_of(fault: FaultRecord) -> str:

@@ -200,7 +200,7 @@ SCENES = {
                 says=("envelope echo", "too few samples to tell", "seed", "page    compare.html"),
             ),
             Step("swarmproof compare before/latest after/latest --json", says=('"percentiles"',)),
-            Step("swarmproof report before/2* after/2*", says=("with 2 runs nobody can tell", "trend.html")),
+            Step("swarmproof report before/2* after/2*", says=("at least 5 runs", "trend.html")),
             ENVELOPE,
             Step(
                 f"{LOCUST} -u 20 -r 20 -t 10s {HOST} --html locust.html",

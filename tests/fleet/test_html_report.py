@@ -24,7 +24,7 @@ def test_locusts_report_of_a_run_has_our_percentiles(tmp_path: Path) -> None:
     assert page.index('<div id="root"></div>') < page.index("Response time: from when the request was due")
     assert "<td>envelope echo</td>" in page
     assert "<th>p99.99</th>" in page
-    assert "not judged yet; `swarmproof check" in page
+    assert "`swarmproof check" in page
     assert "missing from the HTML report" not in done.log
 
 

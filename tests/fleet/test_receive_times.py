@@ -21,4 +21,4 @@ def test_it_is_told_whether_the_kernel_gave_them(tmp_path: Path, scenario: str, 
     assert result.exit_code == 0, result.log
     load = result.run.read_json("run.json")["load"]
     assert load["kernel_times"] is given
-    assert ("the kernel did not say" in "\n".join(generator_lines(load))) is not given
+    assert ("--receive-times" in "\n".join(generator_lines(load))) is not given

@@ -26,7 +26,7 @@ def test_limits_that_are_kept_and_one_that_is_missed_make_exit_code_4_and_cases(
     limits = ("--threshold", "p99{clock tick} < 5s", "--threshold", "rate>1000000", "--threshold", "fail_ratio<1%")
     code, output = run_locust(tmp_path, *LOAD, "-t", "3s", *limits, "--junit-xml", "junit.xml")
     assert code == 4, output
-    assert "threshold  kept    p99{clock tick} is " in output
+    assert "threshold  passed  p99{clock tick} is " in output
     assert "threshold  MISSED  rate is " in output
     assert cases(tmp_path / "junit.xml") == {
         "requests": True,
@@ -74,7 +74,7 @@ def test_a_master_measures_what_all_its_workers_did(tmp_path: Path) -> None:
     with locust(tmp_path, "--worker", "--master-port", port), locust(tmp_path, "--worker", "--master-port", port):
         code, output = run_locust(tmp_path, *master, *LOAD, "-t", "3s", *limits)
     assert code == 4, output
-    assert "threshold  kept    p99 is " in output
+    assert "threshold  passed  p99 is " in output
     assert "threshold  MISSED  max{clock tick} is " in output
 
 
@@ -90,7 +90,7 @@ def test_phases_are_those_of_the_faults_in_the_run_directory(tmp_path: Path) -> 
         )
         output, _ = process.communicate(timeout=60)
     assert process.returncode == 4, output
-    assert "threshold  kept    rate before faults is " in output
+    assert "threshold  passed  rate before faults is " in output
     assert "threshold  MISSED  rate during faults is " in output
 
 

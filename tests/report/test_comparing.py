@@ -11,7 +11,7 @@ import pytest
 from swarmproof.records.histogram import Histogram
 from swarmproof.records.latency import LatencyLog, LatencyRecorder, LatencyStore
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.report.comparing import compare
+from swarmproof.report.comparing import HONESTY, compare
 from swarmproof.report.contents import read_contents
 from swarmproof.report.several_html import comparison_page, trend_page
 from swarmproof.report.several_text import comparison_lines, trend_lines
@@ -97,7 +97,7 @@ def test_a_comparison_reads_as_lines(tmp_path: Path) -> None:
     assert "VALID  demo, seed 1" in text
     assert "first acknowledged write       0.40 / 0.50 / 0.60 s (3 faults)  –" in text
     assert "durability  –  invalid" in text
-    assert "two runs cannot tell" in text
+    assert HONESTY in text
 
 
 class _Tags(HTMLParser):
@@ -130,16 +130,18 @@ def test_a_trend_says_where_the_newest_run_stands(tmp_path: Path) -> None:
     trend = trend_of([read_contents(run) for run in runs])
     assert [row.seed for row in trend.runs] == [1, 2, 3, 4, 9]
     (p99,) = [sentence for sentence in trend.sentences if sentence.startswith("p99")]
-    assert "above what the 4 earlier ones had" in p99
+    assert ", above " in p99
     assert len(trend_lines(trend)) >= 6
     json.dumps(trend.to_json())
 
 
 def test_two_runs_are_no_trend_and_two_plans_neither(tmp_path: Path) -> None:
     runs = [read_contents(loaded_run(tmp_path, seed, seconds=2)) for seed in (1, 2)]
-    assert trend_of(runs).sentences == ["with 2 runs nobody can tell a trend from chance; 5 or more can"]
+    (too_few,) = trend_of(runs).sentences
+    assert "at least 5" in too_few
     other = read_contents(loaded_run(tmp_path, 3, seconds=2, name="other"))
-    assert trend_of([*runs, other]).sentences == ["these are runs of 2 plans (demo, other): their figures are no trend"]
+    (mixed,) = trend_of([*runs, other]).sentences
+    assert "(demo, other)" in mixed
 
 
 def test_an_invalid_run_in_a_trend_is_said_first(tmp_path: Path) -> None:

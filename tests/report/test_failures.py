@@ -48,14 +48,14 @@ def test_a_terminal_shows_markup_and_control_characters_as_text(failing: RunDire
 
 def test_the_page_has_them_escaped(failing: RunDirectory) -> None:
     page = render_html(read_contents(failing))
-    assert "What failed, and why" in page
+    assert 'id="failures"' in page
     assert "<td>1 405</td><td>envelope connect</td>" in page
     assert "&lt;script&gt;alert(1)&lt;/script&gt;" in page
     assert "<script>alert" not in page
 
 
 def test_a_run_without_failures_has_no_such_part(valid: RunDirectory) -> None:
-    assert "What failed, and why" not in render_html(read_contents(valid))
+    assert 'id="failures"' not in render_html(read_contents(valid))
     assert "\nfailed" not in render_report(valid)
     assert "what failed" not in render_junit(read_contents(valid))
 

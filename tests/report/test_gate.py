@@ -129,12 +129,12 @@ def test_the_exit_code_is_that_of_the_worst(same: list[Contents]) -> None:
     ("text", "says"),
     [
         ("p99", "cannot read 'p99'"),
-        ("p99 > 10%", "a change with its sign"),
+        ("p99 > 10%", "signed"),
         ("p99 > +10ms", "cannot read"),
-        ("p98 > +10%", "there is no figure 'p98'"),
+        ("p98 > +10%", "'p98'"),
         ("p99 > -10%", "would fail runs that did not change"),
         ("rate < +5%", "would fail runs that did not change"),
-        ("recovery{GET /} > +5%", "has no operation"),
+        ("recovery{GET /} > +5%", "no operation"),
     ],
 )
 def test_a_limit_that_cannot_be_read_is_a_sentence(text: str, says: str) -> None:

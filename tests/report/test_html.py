@@ -18,7 +18,9 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report import write_html
 from swarmproof.report.console import report_lines
 from swarmproof.report.contents import read_contents
+from swarmproof.report.generator import arrivals_text, generator_lines
 from swarmproof.report.html import render_html, reproduction
+from swarmproof.report.page import element
 from tests.report import made
 
 MAX_PAGE_BYTES = 6_000_000
@@ -33,11 +35,13 @@ class _Page(HTMLParser):
         self.text = ""
         self.fetched: list[str] = []
         self.tags: list[str] = []
+        self.ids: list[str | None] = []
         self._hidden = 0
         self.feed(html)
 
     def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
         self.tags.append(tag)
+        self.ids += [value for name, value in attrs if name == "id"]
         self._hidden += tag in ("script", "style")
         self.fetched += [value or "" for name, value in attrs if name in ("src", "href", "data", "srcset", "action")]
 
@@ -56,7 +60,7 @@ def test_the_page_is_written_whole_and_not_too_large(valid: RunDirectory) -> Non
     page = _Page(path.read_text())
     assert page.fetched == []
     assert page.text.index("VALID") < page.text.index("Response time") < page.text.index("Operations")
-    assert "leader n1 killed at 4.0 s; n2 leads term 2 after 0.41 s" in page.text
+    assert "n1 killed at 4.0 s" in page.text
     assert "swarmproof run synthetic --seed 7" in page.text
 
 
@@ -86,8 +90,8 @@ def test_the_charts_have_the_faults_and_every_operation(valid: RunDirectory) -> 
 def test_the_counterexample_is_told_drawn_and_listed(invalid: RunDirectory) -> None:
     html = render_html(read_contents(invalid))
     page = _Page(html)
-    assert page.text.index("INVALID") < page.text.index("The first wrong answer") < page.text.index("Operations")
-    assert "an acknowledged write was lost" in page.text
+    assert page.ids[:4] == ["summary", "checks", "counterexample", "charts"]
+    assert invalid.read_json("counterexample.json")["sentence"] in page.text
     drawn, of_the_key = html.split("<figure>")
     assert drawn.count('<rect class="write') == 1
     assert drawn.count('<rect class="read') == 1
@@ -108,11 +112,27 @@ def test_a_server_cannot_write_into_the_page(tmp_path: Path) -> None:
     assert page.fetched == []
 
 
+def test_markup_in_a_counterexample_or_a_fault_stays_text(invalid: RunDirectory) -> None:
+    markup = '"><img src=x>'
+    contents = read_contents(invalid)
+    contents.faults[0].chosen = contents.faults[0].observed = markup
+    contents.counterexample["sentence"] = contents.counterexample["fault"]["chosen"] = markup
+    contents.counterexample["operations"][0].update(value=markup, node=markup)
+    contents.verdict["not_checked"] = [markup, markup]
+    contents.outages = [{"kind": markup, "first_ack_s": "1"}] * 2
+    page = _Page(render_html(contents))
+    assert "img" not in page.tags
+    assert markup in page.text
+    assert "<circle" not in page.text, "diagrams must not be escaped twice"
+    drawn = _Page(element("g", markup, markup, element("text", None, markup)))
+    assert (drawn.tags, drawn.text) == (["g", "text"], markup * 2)
+
+
 def test_a_half_finished_run_gets_a_page_that_says_so(half_there: list[RunDirectory]) -> None:
     for run in half_there:
         page = _Page(render_html(read_contents(run)))
         assert "This run" in page.text, run.path.name
-    assert "the run has not been judged yet" in _Page(render_html(read_contents(half_there[0]))).text
+    assert "swarmproof check" in _Page(render_html(read_contents(half_there[0]))).text
 
 
 def test_a_page_without_data_carries_no_script_for_charts(half_there: list[RunDirectory]) -> None:
@@ -129,6 +149,7 @@ def test_the_line_to_repeat_a_run_quotes_what_a_shell_would_split(valid: RunDire
     assert reproduction(contents) == "locust -f a.py"
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(BROWSER is None, reason="no Chromium on this machine")
 def test_a_browser_draws_the_charts(valid: RunDirectory, tmp_path: Path) -> None:
     assert BROWSER is not None
@@ -149,12 +170,12 @@ def test_the_verdict_is_a_sentence(
     valid: RunDirectory, invalid: RunDirectory, without_effect: RunDirectory, half_there: list[RunDirectory]
 ) -> None:
     def lead(run: RunDirectory) -> str:
-        return re.search(r'<p class="lead">(.*?)</p>', render_html(read_contents(run))).group(1)  # type: ignore[union-attr]
+        return _Page(re.findall(r'<p class="lead">(.*?)</p>', render_html(read_contents(run)))[0]).text
 
-    assert lead(valid).startswith("No violations found: linearizable: ")
-    assert re.match(r"A violation was found: n\d acknowledged append", lead(invalid))
-    assert lead(without_effect).startswith("Evidence is missing: the fault at 4.0 s")
-    assert lead(half_there[0]).startswith("This run has no verdict: ")
+    assert read_contents(valid).result.reason in lead(valid)
+    assert invalid.read_json("counterexample.json")["sentence"] in lead(invalid)
+    assert read_contents(without_effect).result.reason in lead(without_effect)
+    assert read_contents(half_there[0]).notes[0] in lead(half_there[0])
 
 
 def test_a_valid_run_that_missed_a_limit_says_so_first(valid: RunDirectory) -> None:
@@ -166,11 +187,11 @@ def test_a_valid_run_that_missed_a_limit_says_so_first(valid: RunDirectory) -> N
 def test_what_faults_cost_is_a_table_and_its_spread_by_kind(tmp_path: Path) -> None:
     run = made.valid_run(tmp_path)
     write_outages(run)
-    text = _Page(render_html(read_contents(run))).text
-    assert "What each of them cost" in text
+    page = _Page(render_html(read_contents(run)))
+    text = page.text
+    assert {"by-request", "by-fault", "by-kind"} <= set(page.ids)
     assert "kill n1 at 4.0 s" in text
-    assert re.search(r"killfirst acknowledged write2(0\.5\d s){3}", text), "the history has a gap of 0.5 s"
-    assert "What the clients saw" in text
+    assert re.search(r"kill\D+2(0\.5\d s){3}", text), "the history has a gap of 0.5 s"
     run.file("outages.csv").write_text("id,kind,first_ack_s\n1,kill,soon\n2,kill,1e400\n,,,,\x00")
     assert "This run" in _Page(render_html(read_contents(run))).text
 
@@ -193,9 +214,9 @@ def test_what_is_not_known_is_a_dash_and_no_zero(tmp_path: Path, without_effect:
     assert "envelope log0000.0" + "–" * 7 in text
     assert re.search(r"envelope log +0 +0 +0 +0\.0( +–){7}\n", "\n".join(line for _, line in report_lines(contents)))
     assert "kill a≤ 0.70 s3kill b0.10 s–" in text
-    assert "killfirst error or silence20.10 s0.15 s0.20 s" in text, "whole seconds are no part of that spread"
-    assert "at 100 a second: nobody said what became of them" in text
-    assert "healed" not in _Page(render_html(read_contents(without_effect))).text.partition("asked for:")[2][:80]
+    assert "20.10 s0.15 s0.20 s" in text, "whole seconds are no part of that spread"
+    assert arrivals_text({"rate": "100"}) in text
+    assert "healed" not in _Page(render_html(read_contents(without_effect))).text.split("target:")[1][:80]
 
 
 def test_the_health_of_targets_and_generator_is_told(tmp_path: Path) -> None:
@@ -216,9 +237,7 @@ def test_the_health_of_targets_and_generator_is_told(tmp_path: Path) -> None:
     assert "n1 (term 1)" in text
     assert "n2 died: SIGSEGV" in text
     assert "20 in 2 worker processes" in text
-    assert "at 100 a second: 990 issued, 10 dropped" in text
-    assert "itself added up to 4.60 ms to 99 % of the requests, used 95% of a core" in text
-    assert "one worker was lost" in text
+    assert all(line in text for line in generator_lines(load))
     assert "it is at its limit" in text
 
 

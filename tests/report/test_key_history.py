@@ -54,7 +54,7 @@ def test_a_backward_zone_inside_a_forward_one_is_drawn_so(tmp_path: Path) -> Non
     picture = key_history(read_contents(run), {"key": "k", "operations": operations})
     assert picture.count('class="zone forward') == 1
     assert picture.count('class="zone backward') == 1
-    assert "a · all this time" in picture
+    assert ">a · " in picture
     assert "<script" not in picture
 
 

@@ -24,6 +24,12 @@ def answer(request: dict[str, Any]) -> dict[str, Any]:
 
 
 @pytest.fixture
+def tmp_path(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Shorter than the default, because the path of a Unix socket is limited to 107 bytes."""
+    return tmp_path_factory.mktemp("control")
+
+
+@pytest.fixture
 def run(tmp_path: Path) -> RunDirectory:
     return RunDirectory.create(tmp_path, "test")
 

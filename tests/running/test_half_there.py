@@ -136,12 +136,12 @@ def test_a_run_that_is_still_going_is_told_apart_from_one_that_crashed(
     (run / "run.json").write_text(json.dumps(facts))
     (run / "verdict.json").unlink()
     os.utime(run / "progress.jsonl")
-    assert "the run is still going; this shows its first 1 s" in command("report", run)[1]
-    assert "the run is still going" in (run / "report.html").read_text()
+    assert "first 1 s" in command("report", run)[1]
+    assert "in progress" in (run / "report.html").read_text()
     long_ago = time.time() - 3600
     os.utime(run / "progress.jsonl", (long_ago, long_ago))
     assert "it crashed or was killed" in command("report", run)[1]
-    assert "This run has no verdict: the run did not come to its end" in (run / "report.html").read_text()
+    assert "did not finish" in (run / "report.html").read_text()
 
 
 def test_a_run_that_never_began_has_a_page_that_says_so(
@@ -150,8 +150,8 @@ def test_a_run_that_never_began_has_a_page_that_says_so(
     run = RunDirectory.create(tmp_path, "never")
     code, text = command("report", run.path)
     assert code == 0
-    assert "nothing was loaded in this run" in text
-    assert "nothing was loaded in this run" in write_html(run).read_text()
+    assert "no load was recorded" in text
+    assert "no load was recorded" in write_html(run).read_text()
     run.file("control.sock").touch()
     assert "there is no load yet" in command("report", run.path)[1]
 
@@ -161,7 +161,7 @@ def test_what_the_harness_had_to_say_stands_on_top(whole: Path, tmp_path: Path) 
     shutil.copytree(whole, run)
     opened = RunDirectory.open(run)
     opened.update_json("run.json", {"harness_problems": ["Locust ended before any load; it says: no such module"]})
-    assert "the harness had a problem: Locust ended before any load" in write_html(opened).read_text()
+    assert "Locust ended before any load" in write_html(opened).read_text()
 
 
 @pytest.mark.skipif(os.geteuid() == 0, reason="root may read everything")

@@ -175,7 +175,7 @@ restart_after = "500ms"
     facts = run.read_json(RUN_JSON)
     assert 0 < facts["recovery"]["detection_s"]["max"] < 4
     assert "1 of 1 faults took effect" in done.stdout
-    assert "kept    fail_ratio before faults" in done.stdout
+    assert "passed  fail_ratio before faults" in done.stdout
     assert "MISSED  fail_ratio{GET /}" in done.stdout
     assert "GET /page" in run.file(REPORT_HTML).read_text()
     assert run.file(JUNIT_XML).exists()
@@ -222,7 +222,7 @@ class Customer(FastHttpUser):
     host = f"http://127.0.0.1:{(project / 'port').read_text()}"
     done = swarmproof("run", "shop.py", "-t", "1s", "-u", "2", "--host", host, directory=project)
     assert_ended(done, 0)
-    assert "accounts.csv was used up: users who asked for more than its 1 row got none" in done.stdout
+    assert "accounts.csv ran out after 1 row" in done.stdout
 
 
 def test_the_end_of_locusts_log_is_told_without_its_tables() -> None:

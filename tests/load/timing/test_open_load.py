@@ -177,7 +177,7 @@ def test_the_share_of_a_worker_that_died_is_taken_over_by_the_others(tmp_path: P
     load = load_of(run)
     # Half of the rate, from its last report (every 3 s) until it was missed (after some 3 s) and shared anew (1 s).
     assert 0 < load["lost_arrivals_about"] < RATE_PER_S / 2 * 30
-    assert f"about {load['lost_arrivals_about']} arrivals are in no count" in "\n".join(generator_lines(load))
+    assert f"about {load['lost_arrivals_about']} arrivals" in "\n".join(generator_lines(load))
 
 
 def free_port() -> int:
