@@ -10,6 +10,8 @@ client could not tell a whole one from a torn one.
 
 from typing import Final, NamedTuple
 
+from httptools import HttpParserError, HttpResponseParser
+
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.frames import TRUNCATED
 
@@ -17,13 +19,13 @@ from swarmproof.protocols.frames import TRUNCATED
 MAX_HEAD_BYTES: Final = 16 * 1024
 # A value of 64 KiB is 88 KiB of base64, and a reply carries a handful of them at most.
 MAX_BODY_BYTES: Final = 1024 * 1024
-# One chunk's size line: 16 hex digits, and room for an extension that is ignored.
-MAX_CHUNK_LINE_BYTES: Final = 256
+MAX_CHUNK_LINE_BYTES: Final = MAX_HEAD_BYTES
 
 MALFORMED: Final = "malformed HTTP response"
 TOO_LARGE: Final = "HTTP response too large"
 
-_HEX_DIGITS: Final = frozenset(b"0123456789abcdefABCDEF")
+# httptools has no size limits and reports no offsets. It is fed in slices, and sizes may be overestimated by one slice.
+_SLICE_BYTES: Final = 4096
 
 
 class HttpResponse(NamedTuple):
@@ -45,143 +47,84 @@ def encode_post(path: str, body: bytes, host: str = "localhost", authorization: 
 
 
 class ResponseDecoder:
-    """Received bytes to responses. `receive_data` never raises on them: it sets `error`, and then returns nothing."""
+    """Received bytes to responses. `receive_data` never raises on them: it sets `error`, and then returns nothing.
+
+    The `on_` methods are httptools' callbacks.
+    """
 
     def __init__(self, max_body_bytes: int = MAX_BODY_BYTES) -> None:
         self.error: RemoteProtocolError | None = None
         self._max_body_bytes = max_body_bytes
-        self._buffer = bytearray()
+        self._parser = HttpResponseParser(self)
+        self._responses: list[HttpResponse] = []
+        self._body = bytearray()
+        self._framing_bytes = 0  # since the start of the response, or the last part of its body
+        self._in_response = self._has_length = False
 
     @property
     def pending_bytes(self) -> int:
-        """Bytes of a response that is not whole yet."""
-        return len(self._buffer)
+        """An upper bound on the bytes held for an incomplete response."""
+        return len(self._body) + self._framing_bytes if self._in_response else 0
 
     def receive_data(self, data: bytes) -> list[HttpResponse]:
         """The responses that `data` completes, in order."""
         if self.error is not None:
             return []
-        self._buffer += data
-        responses: list[HttpResponse] = []
         try:
-            while self._buffer:
-                response = self._next()
-                if response is None:
-                    break
-                if response.status >= 200:  # not an interim one, which announces the answer (RFC 9110, 15.2)
-                    responses.append(response)
-        except RemoteProtocolError as error:
-            self.error = error
-            self._buffer.clear()
+            for start in range(0, len(data), _SLICE_BYTES):
+                part = data[start : start + _SLICE_BYTES]
+                self._parser.feed_data(part)
+                self._framing_bytes += len(part)
+                if self._framing_bytes >= MAX_HEAD_BYTES:
+                    self._reject(TOO_LARGE, "the header, the trailer or a chunk size line is too long")
+        except (HttpParserError, RemoteProtocolError) as error:
+            self.error = self.error or RemoteProtocolError(MALFORMED, str(error))
+            self._in_response = False
+            self._body.clear()
+        responses, self._responses = self._responses, []
         return responses
 
     def receive_eof(self) -> None:
         """The server closed. Sets `error` when it did so inside a response."""
-        if self._buffer and self.error is None:
-            self.error = RemoteProtocolError(TRUNCATED, f"{len(self._buffer)} bytes of an HTTP response")
+        if self._in_response and self.error is None:
+            self.error = RemoteProtocolError(TRUNCATED, "incomplete HTTP response")
 
-    def _next(self) -> HttpResponse | None:
-        """Take one response off the buffer; None when it is not whole yet."""
-        buffer = self._buffer
-        end = buffer.find(b"\r\n\r\n", 0, MAX_HEAD_BYTES)
-        if end < 0:
-            if len(buffer) >= MAX_HEAD_BYTES:
-                raise RemoteProtocolError(TOO_LARGE, f"no end of the header in {len(buffer)} bytes")
-            if not buffer.startswith(b"HTTP/1."[: len(buffer)]):
-                raise RemoteProtocolError(MALFORMED, "it does not begin with HTTP/1.")
-            return None
-        status, length, chunked, closes = _head(bytes(buffer[:end]))
-        body_at = end + 4
-        if chunked:
-            found = self._chunks(body_at)
-            if found is None:
-                return None
-            body, after = found
-        else:
-            if length > self._max_body_bytes:
-                raise RemoteProtocolError(TOO_LARGE, f"Content-Length {length}")
-            after = body_at + length
-            if len(buffer) < after:
-                return None
-            body = bytes(buffer[body_at:after])
-        del buffer[:after]
-        return HttpResponse(status, body, closes)
+    def on_message_begin(self) -> None:
+        self._in_response, self._has_length, self._framing_bytes = True, False, 0
 
-    def _chunks(self, position: int) -> tuple[bytes, int] | None:
-        """The body made of the chunks that begin at `position`, and where the response ends."""
-        buffer = self._buffer
-        pieces: list[bytes] = []
-        total = 0
-        while True:
-            end = buffer.find(b"\r\n", position, position + MAX_CHUNK_LINE_BYTES)
-            if end < 0:
-                if len(buffer) - position >= MAX_CHUNK_LINE_BYTES:
-                    raise RemoteProtocolError(MALFORMED, "a chunk's size line has no end")
-                return None
-            digits = bytes(buffer[position:end]).partition(b";")[0].strip()
-            if not digits or len(digits) > 16 or not _HEX_DIGITS.issuperset(digits):
-                raise RemoteProtocolError(MALFORMED, "a chunk's size is not a hex number")
-            size = int(digits, 16)
-            position = end + 2
-            if size == 0:
-                break
-            total += size
-            if total > self._max_body_bytes:
-                raise RemoteProtocolError(TOO_LARGE, f"chunks of {total} bytes")
-            if len(buffer) < position + size + 2:
-                return None
-            if buffer[position + size : position + size + 2] != b"\r\n":
-                raise RemoteProtocolError(MALFORMED, "a chunk does not end where its size says")
-            pieces.append(bytes(buffer[position : position + size]))
-            position += size + 2
-        trailer_at = position
-        while True:  # trailer fields, then an empty line
-            end = buffer.find(b"\r\n", position)
-            if end < 0 or end - trailer_at > MAX_HEAD_BYTES:
-                if len(buffer) - trailer_at > MAX_HEAD_BYTES:
-                    raise RemoteProtocolError(TOO_LARGE, "the trailer has no end")
-                return None
-            if end == position:
-                return b"".join(pieces), end + 2
-            position = end + 2
-
-
-def _head(head: bytes) -> tuple[int, int, bool, bool]:
-    """(status, content length, chunked, closes) of a response's head."""
-    lines = head.split(b"\r\n")
-    line = lines[0]
-    status_text = line[9:12]
-    if (
-        not line.startswith((b"HTTP/1.1 ", b"HTTP/1.0 "))
-        or len(status_text) != 3
-        or not status_text.isdigit()
-        or line[12:13] not in b" "
-    ):
-        raise RemoteProtocolError(MALFORMED, "the status line is not HTTP/1.x")
-    status = int(status_text)
-    length: int | None = None
-    chunked = False
-    closes = line.startswith(b"HTTP/1.0")
-    for field in lines[1:]:
-        name, colon, value = field.partition(b":")
-        if not colon or not name or name[-1:].isspace() or name[:1].isspace():
-            raise RemoteProtocolError(MALFORMED, "a header field has no name")
-        lower = name.lower()
-        if lower == b"content-length":
-            text = value.strip()
-            if not text.isdigit() or len(text) > 18 or (length is not None and length != int(text)):
-                raise RemoteProtocolError(MALFORMED, "Content-Length is not one number")
-            length = int(text)
-        elif lower == b"transfer-encoding":
+    def on_header(self, name: bytes, value: bytes) -> None:
+        name = name.lower()
+        if name == b"content-length":
+            if int(value) > self._max_body_bytes:
+                self._reject(TOO_LARGE, f"Content-Length {int(value)}")
+            self._has_length = True
+        elif name == b"transfer-encoding":
             if value.strip().lower() != b"chunked":
-                raise RemoteProtocolError(MALFORMED, "an unknown Transfer-Encoding")
-            chunked = True
-        elif lower == b"connection" and b"close" in value.lower():
-            closes = True
-    if 100 <= status < 200 and status != 101:
-        return status, 0, False, False
-    if status < 200 or status == 204:
-        raise RemoteProtocolError(MALFORMED, f"status {status} answers nothing that was asked")
-    if chunked == (length is not None):
-        raise RemoteProtocolError(MALFORMED, "the body's length is not stated once")
-    return status, length or 0, chunked, closes
+                self._reject(MALFORMED, "unsupported Transfer-Encoding")
+            self._has_length = True
+
+    def on_headers_complete(self) -> None:
+        status = self._parser.get_status_code()
+        if self._parser.get_http_version() not in ("1.1", "1.0"):
+            self._reject(MALFORMED, "the status line is not HTTP/1.x")
+        if status < 100 or status in (101, 204):
+            self._reject(MALFORMED, f"unexpected status {status}")
+        if status >= 200 and not self._has_length:
+            self._reject(MALFORMED, "neither Content-Length nor Transfer-Encoding")
+
+    def on_body(self, body: bytes) -> None:
+        self._framing_bytes = 0
+        self._body += body
+        if len(self._body) > self._max_body_bytes:
+            self._reject(TOO_LARGE, f"the body exceeds {self._max_body_bytes} bytes")
+
+    def on_message_complete(self) -> None:
+        status = self._parser.get_status_code()
+        if status >= 200:  # interim responses are skipped (RFC 9110, 15.2)
+            self._responses.append(HttpResponse(status, bytes(self._body), not self._parser.should_keep_alive()))
+        self._body.clear()
+        self._in_response, self._framing_bytes = False, 0
+
+    def _reject(self, reason: str, detail: str) -> None:
+        self.error = RemoteProtocolError(reason, detail)  # httptools replaces an exception from a callback
+        raise self.error

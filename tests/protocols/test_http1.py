@@ -60,9 +60,13 @@ def test_interim_responses_are_skipped() -> None:
         (b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\n{}\r\n0\r\n\r\n", MALFORMED),
         (b"HTTP/1.1 200 OK\r\n folded: x\r\nContent-Length: 0\r\n\r\n", MALFORMED),
         (b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n" % (MAX_BODY_BYTES + 1), TOO_LARGE),
-        (b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nffffffff\r\n", TOO_LARGE),
+        (b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nffffffff\r\n" + bytes(MAX_BODY_BYTES + 1), TOO_LARGE),
+        (b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1;" + b"x" * MAX_HEAD_BYTES, TOO_LARGE),
+        (b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n0\r\nX: " + b"x" * MAX_HEAD_BYTES, TOO_LARGE),
+        (b"HTTP/2.0 200 OK\r\nContent-Length: 0\r\n\r\n", MALFORMED),
         (b"HTTP/1.1 200 OK\r\nX: " + b"x" * MAX_HEAD_BYTES, TOO_LARGE),
     ],
+    ids=lambda value: repr(value[:70]),
 )
 def test_what_is_no_response_sets_the_error_and_loses_nothing_before_it(data: bytes, reason: str) -> None:
     decoder = ResponseDecoder()
@@ -86,3 +90,11 @@ def test_an_end_inside_a_response_is_told_and_one_between_two_is_not() -> None:
 @given(st.binary(max_size=400) | st.binary(max_size=60).map(lambda tail: CHUNKED[:90] + tail), cut_places)
 def test_garbage_never_raises(data: bytes, places: list[int]) -> None:
     assert_survives(ResponseDecoder(), cut(data, places), MAX_BODY_BYTES + MAX_HEAD_BYTES)
+
+
+def test_the_limits_apply_to_each_response_and_not_to_a_read() -> None:
+    body = bytes(MAX_BODY_BYTES)
+    largest = b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body)
+    decoder = ResponseDecoder()
+    assert [one.body for one in decoder.receive_data(PLAIN * 1000 + largest * 2)] == [b"{ } "] * 1000 + [body] * 2
+    assert (decoder.error, decoder.pending_bytes) == (None, 0)
