@@ -36,7 +36,7 @@ def server_parser(name: str, summary: str, example: str, default_port: int) -> a
         "--host", default=DEFAULT_HOST, help="address to listen on (0.0.0.0 for all; default: loopback only)"
     )
     parser.add_argument("--port", type=port_number, default=default_port, help="port to listen on; 0 picks a free one")
-    parser.add_argument("--log-level", choices=list(LEVELS), default="info", help="least level that is logged")
+    parser.add_argument("--log-level", choices=list(LEVELS), default="info", help="minimum level to log")
     return parser
 
 
@@ -46,7 +46,7 @@ def add_connection_limits(
     """Add `--max-clients --idle-timeout --write-timeout` (seconds); the server adds its own to the group."""
     group = parser.add_argument_group("limits")
     group.add_argument(
-        "--max-clients", type=count, default=max_clients, metavar="N", help="connections served at a time"
+        "--max-clients", type=count, default=max_clients, metavar="N", help="maximum number of concurrent connections"
     )
     if idle:
         group.add_argument(
@@ -61,7 +61,7 @@ def add_connection_limits(
         type=seconds,
         default=WRITE_TIMEOUT_S,
         metavar="S",
-        help="close a connection that did not take a reply within S seconds",
+        help="close a connection that does not read a reply within S seconds",
     )
     return group
 

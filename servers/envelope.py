@@ -342,17 +342,17 @@ def parse_arguments(argv: list[str] | None = None) -> argparse.Namespace:
         type=size_bytes,
         default=MAX_HELD_BYTES,
         metavar="N",
-        help="replies that slow readers have not taken, in all; beyond that requests get ERROR `server busy`",
+        help="total bytes of replies buffered for slow readers; above this, requests get ERROR `server busy`",
     )
     limits.add_argument(
-        "--service-ms", type=milliseconds, default=0.0, metavar="MS", help="answer each request this much later"
+        "--service-ms", type=milliseconds, default=0.0, metavar="MS", help="delay each reply by this many milliseconds"
     )
     limits.add_argument(
         "--max-in-flight",
         type=count_or_none,
         default=MAX_IN_FLIGHT,
         metavar="N",
-        help="with --service-ms: requests under way at a time; more get ERROR `server busy`",
+        help="with --service-ms: maximum requests in flight; further ones get ERROR `server busy`",
     )
     parser.add_argument(
         "--workers", type=count, default=1, metavar="N", help="processes that share the port (limits apply to each)"

@@ -161,7 +161,7 @@ class ConnectionCollector(Collector):
         yield closed
         yield CounterMetricFamily(f"{prefix}_received_bytes", "Bytes received.", value=group.received_bytes)
         yield GaugeMetricFamily(
-            f"{prefix}_held_bytes", "Bytes of replies that slow readers have not taken.", value=group.held_bytes
+            f"{prefix}_held_bytes", "Bytes of replies buffered for slow readers.", value=group.held_bytes
         )
 
 

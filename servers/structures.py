@@ -71,7 +71,7 @@ class StructuresConnection(Connection):
 def parse_arguments(argv: list[str] | None = None) -> argparse.Namespace:
     parser = server_parser(
         "structures",
-        "Texts in transactions, queues, sets, counters and locks, all in memory.",
+        "An in-memory server for transactions, queues, sets, counters and locks.",
         "python -m swarmproof.servers.structures --port 9600",
         DEFAULT_PORT,
     )

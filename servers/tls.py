@@ -26,7 +26,7 @@ def server_context(certificate: str, key: str | None) -> ssl.SSLContext:
     try:
         context.load_cert_chain(certificate, key)
     except (OSError, ssl.SSLError) as error:
-        reason = error.strerror or "it is no PEM certificate with its key"
+        reason = error.strerror or "it is not a PEM certificate with a matching key"
         raise CannotServe(
             f"cannot use the certificate {certificate!r}: {reason}; give --certificate and --key"
         ) from None

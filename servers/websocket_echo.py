@@ -16,7 +16,7 @@ def echo(message: Text | Binary) -> str | bytes:
 
 def main() -> int:
     parser = websocket_parser(
-        "websocket_echo", "The WebSocket echo server: every message comes back as it went.", DEFAULT_PORT
+        "websocket_echo", "The WebSocket echo server: returns every message unchanged.", DEFAULT_PORT
     )
     return serve_websocket("websocket_echo", parser.parse_args(), echo)
 

@@ -40,7 +40,10 @@ class LoadService(WebSocketService):
 
     def counters(self) -> dict[str, tuple[str, float]]:
         return super().counters() | {
-            f"{self.name}_busy": ("Connections told to try again later, for memory held by slow readers.", self.busy)
+            f"{self.name}_busy": (
+                'Connections closed with "try again later" because slow readers held too much memory.',
+                self.busy,
+            )
         }
 
 
@@ -64,10 +67,18 @@ def main() -> int:
     parser = websocket_parser(NAME, "The WebSocket load server: an echo for very many connections.", DEFAULT_PORT)
     parser.set_defaults(max_clients=MAX_CLIENTS)
     parser.add_argument(
-        "--max-pending-bytes", type=size_bytes, default=MAX_PENDING_BYTES, metavar="N", help="unread of one client"
+        "--max-pending-bytes",
+        type=size_bytes,
+        default=MAX_PENDING_BYTES,
+        metavar="N",
+        help="maximum bytes buffered for one client",
     )
     parser.add_argument(
-        "--max-held-bytes", type=size_bytes, default=MAX_HELD_BYTES, metavar="N", help="unread of all clients"
+        "--max-held-bytes",
+        type=size_bytes,
+        default=MAX_HELD_BYTES,
+        metavar="N",
+        help="maximum bytes buffered for all clients",
     )
     return serve_websocket(NAME, parser.parse_args(), unused, LoadConnection, LoadService)
 

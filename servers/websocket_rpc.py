@@ -82,7 +82,7 @@ def main() -> int:
         "--errors-while",
         type=Path,
         metavar="FILE",
-        help="for experiments: while FILE holds a share such as 0.3, so many of the calls are answered with an error",
+        help="while FILE contains a fraction such as 0.3, that fraction of calls fails",
     )
     add_bug_option(parser)
     arguments = parser.parse_args()

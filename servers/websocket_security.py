@@ -103,13 +103,17 @@ def unused(message: Text | Binary) -> None:
 
 def main() -> int:
     parser = websocket_parser(NAME, "The WebSocket security server: an echo behind limits.", DEFAULT_PORT)
-    limits = parser.add_argument_group("limits of one client address")
+    limits = parser.add_argument_group("limits per client address")
     limits.add_argument(
-        "--requests-per-minute", type=rate, default=REQUESTS_PER_MINUTE, metavar="N", help="in the long run"
+        "--requests-per-minute", type=rate, default=REQUESTS_PER_MINUTE, metavar="N", help="sustained request rate"
     )
-    limits.add_argument("--burst", type=count, default=BURST, metavar="N", help="at once")
+    limits.add_argument("--burst", type=count, default=BURST, metavar="N", help="maximum burst of requests")
     limits.add_argument(
-        "--max-refusals", type=count, default=MAX_REFUSALS, metavar="N", help="then the connection is closed with 1008"
+        "--max-refusals",
+        type=count,
+        default=MAX_REFUSALS,
+        metavar="N",
+        help="refused requests before the connection is closed with 1008",
     )
     return serve_websocket(NAME, parser.parse_args(), unused, SecurityConnection, SecurityService)
 

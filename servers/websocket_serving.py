@@ -381,24 +381,28 @@ def websocket_parser(name: str, summary: str, default_port: int) -> argparse.Arg
         type=size_bytes,
         default=MAX_MESSAGE_BYTES,
         metavar="N",
-        help="largest message, all its fragments, after decompression; a larger one is closed with 1009",
+        help="maximum message size after reassembly and decompression; exceeding it closes the connection with 1009",
     )
     limits.add_argument(
-        "--handshake-timeout", type=seconds, default=HANDSHAKE_TIMEOUT_S, metavar="S", help="for the opening handshake"
+        "--handshake-timeout",
+        type=seconds,
+        default=HANDSHAKE_TIMEOUT_S,
+        metavar="S",
+        help="timeout for the opening handshake",
     )
     limits.add_argument(
         "--ping-interval",
         type=seconds,
         default=PING_INTERVAL_S,
         metavar="S",
-        help="ping a client that was quiet for S seconds",
+        help="ping a client that has been idle for S seconds",
     )
     limits.add_argument(
         "--ping-timeout",
         type=seconds,
         default=PING_TIMEOUT_S,
         metavar="S",
-        help="close a client that answered no ping for S seconds",
+        help="disconnect a client that does not answer a ping within S seconds",
     )
     parser.add_argument("--compression", action="store_true", help="accept permessage-deflate when a client offers it")
     parser.add_argument(

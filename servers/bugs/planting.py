@@ -24,7 +24,7 @@ def add_bug_option(parser: argparse.ArgumentParser) -> None:
         "--bug",
         metavar="NAME",
         default=None,
-        help=f"break one promise on purpose, to test a judge (refused unless {SWITCH}={SWITCHED_ON}; see docs/zoo.md)",
+        help=f"enable a seeded bug, to test a checker (requires {SWITCH}={SWITCHED_ON})",
     )
 
 
@@ -32,8 +32,8 @@ def planted(name: str, bugs: Mapping[str, B], server: str) -> B:
     """What stands in the place of the healthy part. Raises CannotServe without the switch, or for an unknown name."""
     if os.environ.get(SWITCH) != SWITCHED_ON:
         raise CannotServe(
-            f"--bug {name} makes this server lie on purpose: set {SWITCH}={SWITCHED_ON} in the environment if you "
-            "mean it, or leave the option out"
+            f"--bug {name} makes this server misbehave on purpose: set {SWITCH}={SWITCHED_ON} in the "
+            "environment to allow it, or omit the option"
         )
     if name not in bugs:
         raise CannotServe(f"there is no bug {name!r} for the {server} server; there are: {', '.join(sorted(bugs))}")

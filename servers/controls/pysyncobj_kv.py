@@ -236,15 +236,15 @@ class Node:
 def main() -> int:
     parser = argparse.ArgumentParser(
         prog="python -m swarmproof.servers.controls.pysyncobj_kv",
-        description="A key-value node on PySyncObj; a control.",
+        description="A key-value node built on PySyncObj, for control runs.",
     )
-    parser.add_argument("--id", type=count, required=True, help="this node's number, from 1: its place in --peers")
+    parser.add_argument("--id", type=count, required=True, help="this node's position in --peers, starting at 1")
     parser.add_argument("--port", type=port_number, required=True, help="client port")
     parser.add_argument("--peers", required=True, help="peer addresses of all nodes, on loopback: HOST:PORT,...")
     parser.add_argument(
-        "--peer-port", type=port_number, help="where it listens for them, if that is not its address in --peers"
+        "--peer-port", type=port_number, help="address to listen on for peers, if different from the one in --peers"
     )
-    parser.add_argument("--data-dir", type=Path, required=True, help="journal and dump")
+    parser.add_argument("--data-dir", type=Path, required=True, help="directory for the journal and the dump")
     parser.add_argument("--compaction-entries", type=count, default=COMPACTION_ENTRIES, help="log length to compact at")
     options = parser.parse_args()
     peers = options.peers.split(",")

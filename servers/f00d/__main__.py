@@ -47,20 +47,20 @@ def parse_arguments(argv: list[str] | None = None) -> argparse.Namespace:
         "--script",
         type=_script,
         metavar="STEPS",
-        help='a sequence of modes, one attempt each, the last one stays: "DISCONNECT*2,DELAY:0.5,SUCCESS"',
+        help='a sequence of modes, one per attempt; the last one repeats: "DISCONNECT*2,DELAY:0.5,SUCCESS"',
     )
     parser.add_argument(
         "--delay-ms",
         type=milliseconds,
         default=DEFAULT_DELAY_S * 1000,
         metavar="MS",
-        help="how late DELAY acknowledges, unless the step says it",
+        help="default acknowledgement delay in DELAY mode",
     )
     parser.add_argument(
         "--ack",
         choices=["raw", "framed"],
         default="raw",
-        help="raw: the bytes `ACK`, as the original device; framed: a packet that names the msg_id",
+        help="raw: the bytes `ACK`; framed: a packet that contains the msg_id",
     )
     limits = add_connection_limits(parser, max_clients=MAX_CLIENTS)
     limits.add_argument(
@@ -75,14 +75,14 @@ def parse_arguments(argv: list[str] | None = None) -> argparse.Namespace:
         type=size_bytes,
         default=MAX_PAYLOAD_BYTES,
         metavar="N",
-        help="a packet that announces more is a decode error",
+        help="maximum payload length; a larger one is a decode error",
     )
     limits.add_argument(
         "--max-devices",
         type=count,
         default=MAX_DEVICES,
         metavar="N",
-        help="device ids with metrics of their own; later ones count as `other`",
+        help="maximum device ids with separate metrics; further ones count as `other`",
     )
     parser.add_argument(
         "--admin-port",

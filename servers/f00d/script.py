@@ -65,14 +65,16 @@ def parse_script(text: str) -> list[Step]:
         if step.mode is Mode.REJECT and step.seconds is None:
             raise BadScript("REJECT before the end of a script needs its seconds, such as REJECT:0.5")
         if step.mode is Mode.REJECT and step.times > 1:
-            raise BadScript("REJECT takes seconds, not times: nobody counts refused connections")
+            raise BadScript("REJECT takes seconds, not a repeat count: refused connections cannot be counted")
     return steps
 
 
 def _parse_step(text: str) -> Step:
     match = _STEP.match(text)
     if match is None or match["mode"].upper() not in Mode.__members__:
-        raise BadScript(f"{text.strip()[:40]!r} is no step; write MODE[:SECONDS][*TIMES] with one of {', '.join(Mode)}")
+        raise BadScript(
+            f"{text.strip()[:40]!r} is not a valid step; write MODE[:SECONDS][*TIMES] with one of {', '.join(Mode)}"
+        )
     mode = Mode(match["mode"].upper())
     seconds = None
     if match["seconds"] is not None:
@@ -83,7 +85,7 @@ def _parse_step(text: str) -> Step:
         except ValueError:
             seconds = -1.0
         if not 0 <= seconds <= MAX_STEP_S:
-            raise BadScript(f"{match['seconds'][:40]} is no number of seconds from 0 to {MAX_STEP_S:g}")
+            raise BadScript(f"{match['seconds'][:40]} is not a number of seconds from 0 to {MAX_STEP_S:g}")
     times = int(match["times"]) if match["times"] and len(match["times"]) < 10 else 1 if not match["times"] else 0
     if not 1 <= times <= MAX_TIMES:
         raise BadScript(f"a step is repeated 1 to {MAX_TIMES} times")

@@ -94,7 +94,7 @@ def unpack_body(file: Path, record: Record, items: int) -> list[object]:
     except (ValueError, TypeError, msgpack.UnpackException) as error:
         raise LogCorrupt(file, record.offset, f"a record's body is not readable: {error}") from error
     if type(fields) is not list or len(fields) != items:
-        raise LogCorrupt(file, record.offset, "a record's body has another shape")
+        raise LogCorrupt(file, record.offset, "a record's body has an unexpected structure")
     return fields
 
 

@@ -106,7 +106,7 @@ class Elections(CoreState):
         if to is None:
             ranked = sorted(self._progress_in_order, key=lambda p: (-p.match, self.now - p.heard_at, p.node_id))
             if not ranked:
-                raise ValueError("a cluster of one node has nobody to lead instead")
+                raise ValueError("a single-node cluster cannot transfer leadership")
             to = ranked[0].node_id
         if to not in self._progress:
             raise ValueError(f"node {to} is not a peer of node {self.node_id}")

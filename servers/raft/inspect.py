@@ -80,7 +80,7 @@ def describe_entry(entry: Entry) -> str:
     try:
         request = decode_request(entry.data)
     except RemoteProtocolError as error:
-        return f"{len(entry.data)} bytes that are no request ({error.reason})"
+        return f"{len(entry.data)} bytes that are not a valid request ({error.reason})"
     text = f"{request.op} {request.key}"
     if request.value is not None:
         text += f" = {_shown(request.value)}"

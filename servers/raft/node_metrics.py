@@ -57,7 +57,7 @@ class _NodeCollector(Collector):
         for name, (text, value) in gauges.items():
             yield GaugeMetricFamily(name, text, value=value)
         counters = {
-            "raft_elections": ("Elections this node stood in.", node.elections_begun),
+            "raft_elections": ("Elections in which this node was a candidate.", node.elections_begun),
             "raft_leader_changes": ("Changes of leader this node saw.", node.leader_changes),
             "raft_writes_proposed": ("Writes that clients proposed here.", node.writes_proposed),
             "raft_reads_served": ("Linearizable reads served here.", node.reads_served),

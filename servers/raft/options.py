@@ -32,7 +32,7 @@ MAX_MEMBERS = 9  # more than the 3 and 5 it is made for; each member costs the l
 EXAMPLE = """python -m swarmproof.servers.raft --id 1 --port 9001 --peer-port 9101 \\
       --cluster-id demo --secret-file secret --peers 1=127.0.0.1:9101,2=127.0.0.1:9102,3=127.0.0.1:9103 \\
       --clients 1=127.0.0.1:9001,2=127.0.0.1:9002,3=127.0.0.1:9003 --data-dir data/n1
-  python -m swarmproof.servers.raft --port 9001        a cluster of one node, its data gone when it ends"""
+  python -m swarmproof.servers.raft --port 9001        a single node with temporary data"""
 
 Addresses = dict[int, tuple[str, int]]
 
@@ -120,7 +120,7 @@ def parse_arguments(argv: list[str] | None) -> Arguments:
 
 
 def _parser() -> argparse.ArgumentParser:
-    parser = server_parser("raft", "One node of a Raft cluster that keeps keys and values.", EXAMPLE, DEFAULT_PORT)
+    parser = server_parser("raft", "One node of a Raft key-value cluster.", EXAMPLE, DEFAULT_PORT)
     parser.set_defaults(port=None)
     cluster = parser.add_argument_group("cluster (without --id and --peers: a cluster of one)")
     cluster.add_argument("--id", type=node_number, metavar="N", help="this node's number")
@@ -132,15 +132,21 @@ def _parser() -> argparse.ArgumentParser:
         help="peer addresses of all nodes, as this node dials them",
     )
     cluster.add_argument(
-        "--clients", type=addresses, metavar="N=HOST:PORT,...", help="client addresses of all nodes, told to clients"
+        "--clients",
+        type=addresses,
+        metavar="N=HOST:PORT,...",
+        help="client addresses of all nodes, advertised to clients",
     )
-    cluster.add_argument("--cluster-id", type=cluster_name, default="swarmproof", metavar="NAME", help="its name")
+    cluster.add_argument("--cluster-id", type=cluster_name, default="swarmproof", metavar="NAME", help="cluster name")
     cluster.add_argument(
-        "--secret-file", type=Path, metavar="FILE", help=f"what all nodes share, at least {MIN_SECRET_BYTES} bytes"
+        "--secret-file",
+        type=Path,
+        metavar="FILE",
+        help=f"file with the cluster's shared secret, at least {MIN_SECRET_BYTES} bytes",
     )
     storage = parser.add_argument_group("storage")
     storage.add_argument(
-        "--data-dir", type=Path, metavar="DIR", help="this node's data (default: temporary, removed at the end)"
+        "--data-dir", type=Path, metavar="DIR", help="data directory (default: temporary, removed on exit)"
     )
     storage.add_argument(
         "--snapshot-entries",
@@ -150,13 +156,15 @@ def _parser() -> argparse.ArgumentParser:
         help="writes between two snapshots",
     )
     storage.add_argument(
-        "--no-fsync", action="store_true", help="acknowledge before data is durable: loses writes, only for measuring"
+        "--no-fsync",
+        action="store_true",
+        help="acknowledge before data is durable; can lose writes, for benchmarks only",
     )
     storage.add_argument(
         "--disk-faults",
         type=Path,
         metavar="FILE",
-        help="for experiments: while FILE holds `full`, `eio` or `slow SECONDS`, the disk behaves like that",
+        help="simulate a disk fault while FILE contains `full`, `eio` or `slow SECONDS`",
     )
     timing = parser.add_argument_group("timing")
     timing.add_argument(
@@ -164,9 +172,11 @@ def _parser() -> argparse.ArgumentParser:
         type=milliseconds_range,
         default=DEFAULT_ELECTION_MS,
         metavar="MIN-MAX",
-        help="silence of the leader before an election, random in this range (default: 300-600)",
+        help="election timeout, chosen at random from this range (default: 300-600)",
     )
-    timing.add_argument("--heartbeat-ms", type=heartbeat, default=DEFAULT_HEARTBEAT_MS, metavar="MS", help="heartbeat")
+    timing.add_argument(
+        "--heartbeat-ms", type=heartbeat, default=DEFAULT_HEARTBEAT_MS, metavar="MS", help="heartbeat interval"
+    )
     timing.add_argument(
         "--request-timeout",
         type=seconds,
@@ -176,13 +186,21 @@ def _parser() -> argparse.ArgumentParser:
     )
     limits = parser.add_argument_group("limits")
     limits.add_argument(
-        "--max-clients", type=count, default=DEFAULT_MAX_CLIENTS, metavar="N", help="client connections"
+        "--max-clients", type=count, default=DEFAULT_MAX_CLIENTS, metavar="N", help="maximum client connections"
     )
     limits.add_argument(
-        "--idle-timeout", type=seconds, default=DEFAULT_IDLE_TIMEOUT_S, metavar="S", help="close a silent client"
+        "--idle-timeout",
+        type=seconds,
+        default=DEFAULT_IDLE_TIMEOUT_S,
+        metavar="S",
+        help="disconnect a client that is idle for this long",
     )
     limits.add_argument(
-        "--write-timeout", type=seconds, default=5.0, metavar="S", help="close a client that takes no reply"
+        "--write-timeout",
+        type=seconds,
+        default=5.0,
+        metavar="S",
+        help="disconnect a client that does not read a reply for this long",
     )
     add_metrics_port(parser)
     add_bug_option(parser)

@@ -189,7 +189,7 @@ def _replay_segment(segment: Segment, records: list[Record], is_first: bool, int
     segment.max_index = last_index
     for record in records[1:]:
         if record.kind != KIND_BATCH:
-            raise LogCorrupt(path, record.offset, f"a record of kind {record.kind} has no place in a log")
+            raise LogCorrupt(path, record.offset, f"a record of kind {record.kind} is not allowed in a log")
         _replay_batch(segment, record, into)
 
 
@@ -215,14 +215,14 @@ def _replay_batch(segment: Segment, record: Record, into: Recovered) -> None:
                 del known[place:]  # a new leader's entries replaced these
             known.append(Entry(index, term, data))
     except (ValueError, TypeError) as error:
-        raise LogCorrupt(segment.path, record.offset, f"a batch has another shape: {error}") from error
+        raise LogCorrupt(segment.path, record.offset, f"a batch has an unexpected structure: {error}") from error
 
 
 def _fields(path: Path, record: Record, types: tuple[type, ...], *, nil_first: bool = False) -> list[Any]:
     fields = unpack_body(path, record, len(types))
     for position, (value, wanted) in enumerate(zip(fields, types, strict=True)):
         if type(value) is not wanted and not (nil_first and position == 0 and value is None):
-            raise LogCorrupt(path, record.offset, f"field {position} of the record has another type")
+            raise LogCorrupt(path, record.offset, f"field {position} of the record has the wrong type")
     return fields
 
 

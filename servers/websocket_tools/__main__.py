@@ -1,7 +1,7 @@
 """The tool-call server: python -m swarmproof.servers.websocket_tools --port 8079 --token-file FILE
 
 The token is in --token-file or in the variable SWARMPROOF_TOKEN; without either every token is welcome (the log says
-so). The original's limits are on; --no-limits is how load is measured: sizes, timeouts and deduplication stay.
+so). Limits are on by default; --no-limits is how load is measured: sizes, timeouts and deduplication stay.
 """
 
 import argparse
@@ -42,41 +42,69 @@ def parser() -> argparse.ArgumentParser:
     )
     parser.set_defaults(max_message_bytes=MAX_FRAME_BYTES)
     parser.add_argument(
-        "--token-file", metavar="FILE", help=f"the token of hello (default: ${TOKEN_VARIABLE}, or none)"
+        "--token-file",
+        metavar="FILE",
+        help=f"file with the token that hello must contain (default: ${TOKEN_VARIABLE}, or none)",
     )
-    parser.add_argument("--no-limits", action="store_true", help="no token buckets, no limits of calls and connections")
+    parser.add_argument("--no-limits", action="store_true", help="disable the rate, call and connection limits")
     limits = parser.add_argument_group("tool-call limits")
-    limits.add_argument("--hello-timeout", type=seconds, default=HELLO_TIMEOUT_S, metavar="S", help="for the hello")
-    limits.add_argument("--call-timeout", type=seconds, default=CALL_TIMEOUT_S, metavar="S", help="for one call")
-    limits.add_argument("--max-call-bytes", type=size_bytes, default=MAX_CALL_BYTES, metavar="N", help="of one call")
     limits.add_argument(
-        "--max-session-calls", type=count, default=MAX_SESSION_CALLS, metavar="N", help="in flight, of one session"
+        "--hello-timeout", type=seconds, default=HELLO_TIMEOUT_S, metavar="S", help="timeout for the hello message"
     )
-    limits.add_argument("--max-calls", type=count, default=MAX_CALLS, metavar="N", help="in flight, in all")
+    limits.add_argument(
+        "--call-timeout", type=seconds, default=CALL_TIMEOUT_S, metavar="S", help="timeout for one call"
+    )
+    limits.add_argument(
+        "--max-call-bytes", type=size_bytes, default=MAX_CALL_BYTES, metavar="N", help="maximum size of one call"
+    )
+    limits.add_argument(
+        "--max-session-calls",
+        type=count,
+        default=MAX_SESSION_CALLS,
+        metavar="N",
+        help="maximum calls in flight per session",
+    )
+    limits.add_argument(
+        "--max-calls", type=count, default=MAX_CALLS, metavar="N", help="maximum calls in flight in total"
+    )
     limits.add_argument(
         "--max-address-connections",
         type=count,
         default=MAX_ADDRESS_CONNECTIONS,
         metavar="N",
-        help="of one address; one more is closed with 1008",
+        help="maximum connections per address; further ones are closed with 1008",
     )
     for burst, long_run, (capacity, per_s), who in (
         ("--session-burst", "--session-rate", SESSION_BUCKET, "a session"),
         ("--address-burst", "--address-rate", ADDRESS_BUCKET, "an address"),
         ("--global-burst", "--global-rate", GLOBAL_BUCKET, "all clients together"),
     ):
-        limits.add_argument(burst, type=count, default=capacity, metavar="N", help=f"requests at once, of {who}")
         limits.add_argument(
-            long_run, type=rate, default=per_s, metavar="N", help="a second, in the long run, of the same"
+            burst, type=count, default=capacity, metavar="N", help=f"maximum burst of requests for {who}"
+        )
+        limits.add_argument(
+            long_run, type=rate, default=per_s, metavar="N", help=f"sustained requests per second for {who}"
         )
     limits.add_argument(
-        "--keep-replies", type=seconds, default=REPLY_KEPT_S, metavar="S", help="to answer a repeated request_id"
+        "--keep-replies",
+        type=seconds,
+        default=REPLY_KEPT_S,
+        metavar="S",
+        help="how long replies are stored to answer a repeated request_id",
     )
     limits.add_argument(
-        "--max-stored-replies", type=count, default=MAX_STORED_REPLIES, metavar="N", help="kept for that"
+        "--max-stored-replies",
+        type=count,
+        default=MAX_STORED_REPLIES,
+        metavar="N",
+        help="maximum number of stored replies",
     )
     limits.add_argument(
-        "--max-stored-bytes", type=size_bytes, default=MAX_STORED_BYTES, metavar="N", help="of those that are kept"
+        "--max-stored-bytes",
+        type=size_bytes,
+        default=MAX_STORED_BYTES,
+        metavar="N",
+        help="maximum total size of stored replies",
     )
     return parser
 

@@ -11,7 +11,7 @@ from swarmproof.protocols.tool_call import RETRY_AFTER_S
 from swarmproof.servers.token_bucket import Buckets, TokenBucket, take_all
 from swarmproof.servers.websocket_serving import WebSocketService
 
-# The original's limits.
+# Default limits.
 MAX_SESSION_CALLS = 8
 MAX_CALLS = 24
 MAX_ADDRESS_CONNECTIONS = 10
@@ -20,10 +20,10 @@ ADDRESS_BUCKET = (100, 10)
 GLOBAL_BUCKET = (1000, 100)
 # With --no-limits calls in flight are bounded all the same, by what a load test of one machine needs.
 MAX_UNLIMITED_CALLS = 100_000
-CALL_TIMEOUT_S = 300.0  # the original's
+CALL_TIMEOUT_S = 300.0
 # Sessions and addresses that are remembered: far more than the connections of one server.
 MAX_REMEMBERED = 50_000
-# Replies kept to answer a repeated request_id. The original keeps them 300 s.
+# Replies kept to answer a repeated request_id.
 MAX_STORED_REPLIES = 10_000
 MAX_STORED_BYTES = 64 * 1024 * 1024
 REPLY_KEPT_S = 300.0
@@ -115,7 +115,7 @@ class ToolService(WebSocketService):
         )
         queued = Gauge(f"{self.name}_messages_queued", "Calls in flight.", registry=self.registry)
         queued.set_function(lambda: float(self.calls))
-        queue = Gauge(f"{self.name}_queue_bytes", "Bytes that slow readers have not taken.", registry=self.registry)
+        queue = Gauge(f"{self.name}_queue_bytes", "Bytes buffered for slow readers.", registry=self.registry)
         queue.set_function(lambda: float(self.group.held_bytes))
 
     def authorized(self, token: str) -> bool:
@@ -158,7 +158,7 @@ class ToolService(WebSocketService):
         more = {
             "connections_failed": ("Hellos that failed.", sum(self.failed_hellos.values())),
             "connections_timeouts": ("Connections without a hello in time.", self.hello_timeouts),
-            "reconnections": ("Hellos of a session that was here before.", self.reconnections),
+            "reconnections": ("Hellos that resumed a session.", self.reconnections),
             "messages_sent": ("Messages of the dialect sent, of every op.", self.replies),
             "messages_failed": ("Requests answered with an error.", self.failed),
             "messages_expired": ("Calls that took longer than the call timeout.", self.expired),
@@ -167,9 +167,9 @@ class ToolService(WebSocketService):
                 self.deduplicated,
             ),
             "calls": ("Calls answered, with outputs or an error.", self.results),
-            "retries_asked": ("Calls told to come again later.", self.retries_asked),
+            "retries_asked": ("Calls asked to retry later.", self.retries_asked),
             "refused_rate": ("Requests refused by a token bucket.", self.refused["rate"]),
             "refused_in_flight": ("Calls refused because too many are in flight.", self.refused["in flight"]),
-            "refused_address": ("Connections beyond those of one address.", self.refused["address"]),
+            "refused_address": ("Connections refused by the per-address limit.", self.refused["address"]),
         }
         return super().counters() | {f"{name}_{key}": value for key, value in more.items()}

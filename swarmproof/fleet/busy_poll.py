@@ -32,8 +32,8 @@ def add_options(parser: Any) -> None:
         "--busy-poll",
         action="store_true",
         default=False,
-        help="never sleep while there is load: waking up late is no part of the response times then; "
-        "takes a core of its own for each worker",
+        help="poll instead of sleeping during the load, so that wake-up delay does not add to response times;"
+        " uses one core per worker",
         env_var="SWARMPROOF_BUSY_POLL",
     )
 

@@ -43,7 +43,7 @@ def _add_options(parser: Any) -> None:
         "--run-dir",
         default="",
         metavar="DIR",
-        help="run directory to write into; by default runs/<time>-<scenario> is made",
+        help="run directory to write to (default: runs/<time>-<scenario>)",
         env_var="SWARMPROOF_RUN_DIR",
         include_in_web_ui=not _given_by_supervisor,
     )

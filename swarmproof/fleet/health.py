@@ -165,7 +165,7 @@ class Health:
             return ""
         return (
             f"the load generator is at its limit: a process {' and '.join(limits)}; "
-            "its latencies contain its own, so spread the users over more workers or lower the load"
+            "the measured latencies include its own delays, so spread the users over more workers or lower the load"
         )
 
 

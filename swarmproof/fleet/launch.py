@@ -56,7 +56,7 @@ class Launch:
 def _check_address(option: str, host: str, port: int) -> None:
     if not (0 < port < 1 << 16 and is_free(port, "" if host == "*" else host)):
         raise TargetError(
-            f"cannot listen on {host}:{port}: it is in use, or no address of this machine; "
+            f"cannot listen on {host}:{port}: it is in use, or not an address of this machine; "
             f"choose another with {option}-host and {option}-port"
         )
 

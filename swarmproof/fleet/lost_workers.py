@@ -53,7 +53,7 @@ class LostWorkers:
                 self.lost.remove(client.id)
                 self.returned.add(client.id)
                 self._balance_until = time.monotonic() + BALANCE_WITHIN_S
-                logger.warning("worker %s is back; what it had to report comes now", client.id)
+                logger.warning("worker %s is back and is sending its pending reports", client.id)
         self._balance()
 
     def _balance(self) -> None:
@@ -64,7 +64,7 @@ class LostWorkers:
         is_settled = runner.state == STATE_RUNNING and runner.spawning_completed
         if is_settled and runner.user_count > runner.target_user_count:
             self._balance_until = 0.0
-            logger.info("%d users run where %d should: sharing anew", runner.user_count, runner.target_user_count)
+            logger.info("%d users are running instead of %d: rebalancing", runner.user_count, runner.target_user_count)
             gevent.spawn(runner.start, runner.target_user_count, runner.spawn_rate)
 
     def facts(self) -> dict[str, Any]:

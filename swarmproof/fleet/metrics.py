@@ -156,9 +156,7 @@ class RunCollector(Collector):
                 workers.add_metric([state], states[state])
         yield workers
         yield _counter("swarmproof_workers_lost", "Workers that went missing in this run.", len(of.lost_workers))
-        arrivals = CounterMetricFamily(
-            "swarmproof_arrivals", "Arrivals of an open load by what became of them.", labels=["outcome"]
-        )
+        arrivals = CounterMetricFamily("swarmproof_arrivals", "Open-loop arrivals, by outcome.", labels=["outcome"])
         for outcome in ("issued", "dropped", "unissued"):
             arrivals.add_metric([outcome], getattr(of.offered, outcome))
         yield arrivals
@@ -170,7 +168,7 @@ class RunCollector(Collector):
         if of.health.knows_unread:
             yield _gauge(
                 "swarmproof_generator_unread_seconds",
-                "How long replies lay in the kernel until the worst process read them (p99 of the run).",
+                "How long replies waited in the kernel until the worst process read them (p99 of the run).",
                 of.health.unread_p99_s(),
             )
         yield _gauge(
@@ -179,14 +177,14 @@ class RunCollector(Collector):
 
     def _judgement(self, run: RunDirectory) -> Iterator[Metric]:
         violations = CounterMetricFamily(
-            "swarmproof_violations", "Replies that were not what was asked for.", labels=["kind", "operation"]
+            "swarmproof_violations", "Replies that violated the protocol.", labels=["kind", "operation"]
         )
         for (kind, operation), count in self._violations.of(run, sorted(run.violations_dir.glob("*"))).items():
             violations.add_metric([kind, operation], count)
         yield violations
         records = self._faults.of(run, [run.file("faults.jsonl")])
         faults = CounterMetricFamily(
-            "swarmproof_faults", "Faults that were asked for, by whether an effect was seen.", labels=["kind", "effect"]
+            "swarmproof_faults", "Requested faults, by whether an effect was observed.", labels=["kind", "effect"]
         )
         for (kind, seen), count in sorted(Counter((one.kind, one.took_effect) for one in records).items()):
             faults.add_metric([kind, "seen" if seen else "none"], count)
@@ -236,7 +234,7 @@ class RunCollector(Collector):
         counters = {
             name: CounterMetricFamily(
                 f"swarmproof_circuit_breaker_{counted}",
-                f"Circuit breakers that came into the state {name}.",
+                f"Circuit breakers that entered the state {name}.",
                 labels=["address"],
             )
             for name, counted in BREAKER_STATES.items()
@@ -334,14 +332,15 @@ def add_options(parser: Any) -> None:
         "--metrics-port",
         default="",
         metavar="PORT",
-        help="serve /metrics at this port, headless too (0 picks one and logs it); the web UI has them anyway",
+        help="serve /metrics on this port, also when headless (0 picks a port and logs it); the web UI always"
+        " serves it",
         env_var="SWARMPROOF_METRICS_PORT",
     )
     group.add_argument(
         "--metrics-host",
         default="127.0.0.1",
         metavar="HOST",
-        help="address to serve it on (default: 127.0.0.1)",
+        help="address to serve /metrics on (default: 127.0.0.1)",
         env_var="SWARMPROOF_METRICS_HOST",
     )
 

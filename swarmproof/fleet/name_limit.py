@@ -26,7 +26,7 @@ def add_options(parser: Any) -> None:
         default=MAX_NAMES,
         type=_positive,
         metavar="N",
-        help=f"request names with a row of their own; further ones are counted together (default: {MAX_NAMES})",
+        help=f"maximum distinct request names; further ones share one row (default: {MAX_NAMES})",
         env_var="SWARMPROOF_MAX_NAMES",
     )
 

@@ -51,7 +51,7 @@ def suit(environment: Any, told: Told, refuse: Callable[[str], None]) -> None:
         if host and "://" not in host:
             refuse(f"the host {host} has no scheme: write http://{host}")
     if not (worker or told.has_end or environment.shape_class):
-        refuse("the locustfile has no load shape, and nobody said how long it runs; give it a time, such as -t 60s")
+        refuse("the locustfile has no load shape and no run time is set; set one, such as -t 60s")
     if environment.shape_class and not worker and environment.web_ui is None and environment.parsed_options.run_time:
         _end_in_time(environment)
 

@@ -69,11 +69,9 @@ def standing(live: Live) -> Standing:
         )
         return Standing(INVALID_ALREADY if broken else RUNNING, text, checks)
     if live.is_judging or (live.status().reply or {}).get("stage") in SETTLING_STAGES:
-        return Standing(JUDGING, "everything is healed, read back and judged now", checks)
+        return Standing(JUDGING, "healing faults, running final reads and checking the history", checks)
     if live.status().reply is not None:
-        return Standing(
-            NOT_JUDGED, "the supervisor will judge this run as soon as it sees that the load has ended", checks
-        )
+        return Standing(NOT_JUDGED, "the supervisor will check this run once the load has ended", checks)
     return Standing(NOT_JUDGED, f"`swarmproof check {live.run.path}` judges this run", checks)
 
 
@@ -118,9 +116,9 @@ def _checks_so_far(live: Live) -> Iterator[tuple[str, str, str]]:
         of = f" ({planned} planned)" if isinstance(planned, int) and planned else ""
         yield "faults", SO_FAR, f"{seen} of {len(faults)} faults took effect{of}"
     yield from _thresholds(live)
-    yield "durability", LATER, "every acknowledged write is looked for when the run is over"
+    yield "durability", LATER, "every acknowledged write is verified when the run is over"
     claim = claim_in(live.facts().get("claims"))
-    by = "" if claim == LINEARIZABLE else f", by what the plan claims: {claim}"
+    by = "" if claim == LINEARIZABLE else f", against the plan's consistency model: {claim}"
     yield "linearizability", LATER, f"the history is judged when the run is over{by}"
 
 

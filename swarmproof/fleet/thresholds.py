@@ -54,8 +54,8 @@ def add_options(parser: Any) -> None:
         default="",
         type=_limits,
         metavar="LIMIT",
-        help="what must hold, or the exit code is 4: 'p99{envelope echo}<5ms', 'fail_ratio over 9s<0.05 abort' "
-        "(ends the run); may be given several times, or several between ;",
+        help="a condition that must hold, or the exit code is 4: 'p99{envelope echo}<5ms', 'fail_ratio over "
+        "9s<0.05 abort' (ends the run); repeat the option or separate conditions with ;",
     )
     group = parser.add_argument_group("swarmproof", "what comes of a run")
     group.add_argument(
@@ -63,7 +63,7 @@ def add_options(parser: Any) -> None:
         default="",
         type=_writable,
         metavar="FILE",
-        help="write the thresholds as test cases into this file",
+        help="write the threshold results to this file as JUnit XML",
     )
 
 

@@ -26,8 +26,7 @@ def add_options(parser: Any) -> None:
         OPTION,
         default="",
         metavar="NAMES",
-        help="names, separated by commas, under which the web UI may be used besides those of this machine, such as "
-        "that of a proxy in front of it",
+        help="additional host names for the web UI, separated by commas, such as that of a reverse proxy",
         env_var="SWARMPROOF_WEB_ALLOWED_HOSTS",
         include_in_web_ui=False,
     )
@@ -44,7 +43,7 @@ def problem(request: "Request", options: Any) -> str:
     if _is_address(name) or name in _names(options):
         return ""
     return (
-        f"this web UI was opened as {name[:100]!r}, which is no name of this machine; open it as localhost or by its "
+        f"the web UI was opened as {name[:100]!r}, which is not a name of this machine; open it as localhost or by its "
         f"address, or allow the name with {OPTION}"
     )
 

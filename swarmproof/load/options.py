@@ -92,7 +92,7 @@ OPTIONS: Final[dict[str, dict[str, Any]]] = {
     "depth": {
         "type": whole(1, MAX_DEPTH),
         "default": 1,
-        "help": "requests in flight on each connection; users (-u) stay connections",
+        "help": "requests in flight per connection; -u sets the number of connections",
     },
     "engine": {
         "action": "store_true",
@@ -103,29 +103,29 @@ OPTIONS: Final[dict[str, dict[str, Any]]] = {
     "rate": {
         "type": _rate,
         "default": "",
-        "help": "open load: requests a second of all users together, however slow the server is: 5000, "
-        "or '0..5000 in 30s', or '1000 for 10s then 2000'; without it users wait for each reply",
+        "help": "open-loop load: total requests per second, however slow the server is: 5000, '0..5000 in 30s' "
+        "or '1000 for 10s then 2000'; by default each user waits for its reply",
     },
     "arrivals": {
         "choices": ["constant", "poisson"],
         "default": "constant",
-        "help": "open load: arrivals evenly apart, or at random as of many independent clients",
+        "help": "open-loop load: evenly spaced arrivals, or random ones as from many independent clients",
     },
     "max_lateness": {
         "type": _seconds,
         "default": MAX_LATENESS_S,
-        "help": "open load: arrivals that no user could issue for so many seconds are dropped and counted",
+        "help": "open-loop load: drop and count arrivals that could not be sent within this many seconds",
     },
     "arrivals_seed": {
         "type": whole(0, 2**63 - 1),
         "default": 0,
-        "help": "open load: seed of poisson arrivals",
+        "help": "open-loop load: random seed for Poisson arrivals",
     },
     "receive_times": {
         "choices": ["auto", "kernel", "process"],
         "default": "auto",
-        "help": "who says when a reply came: the kernel (Linux; 1.3 us more a read), or this process when it has read "
-        "it; auto: the kernel where load has a pace, --rate or a wait_time of the user class",
+        "help": "source of reply timestamps: the kernel (Linux; adds 1.3 us per read) or this process; auto uses"
+        " the kernel with --rate or a wait_time",
     },
     "timeout": {
         "type": _seconds,
@@ -140,7 +140,7 @@ OPTIONS: Final[dict[str, dict[str, Any]]] = {
     "connect_deadline": {
         "type": _seconds,
         "default": CONNECT_DEADLINE_S,
-        "help": "seconds to keep trying to connect before a request fails for want of a connection",
+        "help": "seconds to keep trying to connect before a request fails",
     },
     "codec": {
         "choices": ["binary", "msgpack"],
@@ -150,12 +150,12 @@ OPTIONS: Final[dict[str, dict[str, Any]]] = {
     "ack": {
         "choices": ["raw", "framed", "any"],
         "default": "raw",
-        "help": "F00D acknowledgement: the original's bare ACK, a framed one that names its packet, or any reply",
+        "help": "F00D acknowledgement to expect: a bare ACK, a framed one that identifies its packet, or any reply",
     },
     "f00d_connections": {
         "choices": ["attempt", "reuse"],
         "default": "attempt",
-        "help": "F00D connections: a new one for each attempt as the original device client, or one kept open",
+        "help": "F00D connections: a new one per attempt, or one that stays open",
     },
     "attempts": {
         "type": whole(1, 100),
@@ -165,7 +165,7 @@ OPTIONS: Final[dict[str, dict[str, Any]]] = {
     "f00d_connect_timeout": {
         "type": _seconds,
         "default": 1.0,
-        "help": "F00D: seconds that connecting may take in each attempt",
+        "help": "F00D: connection timeout per attempt, in seconds",
     },
     "f00d_timeout": {
         "type": _seconds,
@@ -175,12 +175,12 @@ OPTIONS: Final[dict[str, dict[str, Any]]] = {
     "f00d_retry_delay": {
         "type": _pause,
         "default": 0.25,
-        "help": "F00D: seconds before the second attempt, twice as many before each further one",
+        "help": "F00D: seconds before the first retry; doubles with each further retry",
     },
     "f00d_retry_jitter": {
         "type": _pause,
         "default": 0.1,
-        "help": "F00D: up to so many seconds more before each attempt, at random",
+        "help": "F00D: maximum random delay added to each retry, in seconds",
     },
     "f00d_metrics_port": {
         "type": lambda text: text if text == "" else str(whole(0, 65_535)(text)),
@@ -196,7 +196,7 @@ OPTIONS: Final[dict[str, dict[str, Any]]] = {
     "patience": {
         "type": _seconds,
         "default": 35.0,  # the wire formats' idle timeout of 30 s, and room for a busy server
-        "help": "seconds that a server has to end the connection of a hostile client which stays silent",
+        "help": "seconds within which the server must disconnect a silent hostile client",
     },
     "message": {
         "choices": ["text", "binary", "both"],
@@ -216,18 +216,18 @@ OPTIONS: Final[dict[str, dict[str, Any]]] = {
     "keys_per_client": {
         "type": _ratio,
         "default": 0.0,
-        "help": "so many keys for each user that was asked for, instead of --keys; such as 0.5 or 2 (0: --keys)",
+        "help": "keys per requested user, such as 0.5 or 2; overrides --keys unless 0",
     },
     "reads": {
         "choices": ["anywhere", "leader"],
         "default": "anywhere",
-        "help": "where key-value reads are sent: to a node at random, followers too, or to the leader",
+        "help": "where key-value reads are sent: to a random node, including followers, or to the leader",
     },
     "read_back": {
         "type": whole(0, 1_000),
         "default": 3,
-        "help": "keys that each client reads again at once when another node than before acknowledges its writes: "
-        "those that it wrote last, which a careless leader takes with it; 0 for none",
+        "help": "recently written keys that each client reads again after a leader change, to detect lost "
+        "writes; 0 disables this",
     },
     "patient": {
         "type": whole(0, 100),
@@ -238,22 +238,23 @@ OPTIONS: Final[dict[str, dict[str, Any]]] = {
         "default": "",
         "is_secret": True,
         "include_in_web_ui": False,
-        "help": "password for a host in which it is ***; SWARMPROOF_STORE_PASSWORD has it without showing it to others",
+        "help": "password that replaces *** in the host; use SWARMPROOF_STORE_PASSWORD to keep it out of the "
+        "process list",
     },
     "wait_replicas": {
         "type": whole(0, 64),
         "default": 0,
-        "help": "Redis: replicas that must have a write (WAIT) before it counts as done; 0: the master is enough",
+        "help": "Redis: replicas that must acknowledge each write (WAIT); 0: the primary alone",
     },
     "sentinels": {
         "default": "",
-        "help": "Redis: addresses of the Sentinels, such as 10.0.0.1:26379,10.0.0.2:26379, which know the master; "
-        "without them the nodes are asked",
+        "help": "Redis: Sentinel addresses for finding the primary, such as 10.0.0.1:26379,10.0.0.2:26379; by "
+        "default the nodes are queried",
     },
     "isolation": {
         "choices": ["", "read uncommitted", "read committed", "repeatable read", "serializable"],
         "default": "",
-        "help": "SQL: isolation level of the transactions; without it the server's own default",
+        "help": "SQL: transaction isolation level (default: the server's)",
     },
     "sync_reads": {
         "action": "store_true",
@@ -263,18 +264,18 @@ OPTIONS: Final[dict[str, dict[str, Any]]] = {
     "updates": {
         "choices": ["", "read-write", "locked"],
         "default": "",
-        "help": "MariaDB, MySQL: how values are appended to: read-write (read, and written back, as applications do), "
-        "locked (the same with the row locked), or without it in one statement",
+        "help": "MariaDB, MySQL: how to append to a value: read-write (read, then write back) or locked (the "
+        "same with a row lock); by default in one statement",
     },
     "quorum_queues": {
         "action": "store_true",
         "default": False,
-        "help": "RabbitMQ: make quorum queues (x-queue-type), and no classic ones",
+        "help": "RabbitMQ: declare quorum queues (x-queue-type) instead of classic ones",
     },
     "stale_reads": {
         "type": whole(0, 100),
         "default": 0,
-        "help": "percentage of reads that may be stale: answered by one node alone, never judged for linearizability",
+        "help": "percentage of reads that may be stale: answered by a single node and not checked for linearizability",
     },
 }
 

@@ -2,7 +2,7 @@
 
     F0 0D | version 01 | u32 BE payload length | JSON, UTF-8
 
-A packet: `{"opcode":"toggle","device_id":...,"msg_id":...,"state":true}`. The original device answers the raw
+A packet: `{"opcode":"toggle","device_id":...,"msg_id":...,"state":true}`. A basic device answers the raw
 bytes `ACK`, unframed, which names no packet: it can only be matched by order. The framed acknowledgement
 `{"opcode":"ack","msg_id":...}`, in the same framing, names its packet, and is what pipelined load uses.
 
@@ -225,9 +225,9 @@ def match_acks(data: bytes, start: int, msg_ids: Iterable[str]) -> tuple[int, in
 
 
 class RawAckDecoder:
-    """What a client of the original device runs: unframed acknowledgements, one RAW_ACK for each.
+    """What a client of a basic device runs: unframed acknowledgements, one RAW_ACK for each.
 
-    `accept_any`: any non-empty reply counts as one acknowledgement, as in the original client; such replies
+    `accept_any`: any non-empty reply counts as one acknowledgement; such replies
     cannot be pipelined. Otherwise the first byte that does not belong to RAW_ACK is the error.
     """
 

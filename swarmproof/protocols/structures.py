@@ -166,7 +166,7 @@ class MessageDecoder(Generic[M]):
 def _mistake_in(number: Any, operation: Any, arguments: Any) -> str:
     """What is wrong with a request, or ""."""
     if not _is_number(number):
-        return "its number is no whole number of 64 bits"
+        return "its number is not a 64-bit integer"
     wanted = OPERATIONS.get(operation) if type(operation) is str else None
     if wanted is None:
         return f"there is no such operation; there are {', '.join(OPERATIONS)}"
@@ -174,7 +174,7 @@ def _mistake_in(number: Any, operation: Any, arguments: Any) -> str:
         return f"{operation} takes {len(wanted)} arguments, not {len(arguments)}"
     for place, (is_right, argument) in enumerate(zip(wanted, arguments, strict=True), start=1):
         if not is_right(argument):
-            return f"argument {place} of {operation} is none that it takes"
+            return f"argument {place} of {operation} is invalid"
     return ""
 
 

@@ -19,10 +19,10 @@ from typing import Any, Final, NamedTuple
 from swarmproof.protocols.errors import LocalProtocolError, RemoteProtocolError
 from swarmproof.protocols.json_text import BadJson, dump_json, load_json
 
-# The original's limits: one WebSocket message, and one call within it.
+# Size limits: one WebSocket message, and one call within it.
 MAX_FRAME_BYTES: Final = 32 * 1024 * 1024
 MAX_CALL_BYTES: Final = 10 * 1024 * 1024
-# An id comes back in every message of its call; the original's are UUIDs.
+# An id comes back in every message of its call; usually it is a UUID.
 MAX_REQUEST_ID_CHARS: Final = 128
 MAX_TOOL_NAME_CHARS: Final = 128
 HELLO_TIMEOUT_S: Final = 15.0

@@ -63,7 +63,7 @@ def test_a_fault_takes_toxics_options_and_moments(text: str, spec: FaultSpec) ->
         ("slow-fsync leader delay=0 @1s", "it must be above 0"),
         ("rpc-errors websocket_rpc share=abc @1s", "share = 'abc' of rpc-errors .* is not a share .*share=30%"),
         ("rpc-errors websocket_rpc share=130% @1s", "is not a share"),
-        ("mode f00d mode=NOSUCH @1s", "mode = 'NOSUCH' of mode f00d: 'NOSUCH' is no step; write MODE.* TIMEOUT"),
+        ("mode f00d mode=NOSUCH @1s", "mode = 'NOSUCH' of mode f00d: 'NOSUCH' .* MODE.* TIMEOUT"),
         ("mode f00d mode=TIMEOUT:3 @1s", "TIMEOUT takes no seconds"),
         ("log-truncate follower bytes=0 @1s", "'0' is not a number of bytes from 1"),
     ],

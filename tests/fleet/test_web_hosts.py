@@ -32,7 +32,7 @@ def test_names_and_addresses_of_this_machine_are_taken(host: str) -> None:
 
 @pytest.mark.parametrize("host", ["evil.example:8089", "localhost.evil.example", "127.0.0.1.evil.example", "", "[::1"])
 def test_a_name_that_somebody_else_may_have_led_here_is_refused(host: str) -> None:
-    assert "no name of this machine" in asked(host)
+    assert "--web-allowed-hosts" in asked(host)
     assert asked(host, method="GET") == "", "reading is for everybody whom the login lets in"
     assert asked(host, from_page=False) == "", "a program cannot be misled so"
 
@@ -77,7 +77,7 @@ def test_every_route_that_changes_something_asks_for_the_name(port: int, path: s
         r"opened as 'evil\.example', .* allow the name with --web-allowed-hosts", json.loads(text)["error"]
     )
     for host in (f"localhost:{port}", "load.example"):
-        assert "no name of this machine" not in post(port, "/swarmproof/act", host)[1]
+        assert "--web-allowed-hosts" not in post(port, "/swarmproof/act", host)[1]
 
 
 def test_a_page_under_a_wrong_name_has_started_nothing(port: int, tmp_path: Path) -> None:

@@ -195,7 +195,7 @@ def test_modes_can_change_while_it_runs_as_text_and_as_json(device: ServerProces
     ("body", "sentence"),
     [
         (b"EXPLODE", "one of SUCCESS, DELAY, DISCONNECT, TIMEOUT, REJECT"),
-        (b"", "is no step"),
+        (b"", "MODE[:SECONDS]"),
         (b"SUCCESS:3", "SUCCESS takes no seconds"),
         (b"DELAY:9999999", "seconds from 0 to 3600"),
         (b"SUCCESS*0", "repeated 1 to"),
@@ -370,7 +370,7 @@ def test_modes_switched_under_load_never_end_the_device(device: ServerProcess) -
 
 
 def test_command_line_refuses_a_wrong_script_with_a_sentence() -> None:
-    with pytest.raises(AssertionError, match="is no step; write MODE"):
+    with pytest.raises(AssertionError, match="write MODE"):
         ServerProcess("f00d", "--script", "SUCCESS,NONSENSE")
     with pytest.raises(AssertionError, match="a sequence is a --script"):
         ServerProcess("f00d", "--mode", "SUCCESS,TIMEOUT")

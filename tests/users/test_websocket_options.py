@@ -107,7 +107,7 @@ def test_a_server_without_compression_is_spoken_to_without(caplog: pytest.LogCap
         user.client.close()
         assert user.client.text()
         assert not told.bad
-    assert caplog.text.count("does not speak permessage-deflate") == 1
+    assert caplog.text.count("does not support permessage-deflate") == 1
 
 
 @pytest.mark.parametrize(

@@ -1,11 +1,11 @@
 """Users that act as the controller of F00D devices: toggle, wait for the acknowledgement, try again.
 
-As in the original, an attempt has a connection and a message id of its own by default, connecting may take 1.0 s
+An attempt has a connection and a message id of its own by default, connecting may take 1.0 s
 (`--f00d-connect-timeout`), the acknowledgement 1.5 s (`--f00d-timeout`), and between attempts it waits 0.25 s * 2^(n-1)
 (`--f00d-retry-delay`) and up to 0.1 s more (`--f00d-retry-jitter`). An attempt is repeated when nothing came back; an
 acknowledgement that is *wrong* is a failure at once, never hidden by a retry.
 
-`--ack raw` demands exactly the bytes `ACK`; `--ack any` takes any reply, as the original. `--ack framed` demands the
+`--ack raw` demands exactly the bytes `ACK`; `--ack any` takes any reply. `--ack framed` demands the
 acknowledgement of this very packet, and with `--f00d-connections reuse` lets `--depth` packets share a connection.
 """
 
@@ -135,7 +135,7 @@ class F00DClient(Client):
         self._framed = self._ack == "framed"
         self._reuses = _reuses_connections(parsed)
         if self._ack == "any" and self._reuses:
-            raise OptionMistake("--ack any takes whatever comes for the acknowledgement: leave out --f00d-connections")
+            raise OptionMistake("--ack any accepts any reply as the acknowledgement: leave out --f00d-connections")
         self.connect_timeout_s: float = options.value(parsed, "f00d_connect_timeout")
         self.retry_delay_s: float = options.value(parsed, "f00d_retry_delay")
         self.retry_jitter_s: float = options.value(parsed, "f00d_retry_jitter")
@@ -256,7 +256,7 @@ class F00DUser(ProtocolUser):
 
     abstract = True
     client_class: ClassVar[type[Client]] = F00DClient
-    instead_of_engine = "it needs connections that stay; add --f00d-connections reuse, or leave out --engine"
+    instead_of_engine = "it needs persistent connections; add --f00d-connections reuse, or leave out --engine"
     host = "tcp://127.0.0.1:9000"
     client: F00DClient
 

@@ -56,6 +56,6 @@ def _ask_proxy(authority: str, sock: Any) -> None:
     try:
         status = head_of(said[: said.index(_END) + len(_END)]).status
     except RemoteProtocolError:
-        raise ConnectFailed("the proxy's answer to CONNECT is no HTTP") from None
+        raise ConnectFailed("the proxy's answer to CONNECT is not HTTP") from None
     if not 200 <= status < 300:
         raise ConnectFailed(f"the proxy refuses to connect to the server: status {status}")

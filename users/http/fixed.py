@@ -66,7 +66,7 @@ class Shot:
             fixed.method, fixed.url, fixed.headers, fixed.body.defaults, fixed.authorization
         )
         if self.template.address != encoder.base.place.address:
-            raise LocalProtocolError(f"engine mode loads one server: {fixed.url} is at another one than the host")
+            raise LocalProtocolError(f"engine mode loads one server: {fixed.url} is on a different host")
         self.body = fixed.body
         self.expect = fixed.expect
         self.form = encoder.form(self.template)

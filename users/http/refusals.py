@@ -9,7 +9,7 @@ ARGUMENTS: Final = {
     "cert": "give a context with the certificate: ssl_context_factory of the user class",
     "proxies": "set proxy_host and proxy_port of the user class",
     "cookies": "put them into self.client.cookiejar, or send a Cookie header",
-    "hooks": "look at the response when it is there",
+    "hooks": "inspect the response after the call returns",
 }
 #: Attributes of requests' session.
 ATTRIBUTES: Final = {
@@ -19,7 +19,7 @@ ATTRIBUTES: Final = {
     "cookies": "use self.client.cookiejar",
     "params": "use params= with each request",
     "hooks": "use Locust's request event",
-    "trust_env": "the environment has no say here: set proxy_host and proxy_port of the user class",
+    "trust_env": "environment variables are not used: set proxy_host and proxy_port of the user class",
     "client": "timeouts, redirects, proxies and headers are attributes of the user class",
 }
 

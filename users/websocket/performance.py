@@ -29,7 +29,8 @@ _TEXTS: Final = 64
 options.OPTIONS["alone"] = {
     "action": "store_true",
     "default": False,
-    "help": "nobody but this process sends to the performance server, which has one worker: it may not count more",
+    "help": "assume that this process is the only client of a single-worker performance server, and fail if "
+    "the server counts extra messages",
 }
 options.offer("payload_bytes", "depth", "message", "timeout", "connect_deadline", "engine", "alone")
 

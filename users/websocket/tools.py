@@ -51,7 +51,7 @@ OUT_OF_TURN: Final = "message out of turn"
 
 options.OPTIONS["token_file"] = {
     "default": "",
-    "help": f"file with the token of hello (default: the variable {TOKEN_VARIABLE})",
+    "help": f"file with the token to send in hello (default: the variable {TOKEN_VARIABLE})",
 }
 options.offer("payload_bytes", "depth", "timeout", "connect_deadline", "token_file", "engine")
 

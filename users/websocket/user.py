@@ -34,12 +34,12 @@ options.OPTIONS["headers"] = {
 options.OPTIONS["subprotocols"] = {
     "type": subprotocols_text,
     "default": "",
-    "help": "WebSocket subprotocols to offer, most wanted first, separated by commas",
+    "help": "WebSocket subprotocols to offer, in order of preference, separated by commas",
 }
 options.OPTIONS["compression"] = {
     "action": "store_true",
     "default": False,
-    "help": "offer permessage-deflate; then --engine reads and writes each message singly",
+    "help": "offer permessage-deflate; --engine then handles messages one at a time",
 }
 options.OPTIONS["max_message_bytes"] = {
     "type": options.whole(0, MAX_MESSAGE_LIMIT_BYTES),
@@ -49,8 +49,8 @@ options.OPTIONS["max_message_bytes"] = {
 options.OPTIONS["keepalive"] = {
     "type": interval_text,
     "default": "",
-    "help": "ping each connection so often, such as 10s, and measure the pongs as 'websocket ping'; without it "
-    "connections are not pinged",
+    "help": "interval between pings on each connection, such as 10s; round trips are recorded as 'websocket "
+    "ping' (default: no pings)",
 }
 options.offer("tls_ca", "headers", "subprotocols", "compression", "max_message_bytes", "keepalive")
 options.carry_payloads_of(MAX_PAYLOAD_BYTES)
@@ -109,7 +109,7 @@ class WebSocketSession(Session):
     def _on_opened(self) -> None:
         if self._wants_compression and not self._ws.compressed and self._address not in _uncompressed:
             _uncompressed.add(self._address)
-            logger.warning("%s does not speak permessage-deflate: messages go uncompressed", self._address)
+            logger.warning("%s does not support permessage-deflate: messages are sent uncompressed", self._address)
 
     def _take_pong(self, pong: Pong) -> bool:
         """Whether this answers one of `ping`."""

@@ -80,7 +80,7 @@ class Strays:
         elif session.answers_in_order and has_pending:
             return True
         else:
-            why = "no request was under way" if request_id is None else "no request of this process has this id"
+            why = "no request was in flight" if request_id is None else "no request of this process has this id"
             self.report(session.unasked_kind, why, request_id, reply)
         return False
 

@@ -40,7 +40,7 @@ def open_text(path: Path, encoding: str) -> TextIO:
         try:
             codecs.lookup(encoding)
         except LookupError:
-            raise FeedError(f"{path}: there is no encoding {encoding!r}; cp1252 and utf-8 are two") from None
+            raise FeedError(f"{path}: there is no encoding {encoding!r}; examples are cp1252 and utf-8") from None
     try:
         if path.is_fifo() or path.is_char_device() or path.is_block_device():
             raise FeedError(f"{path} is a pipe or a device: save the rows to a file first")
@@ -77,7 +77,7 @@ def _marked(path: Path, head: bytes) -> str:
         return "utf-16-le"
     if not any(head[0:4:2]):
         return "utf-16-be"
-    raise FeedError(f"{path} has zero bytes in it: it is no text")
+    raise FeedError(f"{path} contains zero bytes: it is not a text file")
 
 
 def undecodable(path: Path, error: UnicodeError) -> FeedError:

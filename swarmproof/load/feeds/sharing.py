@@ -84,7 +84,9 @@ class Supply:
     def _tell_end(self) -> None:
         if not self.is_used_up:
             self.is_used_up = True
-            logger.warning("%s is used up: users who ask for another row than its %d end", self._name, len(self._rows))
+            logger.warning(
+                "%s is used up after %d rows: users that ask for another row are stopped", self._name, len(self._rows)
+            )
 
 
 class Asker:

@@ -99,7 +99,7 @@ def read_table(file: TextIO, name: str, delimiter: str, columns: Sequence[str]) 
             )
         if header and is_first and len(names) == 1 and row.line > header.line + 1:
             raise FeedError(
-                f"{name}: line {header.line}, above an empty one, may be a title or the header: delete one of both"
+                f"{name}: line {header.line}, above an empty one, may be a title or the header: delete one of the two"
             )
         if len(cells) < len(names):
             cells += [""] * (len(names) - len(cells))
@@ -137,7 +137,7 @@ def _rows(file: TextIO, layout: Layout, name: str, skipped: int) -> Iterator[Row
                 "close its quotation mark"
             ) from None
         raise FeedError(
-            f"{name}, line {line + skipped}: a quotation mark is not closed, or stands within a cell ({error}): write "
+            f"{name}, line {line + skipped}: a quotation mark is not closed, or appears inside a cell ({error}): write "
             'the cell as "...", with each quotation mark in it doubled'
         ) from None
 
@@ -149,7 +149,7 @@ def _check_names(names: list[str], where: str) -> None:
     for column in names:
         if _MAIL_ADDRESS.fullmatch(column):
             raise FeedError(
-                f"{where}: {column[:40]!r} is a value and no name of a column: put a line with names above it, or give "
+                f"{where}: {column[:40]!r} is a value, not a column name: put a line with names above it, or give "
                 'columns=["user", ...]'
             )
         if column and column in seen:

@@ -15,7 +15,8 @@ RESET_S: Final = 60.0
 options.OPTIONS["breaker"] = {
     "action": "store_true",
     "default": False,
-    "help": "refuse calls after 5 failures in a row, try again after --breaker-reset seconds",
+    "help": "enable the circuit breaker: refuse calls after 5 consecutive failures, retry after "
+    "--breaker-reset seconds",
 }
 options.OPTIONS["breaker_reset"] = {
     "type": options.OPTIONS["timeout"]["type"],

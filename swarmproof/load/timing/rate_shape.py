@@ -95,7 +95,7 @@ class RateShape(LoadTestShape):
         rate, arrivals = own_name(options, "rate"), own_name(options, "arrivals")
         given = getattr(options, rate, "")
         if given:
-            logger.warning("the shape %s says the rate; --rate %s is not used", type(self).__name__, given)
+            logger.warning("the shape %s sets the rate; --rate %s is not used", type(self).__name__, given)
         self._before = {rate: given, arrivals: getattr(options, arrivals, CONSTANT)}
         self._length_ns = length_ns(stages)
         ends = self._length_ns is not None and stages[-1].last_per_s > 0

@@ -170,8 +170,8 @@ class Worker:
         late_ns = monotonic_ns() - (origin_ns + from_ns)
         if from_ns and late_ns > 0 and not data.get("is_end"):
             logger.warning(
-                "arrivals were shared anew %.1f s ago and this worker hears it now: some of that time were issued "
-                "twice or not at all",
+                "arrivals were redistributed %.1f s before this worker was notified: some in that period were "
+                "issued twice or not at all",
                 late_ns / 1e9,
             )
         load.start(origin_ns)

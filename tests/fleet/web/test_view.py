@@ -147,7 +147,7 @@ def test_the_plans_claim_and_a_loss_in_the_stores_words_are_told(run: RunDirecto
     run.write_json("run.json", {"claims": "no lost writes"})
     live = Live(extension_of(run, "running", start_ns=start, store=recorded(start, 1)))
     told = {name: because for name, _, because in standing(live).checks}
-    assert told["linearizability"].endswith("by what the plan claims: no lost writes")
+    assert told["linearizability"].endswith("no lost writes")
     check = {
         "name": "durability",
         "verdict": "invalid",

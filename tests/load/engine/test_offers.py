@@ -15,7 +15,7 @@ DEADLINE_S = 60
     [
         ("websocket_tools", "ws://127.0.0.1:9", "WebSocketTools: leave it out"),
         ("raft_kv", "kv://127.0.0.1:9", "RaftKv: leave it out"),
-        ("f00d", "tcp://127.0.0.1:9", "Device: it needs connections that stay; add --f00d-connections reuse"),
+        ("f00d", "tcp://127.0.0.1:9", "Device: it needs persistent connections; add --f00d-connections reuse"),
     ],
 )
 def test_engine_is_refused_where_no_user_has_one(scenario: str, host: str, why: str) -> None:

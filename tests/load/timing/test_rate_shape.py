@@ -43,7 +43,7 @@ def test_a_shape_offers_the_area_under_its_stages_and_ends_the_run(
 
 def test_the_run_time_ends_a_shape_that_would_go_on(tmp_path: Path, envelope: str) -> None:
     result = run_locust(str(SCENARIO), tmp_path, "--host", envelope, "--rate", "7", seconds=3)
-    assert "the shape Rush says the rate; --rate 7 is not used" in result.log
+    assert "--rate 7 is not used" in result.log
     load = load_of(result.run)
     assert load["end_ns"] - load["start_ns"] < 30_000_000_000
     assert load["issued"] < WHOLE
