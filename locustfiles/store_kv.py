@@ -15,7 +15,7 @@ from swarmproof.load.client import BaseClient
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.host import Host, parse_host
 from swarmproof.stores.address import Login
-from swarmproof.stores.schemes import STORE_SCHEMES, resolve_scheme, store_class
+from swarmproof.stores.schemes import load_schemes, resolve_scheme, store_class
 from swarmproof.stores.store import FURTHER_METHODS, Store
 from swarmproof.stores.url_check import check_url
 from swarmproof.users.kv.mix import OPERATIONS
@@ -35,7 +35,7 @@ class StoreKv(StoreBaseUser):
     @classmethod
     def address(cls, environment: Any) -> tuple[Host, Login]:
         scheme, separator, _ = (environment.host or "").partition("://")
-        known = (*STORE_SCHEMES, *RaftKvUser.schemes)
+        known = (*load_schemes(), *RaftKvUser.schemes)
         if separator and resolve_scheme(scheme)[0] not in known:
             raise LocalProtocolError(
                 f"there is no built-in store {scheme}://, but {', '.join(f'{one}://' for one in known)}; for another, "
@@ -64,7 +64,9 @@ class StoreKv(StoreBaseUser):
         known = () if target.scheme in RaftKvUser.schemes else store_class(target.scheme).load_options
         for name in _OPTIONS:
             if name not in known and options.value(environment.parsed_options, name):
-                raise LocalProtocolError(f"--{name.replace('_', '-')} says nothing to {target.scheme}://; leave it out")
+                raise LocalProtocolError(
+                    f"--{name.replace('_', '-')} does not apply to {target.scheme}://; leave it out"
+                )
         return target
 
     def _make_client(self, target: Host) -> BaseClient:

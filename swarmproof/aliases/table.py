@@ -116,6 +116,9 @@ NAMES: Final[dict[str, Renamed]] = {
     "plan.schema": {**_TABLES, "ClusterTable": "targets.tables"},
     "outages.affected": {"PROTOCOLS": "aliases.protocols"},
     "targets.base": {**_in("running.services", "start_all stop_all"), "Surroundings": ":Context"},
+    "targets.leader_watch": {"RaftWatch": ":ClusterWatch"},
+    "stores.schemes": {"STORE_SCHEMES": "aliases.systems"},
+    "targets.clocks": {"IN_GO": "aliases.systems"},
     "systems.etcd.target": {"VERSION_WITHIN_S": "runtime.versions:ANSWER_WITHIN_S"},
     "network.links": {"LinkBoard": ":LinkControl"},
     "users.envelope.engine": _engine("Envelope"),
@@ -153,6 +156,7 @@ ATTRIBUTES: Final[dict[str, dict[str, Renamed]]] = {
     },
     "load.engine.stream": {"StreamConnection": {"_express": "_fast_path", "settle_down": "move_to_pending"}},
     "targets.base": {"Context": _BOARD},
+    "targets.kv_client": {"NodeStatus": dict.fromkeys(("commit_index", "applied_index"), "position")},
     "users.websocket.rpc_engine": {"WebSocketRpcFastPath": {"learned": "_learn"}},
 }
 
@@ -167,6 +171,7 @@ METHODS: Final[dict[str, dict[str, Renamed]]] = {
 OVERRIDABLE: Final[dict[str, dict[str, Renamed]]] = {
     "faults.fault": {"Fault": {"begin": "inject", "strike": "inject_one", "heals_from_strike": "heals_from_injection"}},
     "load.connections.session": {"Session": {"judge": "error_source"}},
+    "targets.store_connection": {"StoreConnection": {"status": "node_status"}},
     "load.user": {"ProtocolUser": {"exchange_class": "engine_connection_class"}},
 }
 

@@ -36,10 +36,13 @@ class Probe:
     ) -> int | None:
         """Write until acknowledged; the time (monotonic ns) of the acknowledgement, None when there was none.
 
-        `avoid` names the nodes under a fault: a leader that stands still accepts connections and never answers.
+        `avoid` names the nodes under a fault: a leader that is paused accepts connections and never answers.
         """
+        turns = itertools.cycle(member.node_id for member in self._cluster.members)
 
         def choose() -> int | None:
+            if not self._cluster.has_leader:
+                return node if (node := next(turns)) not in avoid() else None
             leader = self._cluster.leader()
             return leader.node if leader is not None and leader.node not in avoid() else None
 

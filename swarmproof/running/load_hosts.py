@@ -7,44 +7,24 @@ that is none of the plan's.
 
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import Final
 
-from swarmproof.faults.fault import CLUSTER_KINDS
 from swarmproof.runtime.errors import TargetError
+from swarmproof.stores.systems import SYSTEMS
 from swarmproof.targets.base import Target
 
-_STORES: Final = ("raft", "etcd", "pysyncobj")
-# Those that are spoken to by client libraries of their own.
-_STORES_WITH_LIBRARIES: Final = tuple(kind for kind in CLUSTER_KINDS if kind not in _STORES)
-_ECHO_SERVERS: Final = ("websocket_echo", "websocket_load")
 
-# Scenario -> the kinds of target that its --host means.
-HOST_OF_SCENARIO: Final[Mapping[str, tuple[str, ...]]] = {
-    "envelope": ("envelope",),
-    "f00d": ("f00d",),
-    "websocket_echo": _ECHO_SERVERS,
-    "websocket_rpc": ("websocket_rpc",),
-    "websocket_tools": ("websocket_tools",),
-    "websocket_performance": ("websocket_performance",),
-    "websocket_security": ("websocket_security",),
-    "raft_kv": _STORES,
-    "store_kv": (*_STORES_WITH_LIBRARIES, *_STORES, "structures"),
-}
-# Scenario -> its options for hosts, and the kinds of target that each of them means.
-MULTI_TARGET: Final[Mapping[str, Mapping[str, tuple[str, ...]]]] = {
-    "mixed": {
-        "envelope-host": ("envelope",),
-        "f00d-host": ("f00d",),
-        "echo-host": _ECHO_SERVERS,
-        "rpc-host": ("websocket_rpc",),
-        "kv-host": _STORES,
-    },
-    "hostile": {
-        "envelope-host": ("envelope",),
-        "f00d-host": ("f00d",),
-        "echo-host": _ECHO_SERVERS,
-    },
-}
+def _kinds_by_scenario() -> tuple[dict[str, tuple[str, ...]], dict[str, dict[str, tuple[str, ...]]]]:
+    single: dict[str, tuple[str, ...]] = {}
+    several: dict[str, dict[str, tuple[str, ...]]] = {}
+    for kind, system in sorted(SYSTEMS.usable().items(), key=lambda item: item[1].rank):
+        for scenario, _, option in (entry.partition(":") for entry in system.scenarios):
+            table, key = (several.setdefault(scenario, {}), option) if option else (single, scenario)
+            table[key] = (*table.get(key, ()), kind)
+    return single, several
+
+
+# Scenario -> the kinds of target that its --host means; and scenario -> the same for each of its host options.
+HOST_OF_SCENARIO, MULTI_TARGET = _kinds_by_scenario()
 
 
 def hosts_for(

@@ -16,7 +16,7 @@ from urllib.parse import quote, unquote
 
 from swarmproof.protocols.host import BadHost, Host, parse_addresses
 from swarmproof.redaction import redact_data
-from swarmproof.stores.schemes import default_port, resolve_scheme
+from swarmproof.stores.schemes import default_port, resolve_scheme, scheme_of
 from swarmproof.stores.store import Node
 from swarmproof.stores.tls import Tls, split_tls
 
@@ -31,7 +31,6 @@ _LOGIN: Final = re.compile(r"(?<=://).*@")
 #: Between the secrets of one URL, when they are passed as one value.
 SECRET_SEPARATOR: Final = "\x1f"
 _SECRET_PARAMETER: Final = re.compile(r"password|passwd|pwd|secret|token", re.IGNORECASE)
-_SSL_MODES: Final = ("disable", "allow", "prefer", "require", "verify-ca", "verify-full")
 _ADDRESS: Final = r"(?:\[[^\]]*\]|[\w.-]+)(?::\d+)?"
 _ADDRESSES_THEN_QUERY: Final = re.compile(rf"(?:^|@){_ADDRESS}(?:,{_ADDRESS})*(?=\?[\w.-]+=)")
 
@@ -90,8 +89,9 @@ def parse_store_host(text: str, hidden_password: str = "", tls_ca: str = "") -> 
     addresses = parse_addresses(parts.nodes, shown, example, default_port(parts.scheme))
     try:
         parameters = _parameters(parts.query)
-        if scheme.startswith("postgres") and parameters.get("ssl") in _SSL_MODES:  # asyncpg's name for sslmode
-            parameters["sslmode"] = _given_once("", parameters, "sslmode", "ssl")
+        for (alias, value), name in scheme_of(scheme).parameter_aliases.items():
+            if parameters.get(alias) == value:
+                parameters[name] = _given_once("", parameters, name, alias)
         tls, parameters = split_tls(parameters, by_scheme=by_scheme, ca=tls_ca)
         user, _, password = parts.login[:-1].partition(":")
         user = _given_once(unquote(user), parameters, "user", "username")
@@ -144,7 +144,7 @@ def _replace_secrets(text: str, replace: Callable[[str], str]) -> str:
     user, colon, password = parts.login[:-1].partition(":")
     if password:
         parts = parts._replace(login=f"{user}:{replace(password)}@")
-    elif user and resolve_scheme(parts.scheme)[0] == "nats":
+    elif user and scheme_of(parts.scheme).token_login:
         parts = parts._replace(login=f"{replace(user)}{colon}@")
     fields = [
         f"{name}{equals}{replace(value) if value and _SECRET_PARAMETER.search(unquote(name)) else value}"

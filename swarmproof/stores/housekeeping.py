@@ -24,7 +24,7 @@ from swarmproof.stores.address import HIDDEN, parse_store_host
 from swarmproof.stores.answering import words_of
 from swarmproof.stores.asyncio_store import LoneAsyncioStore, is_asyncio
 from swarmproof.stores.run_notes import RunNote, is_mark
-from swarmproof.stores.schemes import STORE_SCHEMES, store_class
+from swarmproof.stores.schemes import known_schemes, store_class
 from swarmproof.stores.store import Node, Preflight, Standing, Store
 from swarmproof.stores.url_check import check_url
 
@@ -303,6 +303,6 @@ def redact_password(text: str, password: str) -> str:
 def _class_for(scheme: str) -> type[Store]:
     if scheme == "kv":
         return PlainSocket
-    if scheme not in (*STORE_SCHEMES, "etcd"):
+    if scheme not in known_schemes():
         raise BadHost(f"there is no built-in store {scheme}://")
     return store_class(scheme)

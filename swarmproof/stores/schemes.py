@@ -1,93 +1,62 @@
-"""The stores that are built in: which class speaks to the nodes behind redis://, and at which port they are."""
+"""URL schemes, as the registered systems define them: the Store class for each, and its default port."""
 
+import functools
 import re
+from collections.abc import Mapping
 from importlib import import_module
-from typing import Final, NamedTuple
 
+from swarmproof.aliases import keep_released_names
 from swarmproof.protocols.host import BadHost
+from swarmproof.registry import PluginError
 from swarmproof.stores.store import Store
+from swarmproof.stores.systems import SYSTEMS, Scheme, load_class
 
 
-class _Home(NamedTuple):
-    """Where a store's class is (imported when it is needed), its usual port, and its client library as pip calls it.
-
-    `imported`: what that is called in Python, where it is not the same.
-    """
-
-    module: str
-    name: str
-    port: int
-    library: str
-    imported: str = ""
+@functools.cache
+def known_schemes() -> Mapping[str, Scheme]:
+    return {scheme.name: scheme for system in SYSTEMS.usable().values() for scheme in system.schemes}
 
 
-_HOMES: Final = {
-    "postgres": _Home("swarmproof.systems.postgres.store", "PostgresStore", 5432, "psycopg[binary]"),
-    "postgresql": _Home("swarmproof.systems.postgres.store", "PostgresStore", 5432, "psycopg[binary]"),
-    "redis": _Home("swarmproof.systems.redis.store", "RedisStore", 6379, "redis"),
-    "zookeeper": _Home("swarmproof.systems.zookeeper.store", "ZooKeeperStore", 2181, "kazoo"),
-    "redis-cluster": _Home("swarmproof.systems.redis.cluster_store", "RedisClusterStore", 6379, "redis"),
-    "redis-sentinel": _Home("swarmproof.systems.redis.sentinel_store", "RedisSentinelStore", 26379, "redis"),
-    "etcd": _Home("swarmproof.systems.etcd.store", "EtcdStore", 2379, "orjson"),
-    "nats": _Home("swarmproof.systems.nats.store", "NatsStore", 4222, "nats-py", "nats"),
-    "structures": _Home("swarmproof.systems.reference.structures", "StructuresStore", 9600, "msgpack"),
-    "mysql": _Home("swarmproof.systems.mysql.store", "MySqlStore", 3306, "pymysql"),
-    "amqp": _Home("swarmproof.systems.rabbitmq.store", "RabbitMqStore", 5672, "amqp"),
-}
-#: Those whose load goes through their class. That of etcd is for preflight and cleanup only.
-STORE_SCHEMES: Final = tuple(scheme for scheme in _HOMES if scheme != "etcd")
-_ALIASES: Final = {
-    "mariadb": "mysql",
-    "valkey": "redis",
-    "redis+cluster": "redis-cluster",
-    "redis+sentinel": "redis-sentinel",
-    "pyamqp": "amqp",
-    "zk": "zookeeper",
-}
-_WITH_TLS: Final = {
-    "rediss": "redis",
-    "valkeys": "redis",
-    "rediss-cluster": "redis-cluster",
-    "rediss+cluster": "redis-cluster",
-    "rediss-sentinel": "redis-sentinel",
-    "rediss+sentinel": "redis-sentinel",
-    "amqps": "amqp",
-    "tls": "nats",
-    "nats+tls": "nats",
-    "zookeeper+tls": "zookeeper",
-    "etcds": "etcd",
-}
-# SQLAlchemy's dialect+driver. Other suffixes, such as +srv, change what the URL means.
-_WITH_DRIVER: Final = re.compile(
-    r"(postgres|postgresql|mysql|mariadb)\+"
-    r"(psycopg\w*|asyncpg|pg8000|pymysql|mysqldb|mysqlconnector|mariadbconnector|aiomysql|asyncmy|cymysql)"
-)
-_PORTS: Final = {"amqps": 5671, "zookeeper+tls": 2281}
+def load_schemes() -> tuple[str, ...]:
+    """Those whose load goes through their Store class."""
+    return tuple(name for name, scheme in known_schemes().items() if scheme.carries_load)
 
 
 def resolve_scheme(written: str) -> tuple[str, bool]:
     """The store's own scheme for one that applications use, and whether it asks for TLS. Others stay as they are."""
-    scheme = written.strip().lower().removeprefix("jdbc:")
-    if found := _WITH_DRIVER.fullmatch(scheme):
-        scheme = found[1]
-    return _WITH_TLS.get(scheme) or _ALIASES.get(scheme, scheme), scheme in _WITH_TLS
+    name = written.strip().lower().removeprefix("jdbc:")
+    if name and name not in known_schemes():
+        for scheme in known_schemes().values():
+            if (tls := re.fullmatch(scheme.tls_aliases, name)) or re.fullmatch(scheme.aliases, name):
+                return scheme.name, tls is not None
+    return name, False
+
+
+def scheme_of(written: str) -> Scheme:
+    """Its definition; the defaults for one that no system has."""
+    name = resolve_scheme(written)[0]
+    return known_schemes().get(name) or Scheme(name, "")
 
 
 def store_class(scheme: str) -> type[Store]:
-    """The class for a scheme of STORE_SCHEMES. Raises BadHost when its client library is not installed."""
-    home = _HOMES[scheme]
-    library = home.imported or home.library.partition("[")[0]
+    """The class for a known scheme. Raises BadHost when it or its client library cannot be imported."""
+    known = known_schemes()[scheme]
     try:
-        import_module(library)  # here, before the load: it takes a third of a second
+        if known.library:
+            import_module(known.library)  # here, before the load: it takes a third of a second
+        found: type[Store] = load_class(known.store, Store)
     except ModuleNotFoundError:
-        raise BadHost(
-            f"{scheme}:// needs a client library that is not installed: pip install '{home.library}'"
-        ) from None
-    found: type[Store] = getattr(import_module(home.module), home.name)
+        package = known.package or known.library
+        raise BadHost(f"{scheme}:// needs a client library that is not installed: pip install '{package}'") from None
+    except PluginError as error:
+        raise BadHost(f"{scheme}://: {error}") from error
     return found
 
 
 def default_port(scheme: str) -> int | None:
-    """The port of a node that is named without one; None for stores that are not built in."""
-    home = _HOMES.get(resolve_scheme(scheme)[0])
-    return _PORTS.get(scheme.lower(), home.port if home is not None else None)
+    """The port of a node that is named without one; None if the scheme has none."""
+    known = scheme_of(scheme)
+    return (resolve_scheme(scheme)[1] and known.tls_port) or known.port
+
+
+keep_released_names(__name__)

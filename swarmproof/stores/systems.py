@@ -68,6 +68,8 @@ class System:
     table: str = "swarmproof.targets.tables:StoreTable"
     capabilities: Set[str] = frozenset({DATA, CLOCK})
     schemes: tuple[Scheme, ...] = ()
+    #: Of a cluster: `url` and further references, as formats of {host}, {port}, {nodes} and {address}.
+    references: Mapping[str, str] = field(default_factory=dict)
     #: A folder of plans, which can then be run by name.
     plans: Path | None = None
     #: The built-in scenarios that can load it; "scenario:option" where one has several hosts.

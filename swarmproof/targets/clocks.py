@@ -14,11 +14,13 @@ import tempfile
 import time
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
+from swarmproof.aliases import keep_released_names
 from swarmproof.runtime.compiled import compiled
 from swarmproof.runtime.errors import TargetError, TargetNotStarted
 from swarmproof.runtime.guard import Guard
+from swarmproof.stores.systems import CLOCK, SYSTEMS
 
 if TYPE_CHECKING:
     from swarmproof.targets.base import Member
@@ -26,8 +28,6 @@ if TYPE_CHECKING:
 SOURCE = Path(__file__).with_name("wall_clock.c")
 FLAGS = ("-shared", "-fPIC", "-O2", "-Wall", "-Wextra")
 LIBRARY_NAME = "wall_clock.so"
-#: Kinds of target that are written in Go.
-IN_GO: Final = ("etcd", "nats")
 WHY_NOT_GO = "{} is written in Go, and such programs ask the kernel for the time, not a library"
 GO_MARK = b"\xff Go buildinf:"
 ELF_MARK = b"\x7fELF"
@@ -96,8 +96,8 @@ def refuse_without_clocks(name: str, kind: str, program: str = "") -> None:
 
 def why_out_of_reach(kind: str, program: str = "") -> str:
     """Why a target would not notice that its clock is wrong; "" when it does."""
-    if kind in IN_GO:
-        return WHY_NOT_GO.format(kind)
+    if kind in SYSTEMS and CLOCK not in SYSTEMS[kind].capabilities:
+        return f"{kind} does not read the time through the C library (programs written in Go do not)"
     path = shutil.which(program) if program else None
     if path is None or Path(path).stat().st_size == 0:
         return ""  # what is missing is told when it is to be started
@@ -119,3 +119,6 @@ def clock_library() -> Path:
     if shutil.which("cc") is None:
         raise TargetError("it needs a C compiler; install gcc")
     return compiled(LIBRARY_NAME, [SOURCE], FLAGS)
+
+
+keep_released_names(__name__)

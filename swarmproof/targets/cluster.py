@@ -1,6 +1,6 @@
 """What every replicated store has as a target: nodes with numbers, a watch that knows who leads, a start in one go.
 
-A store (raft.py, etcd.py, pysyncobj.py) says how one node is started (`_make_members`) and how it is spoken to
+A system says how one node is started (`_make_members`) and how it is spoken to
 (`ClusterMember.connection_class`); faults, probe, final reads and tables then work on all of them alike.
 """
 
@@ -10,7 +10,7 @@ from abc import abstractmethod
 from collections.abc import Collection, Mapping, Sequence, Set
 from functools import cached_property
 from pathlib import Path
-from typing import ClassVar
+from typing import Any, ClassVar, TypeVar
 from urllib.parse import urlsplit
 
 from swarmproof.network.links import CLIENTS, OTHERS, PEERS, LinkPlan, link_name
@@ -31,7 +31,7 @@ from swarmproof.targets.base import (
 from swarmproof.targets.clocks import give_clocks
 from swarmproof.targets.disks import check_disk, put_on_disks, settle_disks
 from swarmproof.targets.kv_client import CALL_TIMEOUT_S, KvConnection, KvUnavailable, NodeConnection
-from swarmproof.targets.leader_watch import Leadership, RaftWatch
+from swarmproof.targets.leader_watch import ClusterWatch, Leadership
 
 LEADER_WITHIN_S = 15.0  # at most 2 s on a quiet machine; the rest is room for a loaded one
 STATUS_TIMEOUT_S = 1.0
@@ -80,7 +80,16 @@ class ClusterMember(Member):
 
     def wait_ready(self, timeout_s: float = READY_WITHIN_S) -> None:
         """Wait until it answers `status`. Errors: TargetError."""
-        self.process.wait_until(self.answers, timeout_s, f"answer `status` on port {self.port}")
+        try:
+            self.process.wait_until(self.answers, timeout_s, f"answer `status` on port {self.port}")
+        except TargetNotStarted as error:
+            if message := self._configuration_error():
+                raise TargetNotStarted(message) from error
+            raise
+
+    def _configuration_error(self) -> str:
+        """A message, if its log shows that it exited over a setting."""
+        return ""
 
     def start(self, timeout_s: float = READY_WITHIN_S) -> None:
         self.launch()
@@ -89,10 +98,13 @@ class ClusterMember(Member):
     def answers(self) -> bool:
         try:
             with self.connect(STATUS_TIMEOUT_S) as connection:
-                connection.status()
+                connection.node_status()
         except KvUnavailable:
             return False
         return True
+
+
+M = TypeVar("M", bound=ClusterMember)
 
 
 class ClusterTarget(Target):
@@ -100,6 +112,9 @@ class ClusterTarget(Target):
 
     #: Whether it can read back what the probe has written: only then does that belong into the history.
     has_keys: ClassVar[bool] = True
+    leader_within_s: ClassVar[float] = LEADER_WITHIN_S
+    #: For nodes that would first hand over their roles when asked to stop.
+    stops_by_kill: ClassVar[bool] = False
 
     def __init__(
         self,
@@ -115,7 +130,7 @@ class ClusterTarget(Target):
         self.name = name or self.kind
         self._links = frozenset(links) if around.link_control is not None else frozenset()
         self._link_plans: list[LinkPlan] = []
-        self.watch: RaftWatch | None = None
+        self.watch: ClusterWatch | None = None
         self._count = nodes
         self._around = around
         self._arguments = arguments
@@ -139,7 +154,21 @@ class ClusterTarget(Target):
         nodes = urlsplit(self.address).netloc.rpartition("@")[2]
         leader = self.leader()
         host, _, port = nodes.split(",")[leader.node - 1 if leader else 0].rpartition(":")
-        return {"url": self.address, "host": host, "port": port, "nodes": nodes}
+        found = {"address": self.address, "host": host, "port": port, "nodes": nodes}
+        formats = SYSTEMS[self.kind].references if self.kind in SYSTEMS else {}
+        return {"url": self.address, **found, **{name: text.format_map(found) for name, text in formats.items()}}
+
+    def _new_member(
+        self, kind: type[M], node: int, port: int, peer_port: int, command: Sequence[str], **more: Any
+    ) -> M:
+        name = self._node_names()[node - 1]
+        return kind(node, name, port=port, peer_port=peer_port, command=command, around=self._around, **more)
+
+    def _node_ports(self) -> Sequence[int]:
+        return self._asked_ports or free_ports(self._count)
+
+    def _set_address(self, prefix: str, ports: Sequence[int]) -> None:
+        self.address = prefix + ",".join(f"{LOOPBACK}:{port}" for port in ports)
 
     def _node_names(self) -> list[str]:
         return node_names(self.name, self._count, "" if self._around.has_other_clusters else self.kind)
@@ -221,13 +250,16 @@ class ClusterTarget(Target):
                 settle_disks(self._members)
                 return
 
-    def start_watching(self) -> RaftWatch:
+    def start_watching(self) -> ClusterWatch:
         """Begin to poll all nodes for their status."""
         if self.watch is None:
-            self.watch = RaftWatch({member.node_id: member.connect for member in self._members})
+            self.watch = ClusterWatch({member.node_id: member.connect for member in self._members})
         return self.watch
 
     def stop(self) -> None:
+        for member in self.members if self.stops_by_kill else ():
+            member.process.resume()
+            member.process.kill()
         if self.watch is not None:
             self.watch.close()
             self.watch = None
@@ -240,8 +272,9 @@ class ClusterTarget(Target):
     def member_of(self, node_id: int) -> ClusterMember:
         return self._members[node_id - 1]
 
-    def wait_for_leader(self, timeout_s: float = LEADER_WITHIN_S) -> Leadership:
+    def wait_for_leader(self, timeout_s: float | None = None) -> Leadership:
         """Errors: TargetNotReady when nobody leads in time."""
+        timeout_s = self.leader_within_s if timeout_s is None else timeout_s
         found = self.start_watching().wait_for_leader(timeout_s)
         if found is None:
             logs = self._around.nodes_dir / f"{self._members[0].name[:-1]}*" / "log"
@@ -259,7 +292,7 @@ class ClusterTarget(Target):
         with watch.urgently():
             while True:
                 seen = {m.name: watch.status(m.node_id, began_ns) for m in self._members}
-                silent = [name for name, status in seen.items() if status is None or status.leader is None]
+                silent = [name for name, status in seen.items() if status is None or not status.leader_known]
                 dead = {m.name for m in self._members if m.process.state is State.EXITED} if skip_the_dead else set()
                 if dead.issuperset(silent) or time.monotonic() > deadline:
                     return silent
@@ -270,7 +303,7 @@ class ClusterTarget(Target):
         return []
 
     def rows(self) -> list[MemberRow]:
-        before_host = self.address.partition(LOOPBACK)[0]  # `kv://`, `postgres://swarmproof@`
+        before_host = self.address.partition(LOOPBACK)[0]  # scheme and login
         rows = []
         for member in self._members:
             status = self.watch.status(member.node_id) if self.watch is not None else None
@@ -282,7 +315,7 @@ class ClusterTarget(Target):
                     member.process.pid,
                     member.process.state.value,
                     status.role if status else "",
-                    status.term if status else None,
+                    status.term if status and self.has_leader else None,
                 )
             )
         return rows
@@ -296,7 +329,8 @@ class ClusterTarget(Target):
         for member in self._members:
             member.wait_ready()
         self._introduce()
-        self.wait_for_leader()
+        if self.has_leader:
+            self.wait_for_leader()
         self.wait_until_all_answer(LEADER_WITHIN_S)  # so that the first table shows one term everywhere
 
     def _ports(self) -> list[int]:

@@ -11,10 +11,22 @@ import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from types import TracebackType
-from typing import Any, NamedTuple, Self
+from typing import TYPE_CHECKING, Any, NamedTuple, Self
 
+from swarmproof.aliases import keep_released_names
 from swarmproof.protocols.errors import RemoteProtocolError
-from swarmproof.protocols.kv import BUSY, ERROR, NOT_LEADER, STATUS, UNKNOWN, KvCodec, KvReply, KvRequest, KvStatus
+from swarmproof.protocols.kv import (
+    BUSY,
+    ERROR,
+    NOT_LEADER,
+    STATUS,
+    UNKNOWN,
+    KvCodec,
+    KvReply,
+    KvRequest,
+    KvStatus,
+    Leader,
+)
 
 RECEIVE_BYTES = 64 * 1024
 CALL_TIMEOUT_S = 2.0
@@ -35,6 +47,26 @@ class Written(NamedTuple):
     reply: KvReply | None
     node: int | None
     attempts: int
+
+
+class NodeStatus(NamedTuple):
+    """What a node that answers reports. A system without a leader leaves every field at its default."""
+
+    #: "leader", "follower", or another word of the system's.
+    role: str = ""
+    #: Grows with each change of leader.
+    term: int = 0
+    #: How far it has applied the cluster's writes; 0 if it does not say.
+    position: int = 0
+    #: False while it waits for a leader.
+    leader_known: bool = True
+    #: Writes that it has accepted but not committed.
+    in_flight: int = 0
+
+    if not TYPE_CHECKING:  # fields of KvStatus, which was released in its place
+        id, members = 0, ()
+        leader = property(lambda self: Leader(0, "") if self.leader_known else None)
+        last_log_index = property(lambda self: self.position + self.in_flight)
 
 
 class NodeConnection(ABC):
@@ -58,11 +90,17 @@ class NodeConnection(ABC):
         """Idempotent."""
 
     def status(self) -> KvStatus:
-        """What the node says about itself. Errors: KvUnavailable."""
+        """The Raft status of a node that has one. Errors: KvUnavailable."""
         reply = self.call(KvRequest(STATUS))
         if reply.status is None:
             raise KvUnavailable(f"{self.host}:{self.port} answered {reply.result} to status")
         return reply.status
+
+    def node_status(self) -> NodeStatus:
+        """Systems that have no Raft status override this. Errors: KvUnavailable."""
+        raft = self.status()
+        in_flight = max(raft.last_log_index - raft.commit_index, 0)
+        return NodeStatus(raft.role, raft.term, raft.applied_index, raft.leader is not None, in_flight)
 
     def call(self, request: KvRequest, timeout_s: float | None = None) -> KvReply:
         """Send one request, give its reply. Errors: KvUnavailable, and the connection is closed."""
@@ -204,3 +242,6 @@ def write_somewhere(
                     return Written(reply if reply.result != ERROR else None, node, attempts)
         time.sleep(RETRY_AFTER_S)
     return Written(None, None, attempts)
+
+
+keep_released_names(__name__)

@@ -1,7 +1,7 @@
 """Who leads, and since when: one thread per node asks for its status, rarely in quiet times, every 15 ms in an outage.
 
 A node that does not answer is unknown, not a follower. Where several claim to lead (a paused leader that woke up, for
-one), the highest term is believed: raft elects at most one leader per term.
+one), the highest term is believed: there is at most one leader per term.
 """
 
 import contextlib
@@ -11,11 +11,11 @@ from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from typing import NamedTuple
 
-from swarmproof.protocols.kv import KvStatus
-from swarmproof.targets.kv_client import KvConnection, KvUnavailable, NodeConnection
+from swarmproof.aliases import keep_released_names
+from swarmproof.targets.kv_client import KvConnection, KvUnavailable, NodeConnection, NodeStatus
 
 QUIET_INTERVAL_S = 0.2
-OUTAGE_INTERVAL_S = 0.015  # faults.md asks for 20 ms at most
+OUTAGE_INTERVAL_S = 0.015
 ANSWER_WITHIN_S = 0.25  # longer than any healthy answer, shorter than an election
 FRESH_WITHIN_S = 1.0
 
@@ -32,7 +32,7 @@ class Leadership(NamedTuple):
     since_ns: int
 
 
-class RaftWatch:
+class ClusterWatch:
     """Polls all nodes of one cluster until closed.
 
     `addresses`: by node id, a function that gives a connection with a timeout, or (host, port) for
@@ -49,7 +49,7 @@ class RaftWatch:
         if callable(connect):
             connect = {node: way if callable(way) else partial(connect, *way) for node, way in nodes.items()}
         self._connect = connect
-        self._views: dict[int, tuple[KvStatus, int]] = {}
+        self._views: dict[int, tuple[NodeStatus, int]] = {}
         self._leaders: dict[tuple[int, int], int] = {}
         self._changed = threading.Condition()
         self._urgent = 0
@@ -61,7 +61,7 @@ class RaftWatch:
         for thread in self._threads:
             thread.start()
 
-    def status(self, node: int, since_ns: int = 0) -> KvStatus | None:
+    def status(self, node: int, since_ns: int = 0) -> NodeStatus | None:
         """The node's latest status, None when it does not answer (or has not since `since_ns`)."""
         with self._changed:
             view = self._views.get(node)
@@ -121,7 +121,7 @@ class RaftWatch:
 
     # Internals. The first two are called under the lock.
 
-    def _fresh(self, node: int) -> KvStatus | None:
+    def _fresh(self, node: int) -> NodeStatus | None:
         view = self._views.get(node)
         if view is None or time.monotonic_ns() - view[1] > FRESH_WITHIN_S * 1e9:
             return None
@@ -141,14 +141,14 @@ class RaftWatch:
             while not self._closed:
                 asked_ns = time.monotonic_ns()
                 try:
-                    status: KvStatus | None = connection.status()
+                    status: NodeStatus | None = connection.node_status()
                 except KvUnavailable:
                     status = None
                 self._see(node, status, asked_ns)
                 wake.wait(OUTAGE_INTERVAL_S if self._urgent else QUIET_INTERVAL_S)
                 wake.clear()
 
-    def _see(self, node: int, status: KvStatus | None, asked_ns: int) -> None:
+    def _see(self, node: int, status: NodeStatus | None, asked_ns: int) -> None:
         now_ns = time.monotonic_ns()
         with self._changed:
             if status is None:
@@ -158,3 +158,6 @@ class RaftWatch:
                 if status.role == LEADER:
                     self._leaders.setdefault((node, status.term), now_ns)
             self._changed.notify_all()
+
+
+keep_released_names(__name__)

@@ -1,6 +1,7 @@
 """What the stores that people run have in common as targets: replicas that follow a leader at their own pace."""
 
 import importlib.util
+import shutil
 import time
 from abc import abstractmethod
 from collections.abc import Collection, Mapping, Sequence
@@ -8,6 +9,7 @@ from typing import Final
 
 from swarmproof.runtime.errors import TargetNotStarted
 from swarmproof.runtime.process import State
+from swarmproof.stores.store import Node, Store
 from swarmproof.targets.base import Context
 from swarmproof.targets.cluster import ClusterTarget
 from swarmproof.targets.leader_watch import LEADER
@@ -51,6 +53,8 @@ class StoreTarget(ClusterTarget):
         began_ns = time.monotonic_ns()  # what the leader said before lacks the last writes
         deadline = time.monotonic() + timeout_s
         silent = super().wait_until_all_answer(timeout_s, skip_the_dead=skip_the_dead)
+        if not self.has_leader:
+            return silent
         watch = self.start_watching()
         leads: int | None = None
         wanted = 0
@@ -60,14 +64,14 @@ class StoreTarget(ClusterTarget):
                 if leader is not None and leader.node != leads:
                     status = watch.status(leader.node, began_ns)
                     if status is not None:
-                        leads, wanted = leader.node, status.last_log_index
+                        leads, wanted = leader.node, status.position
                 behind = []
                 for member in self.members:
                     status = watch.status(member.node_id)
                     follows = status is not None and (status.role != LEADER or member.node_id == leads)
                     if member.name in silent or (skip_the_dead and member.process.state is State.EXITED):
                         continue
-                    if status is None or not follows or status.applied_index < wanted:
+                    if status is None or not follows or status.position < wanted:
                         behind.append(member.name)
                 if not behind or time.monotonic() > deadline:
                     return [*silent, *behind]
@@ -85,3 +89,29 @@ def require_library(module: str, kind: str) -> None:
             f"cannot start {kind}: the library {module} is not installed; install the extra with "
             "pip install 'swarmproof[stores]'"
         )
+
+
+def require_program(kind: str, package: str, *names: str) -> str:
+    """The path of the first of these programs that is installed. Errors: TargetNotStarted."""
+    for path in filter(None, map(shutil.which, names)):
+        return path
+    raise TargetNotStarted(
+        f"cannot start {kind}: there is no program {names[0]!r}; install the package {package} "
+        f"(Debian, Ubuntu: apt-get install {package})"
+    )
+
+
+def check_setting(kind: str, name: str, *, reserved: object, valid: object = True) -> None:
+    """Errors: TargetNotStarted for a setting that a plan may not change, or that its file cannot hold."""
+    if reserved or not valid:
+        why = "is managed by swarmproof; remove it" if reserved else "contains an invalid character"
+        raise TargetNotStarted(f"cannot start {kind}: its setting {name!r} {why}")
+
+
+def prepare_store(store: Store, node: Node) -> None:
+    """Create what the load needs at this node. Raises what the client library raises."""
+    store.connection = store.connect(node)
+    try:
+        store.prepare()
+    finally:
+        store.disconnect()

@@ -4,11 +4,12 @@ import contextlib
 from collections.abc import Callable, Iterator, Sequence
 from typing import ClassVar
 
-from swarmproof.protocols.kv import NOT_LEADER, UNKNOWN, KvReply, KvRequest, KvStatus, Leader
+from swarmproof.aliases import keep_released_names
+from swarmproof.protocols.kv import NOT_LEADER, UNKNOWN, KvReply, KvRequest
 from swarmproof.stores.answering import answer, words_of
 from swarmproof.stores.asyncio_store import LoneAsyncioStore, is_asyncio
 from swarmproof.stores.store import Node, Store
-from swarmproof.targets.kv_client import PIPELINE_DEPTH, KvUnavailable, NodeConnection
+from swarmproof.targets.kv_client import PIPELINE_DEPTH, KvUnavailable, NodeConnection, NodeStatus
 
 
 class StoreConnection(NodeConnection):
@@ -23,19 +24,20 @@ class StoreConnection(NodeConnection):
             with contextlib.suppress(Exception):  # whatever a library says of a connection that is gone
                 store.disconnect()
 
-    def status(self) -> KvStatus:
+    def node_status(self) -> NodeStatus:
         store = self._connected(self.timeout_s)
         try:
-            standing = store.standing()
+            return self._status_of(store)
         except Exception as error:
             self.close()
             raise KvUnavailable(f"{self.host}:{self.port}: {words_of(error)}") from error
+
+    def _status_of(self, store: Store) -> NodeStatus:
+        standing = store.standing()
         if standing is None:
-            raise KvUnavailable(f"{self.host}:{self.port} does not tell whether it leads")
+            raise KvUnavailable("it does not report its role")
         leads, term, position, leader_known = standing
-        role = "leader" if leads else "follower"
-        leader = Leader(0, "") if leads or leader_known else None
-        return KvStatus(0, role, term, leader, position, position, position, ())
+        return NodeStatus("leader" if leads else "follower", term, position, leads or leader_known)
 
     def call_many(
         self,
@@ -70,3 +72,20 @@ class StoreConnection(NodeConnection):
                 raise KvUnavailable(f"{self.host}:{self.port}: {words_of(error)}") from error
             self._store = store
         return self._store
+
+
+class LeaderlessConnection(StoreConnection):
+    """A node without a role is up when it answers a read."""
+
+    _is_prepared = False
+
+    def _status_of(self, store: Store) -> NodeStatus:
+        is_prepared, self._is_prepared = self._is_prepared, False  # after an error it may have lost its table
+        if not is_prepared:
+            store.prepare()
+        store.get("swarmproof-status")
+        self._is_prepared = True
+        return NodeStatus()
+
+
+keep_released_names(__name__)

@@ -144,7 +144,7 @@ class ClusterTable(DataTable):
 
     @property
     def reference_fields(self) -> tuple[str, ...]:
-        return (*super().reference_fields, "nodes")
+        return (*super().reference_fields, "address", "nodes", *sorted(SYSTEMS[self.kind].references.keys() - {"url"}))
 
     def build(self, context: Context, **options: Any) -> Target:
         target: Target = load_class(SYSTEMS[self.kind].target, Target)(

@@ -5,9 +5,8 @@ from collections.abc import Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from swarmproof.plan.schema import plan_files
 from tests.leftovers import swarmproof
-
-PLANS = Path(__file__).parents[2] / "swarmproof" / "plans"
 
 
 def run_shorter(
@@ -19,7 +18,7 @@ def run_shorter(
     """
 
     def run(name: str) -> "subprocess.CompletedProcess[str]":
-        text = (PLANS / f"{name}.toml").read_text()
+        text = plan_files()[name].read_text()
         if until is not None:
             assert until in text
             text = text.partition(until)[0]

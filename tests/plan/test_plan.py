@@ -2,7 +2,6 @@
 
 import subprocess
 import sys
-from importlib import resources
 from pathlib import Path
 
 import pytest
@@ -10,7 +9,7 @@ import pytest
 from swarmproof.faults.schedule import FaultSpec
 from swarmproof.plan.errors import PlanError, line_of
 from swarmproof.plan.overrides import Overrides, override
-from swarmproof.plan.schema import CommandTable, RaftTable, built_in_plans, load_plan, parse_plan
+from swarmproof.plan.schema import CommandTable, RaftTable, built_in_plans, load_plan, parse_plan, plan_files
 
 PLAN = """\
 title = "Leader killed twice"
@@ -174,7 +173,7 @@ def test_each_built_in_plan_is_valid_and_has_a_title(name: str) -> None:
     short, plan, text = load_plan(name)
     assert short == name
     assert plan.title
-    assert text == (resources.files("swarmproof.plans") / f"{name}.toml").read_text("utf-8")
+    assert text == plan_files()[name].read_text("utf-8")
 
 
 def test_the_main_plans_are_there() -> None:

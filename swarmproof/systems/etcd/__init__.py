@@ -9,6 +9,7 @@ ETCD = System(
     f"{__name__}.config:EtcdTable",
     capabilities=(REPLICATED - {CLOCK}) | {CLIENT_LINKS_FIRST, COMPACTION},
     schemes=(Scheme("etcd", f"{__name__}.store:EtcdStore", 2379, tls_aliases="etcds", carries_load=False),),
+    references={"url": "http://{host}:{port}"},
     plans=Path(__file__).with_name("plans"),
     scenarios=("raft_kv", "store_kv", "mixed:kv-host"),
     rank=2,

@@ -8,7 +8,6 @@ import functools
 import os
 import re
 import secrets
-import shutil
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
@@ -20,6 +19,7 @@ from swarmproof.stores.advice import STALE_READ, Advice
 from swarmproof.systems.etcd.connection import EtcdConnection
 from swarmproof.targets.base import LOOPBACK
 from swarmproof.targets.cluster import ClusterMember, ClusterTarget
+from swarmproof.targets.store_cluster import require_program
 
 PROGRAM = "etcd"
 PACKAGE = "etcd-server"
@@ -60,12 +60,7 @@ def find_etcd() -> str:
 @functools.cache
 def installed() -> tuple[str, Version]:
     """Path and version. Errors: as `find_etcd`."""
-    path = shutil.which(PROGRAM)
-    if path is None:
-        raise TargetNotStarted(
-            f"cannot start etcd: there is no program {PROGRAM!r}; install the package {PACKAGE} "
-            f"(Debian, Ubuntu: apt-get install {PACKAGE})"
-        )
+    path = require_program("etcd", PACKAGE, PROGRAM)
     found = ask_version("etcd", path, VERSION_LINE, "etcd", _environment())
     version = (int(found[1]), int(found[2]), int(found[3]))
     reason = reason_against(version)
@@ -97,7 +92,7 @@ class EtcdTarget(ClusterTarget):
 
     def _make_members(self) -> Sequence[ClusterMember]:
         program = find_etcd()
-        ports = self._asked_ports or free_ports(self._count)
+        ports = self._node_ports()
         peer_ports = free_ports(self._count)
         names = self._node_names()
         urls = [f"http://{LOOPBACK}:{port}" for port in ports]
@@ -117,17 +112,11 @@ class EtcdTarget(ClusterTarget):
             command += ["--heartbeat-interval", str(HEARTBEAT_MS), "--election-timeout", str(ELECTION_MS)]
             command += ["--pre-vote=true", "--logger=zap", "--log-outputs=stderr", *self._arguments]
             members.append(
-                EtcdMember(
-                    position + 1,
-                    name,
-                    port=ports[position],
-                    peer_port=peer_ports[position],
-                    command=command,
-                    around=self._around,
-                    env=_environment(),
+                self._new_member(
+                    EtcdMember, position + 1, ports[position], peer_ports[position], command, env=_environment()
                 )
             )
-        self.address = "etcd://" + ",".join(f"{LOOPBACK}:{port}" for port in client_ports)
+        self._set_address("etcd://", client_ports)
         return members
 
     def _data_dir(self, name: str) -> Path:

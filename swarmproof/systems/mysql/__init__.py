@@ -14,5 +14,6 @@ GALERA = System(
     schemes=(
         Scheme("mysql", f"{__name__}.store:MySqlStore", 3306, "pymysql", aliases=f"(mysql|mariadb)([+]({_DRIVERS}))?"),
     ),
+    references={"url": "mysql://swarmproof@{host}:{port}/swarmproof", "user": "swarmproof", "database": "swarmproof"},
     plans=Path(__file__).with_name("plans"),
 )

@@ -18,8 +18,7 @@ from swarmproof.systems.mysql.galera_node import ROLE, GaleraMember, Views
 from swarmproof.systems.mysql.galera_programs import INSTALLER, SERVER, MariaDbPrograms, options
 from swarmproof.systems.mysql.store import DATABASE, MySqlStore
 from swarmproof.targets.base import LOOPBACK
-from swarmproof.targets.leader_watch import Leadership
-from swarmproof.targets.store_cluster import Setting, StoreTarget, require_library
+from swarmproof.targets.store_cluster import Setting, StoreTarget, prepare_store, require_library
 
 # On a busy machine; they take five seconds each on a quiet one.
 INSTALLED_WITHIN_S: Final = 120.0
@@ -35,7 +34,7 @@ _SCHEMA: Final = f"""
 flush privileges;
 create database {DATABASE};
 create user {ROLE}@'{LOOPBACK}';
-grant create, drop, select, insert, update, delete on {DATABASE}.* to {ROLE}@'{LOOPBACK}';
+grant create, alter, index, references, drop, select, insert, update, delete on {DATABASE}.* to {ROLE}@'{LOOPBACK}';
 """
 _STATE: Final = "# GALERA saved state\nversion: 2.1\nuuid:    {}\nseqno:   0\nsafe_to_bootstrap: 1\n"
 
@@ -53,6 +52,8 @@ class GaleraTarget(StoreTarget):
     """Nodes that all take writes. `settings` are those of each server."""
 
     kind = "galera"
+    leader_within_s = LEADER_WITHIN_S
+    stops_by_kill = True
     words: ClassVar[Mapping[str, str]] = {"put": "INSERT", "append": "UPDATE", "cas": "UPDATE"}
     advice: ClassVar[Mapping[str, Advice]] = {
         LOST_UPDATE: Advice(
@@ -103,14 +104,8 @@ class GaleraTarget(StoreTarget):
             self._programs.run(member.process.directory, copy, INSTALLED_WITHIN_S)
         self._introduce_in_files()
 
-    def wait_for_leader(self, timeout_s: float = LEADER_WITHIN_S) -> Leadership:
-        return super().wait_for_leader(timeout_s)
-
     def stop(self) -> None:
         self._programs.end()
-        for member in self.members:  # at once: nobody will start on this data again
-            member.process.resume()
-            member.process.kill()
         super().stop()
         for member in self.members:
             self._around.guard.remove(member.data_dir)
@@ -120,11 +115,7 @@ class GaleraTarget(StoreTarget):
         store = MySqlStore()
         first = self.members[0]
         try:
-            store.connection = store.connect(Node(1, LOOPBACK, first.port, FIRST_WRITE_WITHIN_S, ROLE))
-            try:
-                store.prepare()
-            finally:
-                store.disconnect()
+            prepare_store(store, Node(1, LOOPBACK, first.port, FIRST_WRITE_WITHIN_S, ROLE))
         except Exception as error:
             raise TargetNotReady(f"{first.name} does not make the table of the load: {error}") from error
 
@@ -146,7 +137,7 @@ class GaleraTarget(StoreTarget):
         self._programs.give(path)
 
     def _make_members(self) -> Sequence[GaleraMember]:
-        ports = self._asked_ports or free_ports(self._count)
+        ports = self._node_ports()
         group_ports = free_ports(self._count)
         names = self._node_names()
         client_ports = self._client_ports(names, ports)
@@ -165,20 +156,14 @@ class GaleraTarget(StoreTarget):
             command += [f"--wsrep-cluster-name={self.name}", f"--wsrep-cluster-address=gcomm://{','.join(others)}"]
             command += [f"--wsrep-node-address={LOOPBACK}", f"--wsrep-node-incoming-address={LOOPBACK}:{port}"]
             command += self._transfer_options(listen, group_port)
-            member = GaleraMember(
-                node,
-                name,
-                port=port,
-                peer_port=group_port,
-                command=[*command, *self._arguments],
-                around=self._around,
-                env=self._programs.env,
-                user=self._programs.user,
+            command = [*command, *self._arguments]
+            member = self._new_member(
+                GaleraMember, node, port, group_port, command, env=self._programs.env, user=self._programs.user
             )
             member.data_dir, member.usual_command = data_dir, member.process.command
             member.programs, member.views, member.members = self._programs, self._views, self._nodes
             self._nodes.append(member)
-        self.address = f"mysql://{ROLE}@" + ",".join(f"{LOOPBACK}:{port}" for port in client_ports)
+        self._set_address(f"mysql://{ROLE}@", client_ports)
         return self._nodes
 
     def _transfer_options(self, listen: str, group_port: int) -> list[str]:

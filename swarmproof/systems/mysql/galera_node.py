@@ -4,7 +4,6 @@ import re
 import threading
 from typing import Any, Final
 
-from swarmproof.protocols.kv import KvStatus, Leader
 from swarmproof.runtime.errors import TargetError, TargetNotStarted
 from swarmproof.runtime.process import State
 from swarmproof.stores.answering import words_of
@@ -13,7 +12,7 @@ from swarmproof.systems.mysql.galera_programs import MariaDbPrograms
 from swarmproof.systems.mysql.store import MySqlStore
 from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S
 from swarmproof.targets.cluster import ClusterMember
-from swarmproof.targets.kv_client import CALL_TIMEOUT_S, KvUnavailable
+from swarmproof.targets.kv_client import CALL_TIMEOUT_S, KvUnavailable, NodeStatus
 from swarmproof.targets.store_connection import StoreConnection
 
 # Whom the load comes as: an account that may do nothing but keep its own database.
@@ -71,7 +70,7 @@ class GaleraConnection(StoreConnection):
         super().__init__(host, port, timeout_s)
         self._views = views
 
-    def status(self) -> KvStatus:
+    def node_status(self) -> NodeStatus:
         """Any node takes writes. The first of its view stands for the leader, whom faults are aimed at."""
         store = self._connected(self.timeout_s)
         try:
@@ -83,10 +82,10 @@ class GaleraConnection(StoreConnection):
             self.close()
             raise KvUnavailable(f"{self.host}:{self.port}: {words_of(error)}") from error
         if (said["wsrep_ready"], said["wsrep_cluster_status"]) != ("ON", "Primary"):
-            return KvStatus(0, "follower", 0, None, position, position, position, ())
+            return NodeStatus("follower", 0, position, leader_known=False)
         leads = place == 0 and said["wsrep_local_state_comment"] == "Synced"
         role = "leader" if leads else "follower"
-        return KvStatus(0, role, self._views.number(view), Leader(0, ""), position, position, position, ())
+        return NodeStatus(role, self._views.number(view), position)
 
     def _node(self, timeout_s: float) -> Node:
         return Node(0, self.host, self.port, timeout_s, ROLE)

@@ -19,5 +19,6 @@ NATS = System(
             token_login=True,
         ),
     ),
+    references={"url": "nats://{host}:{port}"},
     plans=Path(__file__).with_name("plans"),
 )

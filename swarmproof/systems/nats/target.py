@@ -13,7 +13,6 @@ from collections.abc import Mapping, Sequence
 from http.client import HTTPConnection, HTTPException
 from typing import ClassVar, Final
 
-from swarmproof.protocols.kv import KvStatus, Leader
 from swarmproof.runtime.errors import TargetNotReady, TargetNotStarted
 from swarmproof.runtime.ports import free_ports
 from swarmproof.runtime.versions import ask_version
@@ -22,10 +21,10 @@ from swarmproof.stores.answering import words_of
 from swarmproof.stores.asyncio_store import LoneAsyncioStore
 from swarmproof.stores.store import Node
 from swarmproof.systems.nats.store import NatsStore
-from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S
+from swarmproof.targets.base import LOOPBACK
 from swarmproof.targets.cluster import ClusterMember
-from swarmproof.targets.kv_client import CALL_TIMEOUT_S, KvUnavailable
-from swarmproof.targets.store_cluster import Setting, StoreTarget, require_library
+from swarmproof.targets.kv_client import CALL_TIMEOUT_S, KvUnavailable, NodeStatus
+from swarmproof.targets.store_cluster import Setting, StoreTarget, check_setting, prepare_store, require_library
 from swarmproof.targets.store_connection import StoreConnection
 
 PROGRAM: Final = "nats-server"
@@ -76,10 +75,8 @@ def configuration(settings: Mapping[str, Setting]) -> tuple[list[str], list[str]
     top: list[str] = []
     jetstream: list[str] = []
     for name, value in settings.items():
-        if _OURS.fullmatch(name):
-            raise TargetNotStarted(f"cannot start nats: its setting {name!r} is made by swarmproof; leave it out")
-        if not _NAME.fullmatch(name) or not str(value).isprintable():
-            raise TargetNotStarted(f"cannot start nats: its setting {name!r} has a character that no line can hold")
+        valid = _NAME.fullmatch(name) and str(value).isprintable()
+        check_setting("nats", name, reserved=_OURS.fullmatch(name), valid=valid)
         (jetstream if _OF_JETSTREAM.fullmatch(name) else top).append(f"{name}: {_written(value)}")
     return top, jetstream
 
@@ -112,7 +109,7 @@ class NatsConnection(StoreConnection):
         self._monitor.close()
         super().close()
 
-    def status(self) -> KvStatus:
+    def node_status(self) -> NodeStatus:
         """Of its replica of the bucket; a server that is alone has no cluster, and leads."""
         try:
             self._monitor.request("GET", f"/raftz?acc={ACCOUNT}")
@@ -121,16 +118,14 @@ class NatsConnection(StoreConnection):
             self._monitor.close()
             raise KvUnavailable(f"{self.host}:{self.port}: {words_of(error)}") from error
         if not text.startswith(b"{"):  # "No Raft nodes registered"
-            return KvStatus(0, "leader", 1, Leader(0, ""), 0, 0, 0, ())
+            return NodeStatus("leader", 1)
         replicas = json.loads(text).get(ACCOUNT, {})
         # Streams begin with S-, their consumers with C-. Ours was there before any of the user's.
         found = next((replicas[name] for name in replicas if name.startswith("S-")), None)
         if found is None:
-            return KvStatus(0, "follower", 0, None, 0, 0, 0, ())
+            return NodeStatus("follower", 0, leader_known=False)
         role = "leader" if found["state"] == "LEADER" else "follower"
-        leader = Leader(0, "") if found.get("leader") else None
-        position = found["applied"]
-        return KvStatus(0, role, found["term"], leader, position, position, position, ())
+        return NodeStatus(role, found["term"], found["applied"], bool(found.get("leader")))
 
 
 class NatsMember(ClusterMember):
@@ -143,14 +138,9 @@ class NatsMember(ClusterMember):
     def connect(self, timeout_s: float = CALL_TIMEOUT_S) -> NatsConnection:
         return NatsConnection(LOOPBACK, self.port, timeout_s, self.monitor_port)
 
-    def wait_ready(self, timeout_s: float = READY_WITHIN_S) -> None:
-        try:
-            super().wait_ready(timeout_s)
-        except TargetNotStarted as error:
-            found = BAD_SETTING.search("\n".join(self.process.last_lines()))
-            if found is None:
-                raise
-            raise TargetNotStarted(f"cannot start nats: it does not take its settings: {found[1]}") from error
+    def _configuration_error(self) -> str:
+        found = BAD_SETTING.search("\n".join(self.process.last_lines()))
+        return f"cannot start nats: it does not take its settings: {found[1]}" if found else ""
 
 
 class NatsTarget(StoreTarget):
@@ -234,11 +224,7 @@ class NatsTarget(StoreTarget):
         nats.replicas = len(self._servers)
         store = LoneAsyncioStore(nats)
         try:
-            store.connect(Node(1, LOOPBACK, self._servers[0].port, CALL_TIMEOUT_S))
-            try:
-                store.prepare()
-            finally:
-                store.disconnect()
+            prepare_store(store, Node(1, LOOPBACK, self._servers[0].port, CALL_TIMEOUT_S))
         except Exception as error:  # whatever the library says of servers that have no leader yet
             self._refusal = words_of(error)
             return False
@@ -247,22 +233,16 @@ class NatsTarget(StoreTarget):
     def _make_members(self) -> Sequence[ClusterMember]:
         require_library("nats", self.kind)
         program = find_nats()
-        ports = self._asked_ports or free_ports(self._count)
+        ports = self._node_ports()
         route_ports, monitor_ports = free_ports(self._count), free_ports(self._count)
         names = self._node_names()
         self._advertised = self._client_ports(names, ports)
         self._announced = self._announced_ports(names, route_ports)
         self._servers: list[NatsMember] = []
         for node, (name, port) in enumerate(zip(names, ports, strict=True), start=1):
-            member = NatsMember(
-                node,
-                name,
-                port=port,
-                peer_port=route_ports[node - 1],
-                command=[program, "-c", str(self._around.nodes_dir / name / CONFIGURATION), *self._arguments],
-                around=self._around,
-            )
+            command = [program, "-c", str(self._around.nodes_dir / name / CONFIGURATION), *self._arguments]
+            member = self._new_member(NatsMember, node, port, route_ports[node - 1], command)
             member.monitor_port = monitor_ports[node - 1]
             self._servers.append(member)
-        self.address = f"{self.kind}://" + ",".join(f"{LOOPBACK}:{port}" for port in self._advertised)
+        self._set_address(f"{self.kind}://", self._advertised)
         return self._servers

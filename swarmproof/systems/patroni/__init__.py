@@ -3,10 +3,12 @@
 from pathlib import Path
 
 from swarmproof.stores.systems import REPLICATED, System
+from swarmproof.systems.postgres import POSTGRES
 
 PATRONI = System(
     f"{__name__}.target:PatroniTarget",
     f"{__name__}.config:PatroniTable",
     capabilities=REPLICATED,
+    references=POSTGRES.references,
     plans=Path(__file__).with_name("plans"),
 )

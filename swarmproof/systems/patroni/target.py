@@ -5,12 +5,10 @@ It keeps who leads in an etcd of one node beside it, which no fault hits.
 
 import json
 import re
-import shutil
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import ClassVar, Final
 
-from swarmproof.runtime.errors import TargetNotStarted
 from swarmproof.runtime.node import Node, NodeSpec
 from swarmproof.runtime.ports import free_ports
 from swarmproof.stores.advice import LOST_WRITE, NOT_SYNCED, Advice
@@ -19,8 +17,7 @@ from swarmproof.systems.postgres.cluster import ACCESS, PostgresCluster
 from swarmproof.systems.postgres.node import ADMINISTRATOR, PostgresMember
 from swarmproof.systems.postgres.target import NOTHING_UNSYNCED, WAITS_FOR_REPLICAS
 from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, accepts
-from swarmproof.targets.leader_watch import Leadership
-from swarmproof.targets.store_cluster import Setting
+from swarmproof.targets.store_cluster import Setting, require_program
 
 PROGRAM: Final = "patroni"
 # Longer than with plain servers: replicas are copied from the primary, and roles are looked at in rounds.
@@ -39,6 +36,8 @@ class PatroniTarget(PostgresCluster):
     """A primary and its replicas, each below a Patroni. `settings` are Patroni's (`ttl`, ...) or PostgreSQL's."""
 
     kind = "patroni"
+    leader_within_s = LEADER_WITHIN_S
+    stops_by_kill = True
     advice: ClassVar[Mapping[str, Advice]] = {
         LOST_WRITE: Advice(
             "synchronous_mode: true, synchronous_commit: on",
@@ -73,13 +72,7 @@ class PatroniTarget(PostgresCluster):
             for given in (path.parent, path):
                 self._programs.give(given)
 
-    def wait_for_leader(self, timeout_s: float = LEADER_WITHIN_S) -> Leadership:
-        return super().wait_for_leader(timeout_s)
-
     def stop(self) -> None:
-        for member in self.members:  # asked to end, it would first hand over to the next one
-            member.process.resume()
-            member.process.kill()
         super().stop()
         for member in self.members:
             self._around.guard.remove(_configuration_file(member.data_dir).parent)
@@ -88,13 +81,7 @@ class PatroniTarget(PostgresCluster):
             self._around.guard.remove(self._etcd.directory / "data")
 
     def _command(self, name: str, port: int, data_dir: Path) -> Sequence[str]:
-        program = shutil.which(PROGRAM)
-        if program is None:
-            raise TargetNotStarted(
-                f"cannot start patroni: there is no program {PROGRAM!r}; install the package patroni "
-                "(Debian, Ubuntu: apt-get install patroni)"
-            )
-        return [program, str(_configuration_file(data_dir))]
+        return [require_program(self.kind, "patroni", PROGRAM), str(_configuration_file(data_dir))]
 
     def _addresses(self, names: Sequence[str], ports: Sequence[int]) -> Sequence[Mapping[int, int]]:
         self._announced = self._announced_ports(names, ports)

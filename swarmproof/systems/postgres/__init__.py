@@ -26,5 +26,6 @@ POSTGRES = System(
             for name in ("postgres", "postgresql")
         ),
     ),
+    references={"user": "swarmproof", "database": "postgres"},
     plans=Path(__file__).with_name("plans"),
 )

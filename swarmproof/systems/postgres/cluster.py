@@ -12,8 +12,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import ClassVar, Final
 
-from swarmproof.runtime.errors import TargetError, TargetNotReady, TargetNotStarted
-from swarmproof.runtime.ports import free_ports
+from swarmproof.runtime.errors import TargetError, TargetNotReady
 from swarmproof.runtime.process import State
 from swarmproof.stores.answering import words_of
 from swarmproof.stores.store import Node
@@ -21,7 +20,7 @@ from swarmproof.systems.postgres.node import PostgresMember
 from swarmproof.systems.postgres.programs import Programs
 from swarmproof.systems.postgres.store import PostgresStore
 from swarmproof.targets.base import LOOPBACK
-from swarmproof.targets.store_cluster import LOOK_AGAIN_S, Setting, StoreTarget
+from swarmproof.targets.store_cluster import LOOK_AGAIN_S, Setting, StoreTarget, check_setting, prepare_store
 
 ROLE: Final = "swarmproof"
 FIRST_WRITE_WITHIN_S: Final = 15.0
@@ -62,10 +61,7 @@ class PostgresCluster(StoreTarget):
 
     def _take_settings(self, settings: Mapping[str, Setting]) -> None:
         for setting in settings:
-            if setting.lower() in _OURS:
-                raise TargetNotStarted(
-                    f"cannot start {self.kind}: its setting {setting!r} is made by swarmproof; leave it out"
-                )
+            check_setting(self.kind, setting, reserved=setting.lower() in _OURS)
         room = min(max(2 * self._around.users, CONNECTIONS[0]), CONNECTIONS[-1])
         self._settings: dict[str, Setting] = {**DEFAULTS, "max_connections": room, **settings}
         self._password = secrets.token_urlsafe(24)
@@ -83,6 +79,12 @@ class PostgresCluster(StoreTarget):
     @abstractmethod
     def _addresses(self, names: Sequence[str], ports: Sequence[int]) -> Sequence[Mapping[int, int]]:
         """For each node the ports on which it reaches node 1, 2 ..."""
+
+    def references(self) -> Mapping[str, str]:
+        """With this `url`, libpq finds the primary among several nodes, also after a failover."""
+        found = super().references()
+        query = "?target_session_attrs=read-write" if self._count > 1 else ""
+        return {**found, "url": f"postgresql://{ROLE}@{found['nodes']}/{found['database']}{query}"}
 
     def prepare(self) -> None:
         super().prepare()
@@ -118,27 +120,21 @@ class PostgresCluster(StoreTarget):
         self._let_users_in(self.members[self.wait_for_leader().node - 1])
 
     def _make_members(self) -> Sequence[PostgresMember]:
-        ports = self._asked_ports or free_ports(self._count)
+        ports = self._node_ports()
         names = self._node_names()
         client_ports = self._client_ports(names, ports)
         ways = self._addresses(names, ports)
         self._servers = []
         for node, (name, port) in enumerate(zip(names, ports, strict=True), start=1):
             data_dir = self._folder / name / "data"
-            member = PostgresMember(
-                node,
-                name,
-                port=port,
-                peer_port=port,
-                command=[*self._command(name, port, data_dir), *self._arguments],
-                around=self._around,
-                env=self._programs.env,
-                user=self._programs.user,
+            command = [*self._command(name, port, data_dir), *self._arguments]
+            member = self._new_member(
+                PostgresMember, node, port, port, command, env=self._programs.env, user=self._programs.user
             )
             member.data_dir, member.password, member.programs = data_dir, self._password, self._programs
             member.ways = ways[node - 1]
             self._servers.append(member)
-        self.address = f"postgres://{ROLE}@" + ",".join(f"{LOOPBACK}:{port}" for port in client_ports)
+        self._set_address(f"postgres://{ROLE}@", client_ports)
         return self._servers
 
     def _let_users_in(self, leader: PostgresMember) -> None:
@@ -147,11 +143,7 @@ class PostgresCluster(StoreTarget):
         try:
             leader.ask(f"create role {ROLE} login in role pg_monitor", FIRST_WRITE_WITHIN_S)
             leader.ask(f"grant create on schema public to {ROLE}", FIRST_WRITE_WITHIN_S)
-            store.connection = store.connect(Node(1, LOOPBACK, leader.port, FIRST_WRITE_WITHIN_S, ROLE))
-            try:
-                store.prepare()
-            finally:
-                store.disconnect()
+            prepare_store(store, Node(1, LOOPBACK, leader.port, FIRST_WRITE_WITHIN_S, ROLE))
         except Exception as error:
             waited_for = self._settings.get("synchronous_standby_names")
             names = ", ".join(member.name for member in self.members)

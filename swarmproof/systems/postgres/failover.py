@@ -161,7 +161,7 @@ class Failover:
                 port, PostgresConnection(LOOPBACK, port, GONE_AFTER_S / len(ports), member.password)
             )
             with contextlib.suppress(KvUnavailable):
-                connection.status()
+                connection.node_status()
                 found = True
         return found
 
@@ -169,7 +169,7 @@ class Failover:
         """Whether it reaches the primary."""
         with PostgresConnection(LOOPBACK, member.ways[self.primary.node_id], GONE_AFTER_S, member.password) as way:
             try:
-                way.status()
+                way.node_status()
             except KvUnavailable:
                 return False
             return True

@@ -25,7 +25,7 @@ class PySyncObjTarget(ClusterTarget):
                 "cannot start pysyncobj: the library is not installed; install the extra with "
                 "pip install 'swarmproof[controls]'"
             )
-        ports = self._asked_ports or free_ports(self._count)
+        ports = self._node_ports()
         peer_ports = free_ports(self._count)
         members = []
         names = self._node_names()
@@ -37,15 +37,9 @@ class PySyncObjTarget(ClusterTarget):
             command += ["--data-dir", str(self._around.nodes_dir / name / "data")]
             command += self._arguments
             members.append(
-                ClusterMember(
-                    position + 1,
-                    name,
-                    port=ports[position],
-                    peer_port=peer_ports[position],
-                    command=command,
-                    around=self._around,
-                    env=own_environment(),
+                self._new_member(
+                    ClusterMember, position + 1, ports[position], peer_ports[position], command, env=own_environment()
                 )
             )
-        self.address = "kv://" + ",".join(f"{LOOPBACK}:{port}" for port in client_ports)
+        self._set_address("kv://", client_ports)
         return members

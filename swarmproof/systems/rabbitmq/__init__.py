@@ -19,6 +19,7 @@ RABBITMQ = System(
             tls_port=5671,
         ),
     ),
+    references={"url": "amqp://{host}:{port}"},
     plans=Path(__file__).with_name("plans"),
     protocol="queue",
 )

@@ -9,14 +9,12 @@ import socket
 import threading
 from typing import Final, NamedTuple
 
-from swarmproof.protocols.kv import KvStatus, Leader
-from swarmproof.runtime.errors import TargetNotStarted
 from swarmproof.stores.answering import words_of
 from swarmproof.stores.store import Store
 from swarmproof.systems.rabbitmq.store import PREFIX, RabbitMqStore
 from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S
 from swarmproof.targets.cluster import ClusterMember
-from swarmproof.targets.kv_client import CALL_TIMEOUT_S, KvUnavailable
+from swarmproof.targets.kv_client import CALL_TIMEOUT_S, KvUnavailable, NodeStatus
 from swarmproof.targets.store_connection import StoreConnection
 
 # Three Erlang machines start at the same time, and the second and third then join the first.
@@ -116,18 +114,18 @@ class RabbitMqConnection(StoreConnection):
         super().__init__(LOOPBACK, member.port, timeout_s)
         self._member = member
 
-    def status(self) -> KvStatus:
+    def node_status(self) -> NodeStatus:
         """Of the users' queue, or of one of ours while they have none."""
         try:
             found = queues_at(self.host, self._member.asking_port, self.timeout_s)
         except OSError as error:
             raise KvUnavailable(f"{self.host}:{self.port}: {words_of(error)}") from error
         if not found:
-            return KvStatus(0, "follower", 0, None, 0, 0, 0, ())
+            return NodeStatus("follower", 0, leader_known=False)
         queue = min(found, key=lambda queue: (queue.name.startswith(PREFIX + PROBE), queue.name))
         term = self._member.leaderships.heard(self._member.name, queue)
         role = "leader" if queue.leader == self._member.name else "follower"
-        return KvStatus(0, role, term, Leader(0, ""), 0, 0, 0, ())
+        return NodeStatus(role, term)
 
     def _connected(self, timeout_s: float) -> Store:
         store = super()._connected(timeout_s)
@@ -153,10 +151,8 @@ class RabbitMqMember(ClusterMember):
         return RabbitMqConnection(self, timeout_s)
 
     def wait_ready(self, timeout_s: float = READY_WITHIN_S) -> None:
-        try:
-            super().wait_ready(max(timeout_s, BOOT_WITHIN_S))
-        except TargetNotStarted as error:
-            said = BAD_SETTING.findall("\n".join(self.process.last_lines(LINES_OF_A_CRASH)))
-            if not said:
-                raise
-            raise TargetNotStarted(f"cannot start rabbitmq: it does not take its settings: {said[-1]}") from error
+        super().wait_ready(max(timeout_s, BOOT_WITHIN_S))
+
+    def _configuration_error(self) -> str:
+        said = BAD_SETTING.findall("\n".join(self.process.last_lines(LINES_OF_A_CRASH)))
+        return f"cannot start rabbitmq: it does not take its settings: {said[-1]}" if said else ""

@@ -22,7 +22,7 @@ from swarmproof.systems.rabbitmq.store import ACCOUNT, PREFIX
 from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, accepts
 from swarmproof.targets.cluster import ClusterMember
 from swarmproof.targets.kv_client import KvUnavailable, NodeConnection
-from swarmproof.targets.store_cluster import Setting, StoreTarget, require_library
+from swarmproof.targets.store_cluster import Setting, StoreTarget, check_setting, require_library
 
 PROGRAM: Final = "rabbitmq-server"
 SBIN: Final = "/usr/sbin"  # not in the PATH of everybody
@@ -74,11 +74,9 @@ def configuration(settings: Mapping[str, Setting]) -> list[str]:
     """`settings` of a plan as lines of rabbitmq.conf. Errors: TargetNotStarted for those that are not the plan's."""
     lines = []
     for name, value in settings.items():
-        if _OURS.fullmatch(name):
-            raise TargetNotStarted(f"cannot start rabbitmq: its setting {name!r} is made by swarmproof; leave it out")
         text = str(value).lower() if isinstance(value, bool) else str(value)
-        if not _NAME.fullmatch(name) or not text.isprintable():
-            raise TargetNotStarted(f"cannot start rabbitmq: its setting {name!r} has a character that no line can hold")
+        valid = _NAME.fullmatch(name) and text.isprintable()
+        check_setting("rabbitmq", name, reserved=_OURS.fullmatch(name), valid=valid)
         lines.append(f"{name} = {text}")
     return lines
 
@@ -87,6 +85,7 @@ class RabbitMqTarget(StoreTarget):
     """A cluster. `settings` go into the configuration of each server."""
 
     kind = "rabbitmq"
+    stops_by_kill = True
     has_keys = False
     advice: ClassVar[Mapping[str, Advice]] = {
         LOST_WRITE: Advice(
@@ -118,9 +117,6 @@ class RabbitMqTarget(StoreTarget):
         self._epmd.wait_until(lambda: accepts(LOOPBACK, self._epmd_port), READY_WITHIN_S, "accept connections")
 
     def stop(self) -> None:
-        for member in self.members:  # asked to end, each would first hand over its queues
-            member.process.resume()
-            member.process.kill()
         super().stop()
         self._epmd.stop()
         self._around.guard.remove(self._home / COOKIE)
@@ -171,7 +167,7 @@ class RabbitMqTarget(StoreTarget):
         program, version = find_rabbitmq()
         self._has_mirrors = version[0] < WITHOUT_MIRRORS
         self._home = self._around.nodes_dir / f"{self.name}-{NAME_SERVER}"
-        ports = self._asked_ports or free_ports(self._count)
+        ports = self._node_ports()
         self._distribution_ports, asking_ports = free_ports(self._count), free_ports(self._count)
         self._epmd_port = free_ports(1)[0]
         environment = {
@@ -199,20 +195,15 @@ class RabbitMqTarget(StoreTarget):
                 "RABBITMQ_DIST_PORT": str(self._distribution_ports[place]),
                 "RUNNING_UNDER_SYSTEMD": "true",  # without a shell above it
             }
-            member = RabbitMqMember(
-                place + 1,
-                name,
-                port=port,
-                peer_port=self._distribution_ports[place],
-                command=[program, "-eval", ANSWERING % asking_port, *self._arguments],
-                around=self._around,
-                env=environment | own,
+            command = [program, "-eval", ANSWERING % asking_port, *self._arguments]
+            member = self._new_member(
+                RabbitMqMember, place + 1, port, self._distribution_ports[place], command, env=environment | own
             )
             member.asking_port = asking_port
             member.leaderships = self._leaderships
             member.first = self._servers[0] if self._servers else None
             self._servers.append(member)
-        self.address = "amqp://" + ",".join(f"{LOOPBACK}:{port}" for port in self._client_ports(names, ports))
+        self._set_address("amqp://", self._client_ports(names, ports))
         return self._servers
 
 

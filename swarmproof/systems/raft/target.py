@@ -65,7 +65,7 @@ class RaftTarget(ClusterTarget):
         self._around.guard.remove(self._secret_file)
 
     def _make_members(self) -> Sequence[ClusterMember]:
-        ports = self._asked_ports or free_ports(self._count)
+        ports = self._node_ports()
         peer_ports = free_ports(self._count)
         ids = range(1, self._count + 1)
         members = []
@@ -88,18 +88,8 @@ class RaftTarget(ClusterTarget):
             command += ["--secret-file", str(self._secret_file)]
             command += ["--disk-faults", str(self._around.nodes_dir / name / DISK_FAULTS_NAME)]
             command += [*room_for(self._around.users, self._arguments, "--max-clients"), *self._arguments]
-            members.append(
-                RaftMember(
-                    node,
-                    name,
-                    port=port,
-                    peer_port=peer_port,
-                    command=command,
-                    around=self._around,
-                    env=own_environment(),
-                )
-            )
-        self.address = "kv://" + ",".join(f"{LOOPBACK}:{port}" for port in client_ports)
+            members.append(self._new_member(RaftMember, node, port, peer_port, command, env=own_environment()))
+        self._set_address("kv://", client_ports)
         return members
 
 

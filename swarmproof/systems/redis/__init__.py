@@ -19,6 +19,7 @@ REDIS = System(
             tls_aliases="rediss[+-]sentinel",
         ),
     ),
+    references={"url": "redis://{host}:{port}"},
     plans=Path(__file__).with_name("plans"),
 )
 REDIS_CLUSTER = System(
@@ -35,5 +36,6 @@ REDIS_CLUSTER = System(
             tls_aliases="rediss[+-]cluster",
         ),
     ),
+    references={"url": "redis://{host}:{port}"},
     plans=Path(__file__).with_name("plans"),
 )

@@ -158,7 +158,7 @@ class RedisClusterTarget(RedisTarget):
     def _introduce(self) -> None:
         first, *others = self.members
         _ask(first.port, "CLUSTER SET-CONFIG-EPOCH", 1)
-        _ask(first.port, "CLUSTER ADDSLOTS", *range(SLOTS - OTHER_MASTERS))
+        _ask(first.port, "CLUSTER ADDSLOTS", *range(SLOTS - OTHER_MASTERS if others else SLOTS))
         identity = _ask(first.port, "CLUSTER MYID")
         for member in others:
             _ask(member.port, "CLUSTER MEET", LOOPBACK, first.announced_port, self.bus_ports[1])

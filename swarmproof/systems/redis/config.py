@@ -27,6 +27,10 @@ class RedisTable(_Table):
     def companions(self) -> list[str]:
         return sentinel_names(self.name or self.kind, self.kind) if self.nodes > 1 else []
 
+    @property
+    def reference_fields(self) -> tuple[str, ...]:
+        return (*super().reference_fields, *(("sentinels", "master_name") if self.nodes > 1 else ()))
+
 
 class RedisClusterTable(_Table):
     """Redis in cluster mode: a master and its replicas, with two masters more."""

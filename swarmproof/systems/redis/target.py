@@ -7,22 +7,19 @@ Sentinel rewrites when roles change, as on any machine: a node that is started a
 import bisect
 import functools
 import re
-import shutil
 import threading
 from collections.abc import Mapping, Sequence
 from typing import ClassVar, Final
 
-from swarmproof.protocols.kv import KvStatus
 from swarmproof.runtime.errors import TargetNotStarted
-from swarmproof.runtime.ports import free_ports
 from swarmproof.runtime.versions import ask_version
 from swarmproof.stores.advice import LOST_WRITE, NOT_STORED, NOT_SYNCED, Advice
-from swarmproof.systems.redis.sentinel_target import SentinelTarget, common_lines
+from swarmproof.systems.redis.sentinel_target import MASTER, SentinelTarget, common_lines
 from swarmproof.systems.redis.store import RedisStore
-from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, Target
+from swarmproof.targets.base import LOOPBACK, Target
 from swarmproof.targets.cluster import ClusterMember
-from swarmproof.targets.kv_client import CALL_TIMEOUT_S
-from swarmproof.targets.store_cluster import Setting, StoreTarget, require_library
+from swarmproof.targets.kv_client import CALL_TIMEOUT_S, NodeStatus
+from swarmproof.targets.store_cluster import Setting, StoreTarget, check_setting, require_library, require_program
 from swarmproof.targets.store_connection import StoreConnection
 
 PROGRAM: Final = "redis-server"
@@ -44,12 +41,7 @@ _OURS: Final = (
 @functools.cache
 def find_redis() -> str:
     """The program's path. Errors: TargetNotStarted when it is missing, does not say its version, or is too old."""
-    path = shutil.which(PROGRAM) or shutil.which(VALKEY)
-    if path is None:
-        raise TargetNotStarted(
-            f"cannot start redis: there is no program {PROGRAM!r}; install the package {PACKAGE} "
-            f"(Debian, Ubuntu: apt-get install {PACKAGE})"
-        )
+    path = require_program("redis", PACKAGE, PROGRAM, VALKEY)
     found = ask_version("redis", path, VERSION, "Redis")
     if (int(found[1]), int(found[2])) < OLDEST:
         raise TargetNotStarted(
@@ -62,12 +54,9 @@ def configuration(settings: Mapping[str, Setting]) -> list[str]:
     """`settings` of a plan as lines of redis.conf. Errors: TargetNotStarted for those that are not the plan's."""
     lines = []
     for name, value in settings.items():
-        if name.lower() in _OURS:
-            raise TargetNotStarted(f"cannot start redis: its setting {name!r} is made by swarmproof; leave it out")
         text = {True: "yes", False: "no"}[value] if isinstance(value, bool) else str(value)
         line = " ".join([name, text or '""'])
-        if not line.isprintable():
-            raise TargetNotStarted(f"cannot start redis: its setting {name!r} has a character that no line can hold")
+        check_setting("redis", name, reserved=name.lower() in _OURS, valid=line.isprintable())
         lines.append(line)
     return lines
 
@@ -96,8 +85,8 @@ class RedisConnection(StoreConnection):
         super().__init__(host, port, timeout_s)
         self._failovers = failovers
 
-    def status(self) -> KvStatus:
-        found = super().status()
+    def node_status(self) -> NodeStatus:
+        found = super().node_status()
         return found._replace(term=self._failovers.number(found.term))
 
 
@@ -113,14 +102,9 @@ class RedisMember(ClusterMember):
     def connect(self, timeout_s: float = CALL_TIMEOUT_S) -> RedisConnection:
         return self.connection_class(LOOPBACK, self.port, timeout_s, self.failovers)
 
-    def wait_ready(self, timeout_s: float = READY_WITHIN_S) -> None:
-        try:
-            super().wait_ready(timeout_s)
-        except TargetNotStarted as error:
-            found = BAD_SETTING.search("\n".join(self.process.last_lines()))
-            if found is None:
-                raise
-            raise TargetNotStarted(f"cannot start redis: it does not take {found[1]!r}: {found[2]}") from error
+    def _configuration_error(self) -> str:
+        found = BAD_SETTING.search("\n".join(self.process.last_lines()))
+        return f"cannot start redis: it does not take {found[1]!r}: {found[2]}" if found else ""
 
 
 # Also against kills: with `everysec` Redis postpones writing its log while a slow sync is in progress.
@@ -171,6 +155,11 @@ class RedisTarget(StoreTarget):
     def client_options(self) -> Mapping[str, str]:
         return {"sentinels": self._watchers.address.partition("://")[2]} if self._watchers is not None else {}
 
+    def references(self) -> Mapping[str, str]:
+        """A URL names one node. Clients that follow a failover need `sentinels` and `master_name`."""
+        sentinels = self.client_options
+        return {**super().references(), **({**sentinels, "master_name": MASTER} if sentinels else {})}
+
     def prepare(self) -> None:
         """Write each node's configuration."""
         super().prepare()
@@ -193,23 +182,17 @@ class RedisTarget(StoreTarget):
     def _make_members(self) -> Sequence[ClusterMember]:
         require_library("redis", self.kind)
         program = find_redis()
-        ports = self._asked_ports or free_ports(self._count)
+        ports = self._node_ports()
         names = self._node_names()
         client_ports = self._client_ports(names, ports)
         announced = self._announced_ports(names, ports)
         self._nodes: list[RedisMember] = []
         for node, (name, port) in enumerate(zip(names, ports, strict=True), start=1):
-            member = self.member_class(
-                node,
-                name,
-                port=port,
-                peer_port=self._peer_port(port),
-                command=[program, str(self._around.nodes_dir / name / CONFIGURATION), *self._arguments],
-                around=self._around,
-            )
+            command = [program, str(self._around.nodes_dir / name / CONFIGURATION), *self._arguments]
+            member = self._new_member(self.member_class, node, port, self._peer_port(port), command)
             member.failovers, member.announced_port = self._failovers, announced[node - 1]
             self._nodes.append(member)
-        self.address = f"{self.kind}://" + ",".join(f"{LOOPBACK}:{port}" for port in client_ports)
+        self._set_address(f"{self.kind}://", client_ports)
         return self._nodes
 
     def _peer_port(self, port: int) -> int:

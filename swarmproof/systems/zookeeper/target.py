@@ -7,15 +7,14 @@ from pathlib import Path
 from typing import ClassVar, Final
 
 from swarmproof.network.links import PEERS, LinkPlan, link_name
-from swarmproof.protocols.kv import KvStatus, Leader
 from swarmproof.runtime.errors import TargetNotStarted
 from swarmproof.runtime.ports import free_ports
 from swarmproof.stores.advice import NOT_SYNCED, STALE_READ, Advice
 from swarmproof.systems.zookeeper.store import ZooKeeperStore, standing_of
-from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S
+from swarmproof.targets.base import LOOPBACK
 from swarmproof.targets.cluster import ClusterMember
-from swarmproof.targets.kv_client import KvUnavailable, NodeConnection
-from swarmproof.targets.store_cluster import Setting, StoreTarget, require_library
+from swarmproof.targets.kv_client import KvUnavailable, NodeConnection, NodeStatus
+from swarmproof.targets.store_cluster import Setting, StoreTarget, check_setting, require_library
 from swarmproof.targets.store_connection import StoreConnection
 
 JAVA: Final = "java"
@@ -55,12 +54,12 @@ class ZooKeeperConnection(StoreConnection):
 
     store_class = ZooKeeperStore
 
-    def status(self) -> KvStatus:
+    def node_status(self) -> NodeStatus:
         try:
             leads, term, position, _ = standing_of(self.host, self.port, self.timeout_s)
         except OSError as error:
             raise KvUnavailable(f"{self.host}:{self.port}: {error}") from error
-        return KvStatus(0, "leader" if leads else "follower", term, Leader(0, ""), position, position, position, ())
+        return NodeStatus("leader" if leads else "follower", term, position)
 
 
 class ZooKeeperMember(ClusterMember):
@@ -69,15 +68,10 @@ class ZooKeeperMember(ClusterMember):
     logs = "version-2/log.*"
     connection_class: ClassVar[type[NodeConnection]] = ZooKeeperConnection
 
-    def wait_ready(self, timeout_s: float = READY_WITHIN_S) -> None:
-        try:
-            super().wait_ready(timeout_s)
-        except TargetNotStarted as error:
-            said = _REFUSAL.findall("\n".join(self.process.last_lines(REFUSAL_LINES)))
-            if not said:
-                raise
-            reason = _NO_NUMBER.sub(r"\1 is not a number that it can use", said[-1])
-            raise TargetNotStarted(f"cannot start zookeeper: it refuses its settings: {reason}") from error
+    def _configuration_error(self) -> str:
+        said = _REFUSAL.findall("\n".join(self.process.last_lines(REFUSAL_LINES)))
+        reason = _NO_NUMBER.sub(r"\1 is not a number that it can use", said[-1]) if said else ""
+        return reason and f"cannot start zookeeper: it refuses its settings: {reason}"
 
 
 class ZooKeeperTarget(StoreTarget):
@@ -121,7 +115,7 @@ class ZooKeeperTarget(StoreTarget):
         if java is None or not LIBRARY.exists():
             lacking = "there is no program 'java'" if java is None else f"there is no {LIBRARY}"
             raise TargetNotStarted(f"cannot start zookeeper: {lacking}; install both packages {INSTALL}")
-        ports = self._asked_ports or free_ports(self._count)
+        ports = self._node_ports()
         peer_ports, election_ports = free_ports(self._count), free_ports(self._count)
         names = self._node_names()
         self._has_peer_links = PEERS in self._links and self._count > 1
@@ -138,10 +132,8 @@ class ZooKeeperTarget(StoreTarget):
                 command.append(f"-Djdk.net.hosts.file={folder / HOSTS}")
             command += ["-cp", f"/etc/zookeeper/conf:{LIBRARY}:{LOGGER}", MAIN, str(folder / "zoo.cfg")]
             port, peer_port = ports[number - 1], peer_ports[number - 1]
-            members.append(
-                ZooKeeperMember(number, name, port=port, peer_port=peer_port, command=command, around=self._around)
-            )
-        self.address = "zookeeper://" + ",".join(f"{LOOPBACK}:{port}" for port in self._client_ports(names, ports))
+            members.append(self._new_member(ZooKeeperMember, number, port, peer_port, command))
+        self._set_address("zookeeper://", self._client_ports(names, ports))
         if self._has_peer_links:
             self._link_plans += _peer_links(names, peer_ports, election_ports)
         return members
@@ -186,12 +178,7 @@ def _lines(settings: Mapping[str, Setting]) -> list[str]:
     """Errors: TargetNotStarted for settings that are not the plan's."""
     lines = []
     for name, value in settings.items():
-        if name in _OURS or name.startswith("server."):
-            raise TargetNotStarted(f"cannot start zookeeper: its setting {name!r} is made by swarmproof; leave it out")
         line = f"{name}={str(value).lower() if isinstance(value, bool) else value}"
-        if not line.isprintable():
-            raise TargetNotStarted(
-                f"cannot start zookeeper: its setting {name!r} has a character that no line can hold"
-            )
+        check_setting("zookeeper", name, reserved=name in _OURS or name.startswith("server."), valid=line.isprintable())
         lines.append(line)
     return lines
