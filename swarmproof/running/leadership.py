@@ -13,7 +13,7 @@ class LeadershipLog:
 
     def __init__(self, run: RunDirectory, clusters: Sequence[ClusterTarget]) -> None:
         self._run = run
-        self._clusters = clusters
+        self._clusters = [cluster for cluster in clusters if cluster.has_leader]
         self._last: dict[str, tuple[str | None, int]] = {}
 
     def look(self, now_ns: int) -> None:

@@ -267,7 +267,7 @@ class ClusterTarget(Target):
 
     def leader(self) -> Leadership | None:
         """Who leads now, as the watch knows; None before `start`."""
-        return self.watch.leader() if self.watch is not None else None
+        return self.watch.leader() if self.watch is not None and self.has_leader else None
 
     def member_of(self, node_id: int) -> ClusterMember:
         return self._members[node_id - 1]

@@ -7,8 +7,9 @@ from collections.abc import Callable, Iterator
 import pytest
 
 from swarmproof.faults.triggers import await_commits
-from swarmproof.protocols.kv import PUT, KvRequest, KvStatus
+from swarmproof.protocols.kv import PUT, KvRequest
 from swarmproof.systems.raft.target import RaftTarget
+from swarmproof.targets.kv_client import NodeStatus
 
 
 def never() -> bool:
@@ -54,9 +55,9 @@ def test_a_leader_that_does_not_tell_how_far_it_is_is_not_waited_for(
     assert cluster.watch is not None
     tells = cluster.watch.status
 
-    def silent(node: int, since_ns: int = 0) -> KvStatus | None:
+    def silent(node: int, since_ns: int = 0) -> NodeStatus | None:
         status = tells(node, since_ns)
-        return status._replace(commit_index=0) if status is not None else None
+        return status._replace(position=0) if status is not None else None
 
     monkeypatch.setattr(cluster.watch, "status", silent)
     assert await_commits(cluster, never, within_s=300.0) == ""

@@ -82,10 +82,10 @@ def test_settings_are_written_as_nats_reads_them() -> None:
 @pytest.mark.parametrize(
     ("settings", "words"),
     [
-        ({"port": 4222}, "its setting 'port' is made by swarmproof; leave it out"),
-        ({"tls": "x"}, "its setting 'tls' is made by swarmproof; leave it out"),
-        ({"debug": "x\nport: 1"}, "its setting 'debug' has a character that no line can hold"),
-        ({"a { b": 1}, "its setting 'a { b' has a character that no line can hold"),
+        ({"port": 4222}, "its setting 'port' is managed"),
+        ({"tls": "x"}, "its setting 'tls' is managed"),
+        ({"debug": "x\nport: 1"}, "its setting 'debug' contains an invalid"),
+        ({"a { b": 1}, "its setting 'a { b' contains an invalid"),
     ],
 )
 def test_settings_that_are_not_the_plans_are_refused_before_anything_starts(

@@ -245,7 +245,7 @@ def test_a_node_that_is_rewound_when_all_are_stopped_is_not_started_again(
     ("settings", "sentence"),
     [
         ({"synchronous_comit": "on"}, 'unrecognized configuration parameter "synchronous_comit"'),
-        ({"port": 5432}, "its setting 'port' is made by swarmproof; leave it out"),
+        ({"port": 5432}, "its setting 'port' is managed"),
     ],
 )
 def test_a_setting_that_cannot_be_is_one_sentence(make: Make, settings: dict[str, str], sentence: str) -> None:

@@ -86,10 +86,10 @@ def test_settings_are_written_as_rabbitmq_reads_them() -> None:
 @pytest.mark.parametrize(
     ("settings", "words"),
     [
-        ({"listeners.tcp.default": 5672}, "its setting 'listeners.tcp.default' is made by swarmproof; leave it out"),
-        ({"load_definitions": "x"}, "its setting 'load_definitions' is made by swarmproof; leave it out"),
-        ({"heartbeat": "1\nlisteners.tcp.1 = 1"}, "its setting 'heartbeat' has a character that no line can hold"),
-        ({"a = 1\nb": 1}, "has a character that no line can hold"),
+        ({"listeners.tcp.default": 5672}, "its setting 'listeners.tcp.default' is managed"),
+        ({"load_definitions": "x"}, "its setting 'load_definitions' is managed"),
+        ({"heartbeat": "1\nlisteners.tcp.1 = 1"}, "its setting 'heartbeat' contains an invalid"),
+        ({"a = 1\nb": 1}, "contains an invalid"),
     ],
 )
 def test_settings_that_are_not_the_plans_are_refused_before_anything_starts(

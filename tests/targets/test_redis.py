@@ -131,8 +131,8 @@ def test_settings_reach_each_node(around: Surroundings) -> None:
 @pytest.mark.parametrize(
     ("settings", "words"),
     [
-        ({"port": 6379}, "its setting 'port' is made by swarmproof; leave it out"),
-        ({"save": "900 1\nport 1"}, "its setting 'save' has a character that no line can hold"),
+        ({"port": 6379}, "its setting 'port' is managed"),
+        ({"save": "900 1\nport 1"}, "its setting 'save' contains an invalid"),
     ],
 )
 def test_settings_that_are_not_the_plans_are_refused_before_anything_starts(

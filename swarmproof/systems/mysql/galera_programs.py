@@ -11,7 +11,7 @@ from typing import Final
 from swarmproof.runtime.errors import TargetNotStarted
 from swarmproof.runtime.guard import Guard
 from swarmproof.runtime.programs import ServerPrograms, user_of
-from swarmproof.targets.store_cluster import Setting
+from swarmproof.targets.store_cluster import Setting, check_setting
 
 SERVER: Final = "mariadbd"
 INSTALLER: Final = "mariadb-install-db"
@@ -79,8 +79,7 @@ def options(settings: Mapping[str, Setting]) -> tuple[list[str], str]:
     """`settings` of a plan as options of the server, and those of the library. Errors: TargetNotStarted."""
     chosen = {name.lower().replace("-", "_"): value for name, value in settings.items()}
     for name, value in chosen.items():
-        if _OURS.fullmatch(name):
-            raise TargetNotStarted(f"cannot start galera: its setting {name!r} is made by swarmproof; leave it out")
+        check_setting("galera", name, reserved=_OURS.fullmatch(name))
         if not _NAME.fullmatch(name) or not str(value).isprintable():
             raise TargetNotStarted(f"cannot start galera: its setting {name!r} has a character that no option can hold")
     theirs = chosen.pop(_PROVIDER_OPTIONS, "")
