@@ -213,28 +213,20 @@ def _cpu_s(pids: Sequence[int]) -> float:
 
 def measure_failover(kind: str, kills: int, directory: Path, seed: int) -> tuple[list[float], list[float]]:
     """(seconds to the new leader, seconds to the first acknowledged write) of each kill."""
-    from swarmproof.records.faults import read_faults
-    from swarmproof.records.run_directory import RunDirectory
+    from swarmproof import RunError, run_plan
 
     plan = directory / f"{kind}-{seed}.toml"
     arguments = json.dumps(ELECTION_ARGUMENTS if kind == "raft" else [])
     plan.write_text(PLAN.format(kind=kind, seed=seed, run_time_s=4 * (kills + 1), arguments=arguments))
-    out = directory / f"{kind}-{seed}"
-    done = subprocess.run(
-        [str(Path(sys.executable).with_name("swarmproof")), "run", str(plan), "--quiet", "--out", str(out)],
-        capture_output=True,
-        text=True,
-        check=False,
-    )
-    runs = sorted(path for path in out.glob("*") if (path / "faults.jsonl").exists() and not path.is_symlink())
-    if not runs:
-        raise SystemExit(f"the failover run of {kind} did not work: {done.stderr.strip()}")
-    faults = read_faults(RunDirectory.open(runs[-1]))
-    verdict = json.loads((runs[-1] / "verdict.json").read_text())
-    said = "" if verdict["verdict"] == "valid" else f": {verdict.get('summary')}"
-    print(f"  {kind}: {len(faults)} kills, verdict {verdict['verdict']}{said}", flush=True)
-    elections = [seconds for fault in faults if (seconds := fault.figures.get("new_leader_s")) is not None]
-    acknowledged = [seconds for fault in faults if (seconds := fault.figures.get("first_ack_s")) is not None]
+    try:
+        result = run_plan(plan, out=directory)
+    except RunError as error:
+        raise SystemExit(f"the failover run of {kind} failed: {error}") from error
+    if not result.outages:
+        raise SystemExit(f"no leader of {kind} was killed: {result}")
+    print(f"  {kind}: {len(result.outages)} kills, {result.headline}: {result.reason}", flush=True)
+    elections = [outage.new_leader_s for outage in result.outages if outage.new_leader_s is not None]
+    acknowledged = [outage.first_ack_s for outage in result.outages if outage.first_ack_s is not None]
     return elections, acknowledged
 
 

@@ -12,19 +12,18 @@ Whoever is interrupted still shows the table of what is complete.
 import argparse
 import contextlib
 import itertools
-import json
 import signal
 import statistics
-import subprocess
 import sys
 import tempfile
 import time
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
+from swarmproof import CheckResult, PlanError, RunError, run_plan
 from swarmproof.plan.schema import Plan, built_in_plans, load_plan
 from swarmproof.running.building import build_targets
 from swarmproof.running.services import start_all, stop_all
@@ -37,7 +36,6 @@ from swarmproof.stores.store import Node, Store
 from swarmproof.targets.base import Surroundings, Target
 from swarmproof.targets.cluster import ClusterTarget
 
-ROOT = Path(__file__).resolve().parent.parent
 # Few enough that the store is measured and not the load generator.
 USERS = 4
 # Of each user.
@@ -233,39 +231,17 @@ def measure_cost(pair: Pair, rounds: int, seconds: float, measured: Measured, fo
 # -- the losses ------------------------------------------------------------------------------------------------------
 
 
-def run_plan(setting: Setting, seed: int, folder: Path) -> Outcome:
-    """One run of the built-in plan."""
-    return outcome_of(swarmproof([setting.plan, "--seed", str(seed)], folder, "verdict.json"))
-
-
-def outcome_of(verdict: dict[str, Any]) -> Outcome:
-    """What a verdict.json says of lost writes or messages; of stale reads where none was lost and they are judged."""
-    evidence = {check["name"]: check for check in verdict["checks"]}
-    lost = int(evidence["durability"]["evidence"].get("lost_writes", 0))
-    lost += int(evidence.get("queue", {"evidence": {}})["evidence"].get("lost_messages", 0))
-    reads = evidence.get("linearizability", {"verdict": "valid"})
-    if not lost and reads["verdict"] == "invalid":
-        lost = int(reads["evidence"].get("stale_reads", 0))
-    return Outcome(verdict["verdict"], lost)
+def outcome_of(verdict: str, checks: Mapping[str, CheckResult]) -> Outcome:
+    """Counts lost writes and messages, or stale reads if nothing was lost and linearizability is claimed."""
+    counters = {"durability": "lost_writes", "queue": "lost_messages"}
+    lost = sum(checks[name].evidence.get(counter, 0) for name, counter in counters.items() if name in checks)
+    reads = checks.get("linearizability")
+    if not lost and reads and reads.verdict == "invalid":
+        lost = reads.evidence.get("stale_reads", 0)
+    return Outcome(verdict, lost)
 
 
 # -- both ------------------------------------------------------------------------------------------------------------
-
-
-def swarmproof(arguments: Sequence[str], folder: Path, result: str) -> Any:
-    """`swarmproof run` with these arguments; a JSON file of its run directory. Errors: ValueError when it has none."""
-    command = [sys.executable, "-m", "swarmproof", "run", *arguments, "--quiet", "--out", str(folder)]
-    process = subprocess.Popen(command, cwd=ROOT, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
-    try:
-        _, errors = process.communicate(timeout=RUN_WITHIN_S)
-    finally:
-        if process.poll() is None:
-            process.terminate()  # it stops what it has started
-            process.communicate()
-    path = folder / "latest" / result
-    if not path.exists():
-        raise ValueError(f"swarmproof run {arguments[0]} ended with code {process.returncode}: {errors.strip()}")
-    return json.loads(path.read_text(encoding="utf-8"))
 
 
 def table(pairs: Sequence[Pair], measured: Measured) -> str:
@@ -345,13 +321,14 @@ def main() -> int:
             for seed in range(options.first_seed, options.first_seed + options.runs):
                 for pair in pairs:
                     for setting in (pair.usual, pair.safe):
-                        outcome = run_plan(setting, seed, folder / f"{setting.plan}-seed-{seed}")
+                        result = run_plan(setting.plan, seed=seed, out=folder, timeout=RUN_WITHIN_S)
+                        outcome = outcome_of(result.verdict, result.checks)
                         measured.outcomes[setting.plan].append(outcome)
                         say(f"{setting.plan}, seed {seed}: {outcome.verdict}, {outcome.lost} lost or stale")
         except KeyboardInterrupt:
             say("interrupted; this is what there is:")
             code = 130
-        except (TargetError, ValueError, subprocess.TimeoutExpired) as error:
+        except (TargetError, ValueError, PlanError, RunError) as error:
             say(str(error))
             code = 3
     print(table(pairs, measured))

@@ -1,6 +1,6 @@
-"""The command line. Each command is a thin door: parse, call, print, exit with the right code.
+"""The command line. Each command only parses its arguments, calls a function and prints the result.
 
-Mistakes of the user are one sentence on stderr and exit code 3; typer's own usage errors ("no such option") exit with 2
+A user's error is one message on stderr and exit code 3; typer's own usage errors ("no such option") exit with 2
 and begin with "Usage:". Modules are imported inside the commands: `--help` should not wait for numpy.
 """
 
@@ -21,7 +21,7 @@ from swarmproof.zoo.commands import app as zoo_app
 
 app = typer.Typer(
     name="swarmproof",
-    help="Load that judges: drive a server or a replicated store, break it on schedule, and get a verdict.",
+    help="Load test a server or a replicated store, inject faults, and check that it behaved correctly.",
     no_args_is_help=True,
     add_completion=False,
     rich_markup_mode="markdown",
@@ -70,7 +70,7 @@ def options(
         bool, typer.Option("--version", "-V", callback=_say_version, is_eager=True, help="Show the version and exit.")
     ] = False,
 ) -> None:
-    """What can be said without a command."""
+    """Options that need no command."""
 
 
 def main() -> None:

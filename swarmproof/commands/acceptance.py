@@ -50,28 +50,28 @@ def _duration(least_s: float, most_s: float) -> Callable[[str], float]:
 def integration_test(
     *,
     port: Annotated[
-        int | None, typer.Option(min=1, max=65535, help="An envelope server; without it one is started.")
+        int | None, typer.Option(min=1, max=65535, help="Port of an envelope server; by default one is started.")
     ] = None,
-    host: Annotated[str, typer.Option(help="Its host.")] = "127.0.0.1",
-    clients: Annotated[int, typer.Option(min=1, max=1000, help="Clients at the same time.")] = 20,
+    host: Annotated[str, typer.Option(help="Host of that server.")] = "127.0.0.1",
+    clients: Annotated[int, typer.Option(min=1, max=1000, help="Concurrent clients.")] = 20,
     frames: Annotated[int, typer.Option(min=1, max=1_000_000, help="Envelopes per client.")] = 50,
-    codec: Annotated[CodecName, typer.Option(help="How envelopes are written.")] = CodecName.binary,
+    codec: Annotated[CodecName, typer.Option(help="Envelope encoding.")] = CodecName.binary,
     bad_clients: Annotated[
         int,
-        typer.Option("--bad-clients", metavar="[N]", min=0, max=1000, help="Hostile clients beside them; [N] is 8."),
+        typer.Option("--bad-clients", metavar="[N]", min=0, max=1000, help="Add N misbehaving clients; 8 without N."),
     ] = 0,
     idle_timeout: Annotated[
         float | None,
         typer.Option(
             parser=_duration(0.1, 3600),
-            help="With --bad-clients: the server's idle timeout in seconds (30; own server: 2).",
+            help="With --bad-clients: the server's idle timeout in seconds (default 30, or 2 without --port).",
         ),
     ] = None,
     timeout: Annotated[float, typer.Option(parser=_duration(0.01, 600), help="Seconds to wait for each reply.")] = 5.0,
 ) -> None:
-    """Twenty good clients against any envelope server: every reply checked, PASS or FAIL per client.
+    """Run concurrent clients against an envelope server, check every reply, and print PASS or FAIL for each.
 
-    With --bad-clients, hostile ones attack meanwhile: `good: 20/20 pass, bad: 8/8 handled, server healthy`.
+    With --bad-clients, misbehaving clients run too: `good: 20/20 pass, bad: 8/8 handled, server healthy`.
 
     Example: `swarmproof integration-test --port 9000 --clients 20 --frames 50 --bad-clients 40`
     """
@@ -95,9 +95,9 @@ def election_test(
     ports: Annotated[
         str | None, typer.Option(metavar="P,P,P", help="The nodes' ports; by default 9001-9003, or free ones.")
     ] = None,
-    keep: Annotated[Path | None, typer.Option(metavar="DIR", help="Keep the nodes' logs and data there.")] = None,
+    keep: Annotated[Path | None, typer.Option(metavar="DIR", help="Keep the nodes' logs and data in DIR.")] = None,
 ) -> None:
-    """Three Raft nodes, a leader killed, a new one elected, and nothing lost: PASS or FAIL.
+    """Start three Raft nodes, kill the leader, and check that a new one is elected and no data is lost.
 
     Example: `swarmproof election-test`
     """

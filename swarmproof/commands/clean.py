@@ -10,11 +10,11 @@ from swarmproof.commands.options import say
 
 def clean(
     *,
-    host: Annotated[str, typer.Option("--host", "-H", metavar="URL", help="The cluster, as it was given to the run.")],
+    host: Annotated[str, typer.Option("--host", "-H", metavar="URL", help="The cluster URL that the run used.")],
     run: Annotated[
         str | None, typer.Option(metavar="MARK", help="Only this run; its preflight printed the mark.")
     ] = None,
-    force: Annotated[bool, typer.Option("--force", help="Also runs that may still be running.")] = False,
+    force: Annotated[bool, typer.Option("--force", help="Include runs that may still be active.")] = False,
     dry_run: Annotated[bool, typer.Option("--dry-run", help="List the runs, and remove nothing.")] = False,
     tls_ca: Annotated[str | None, typer.Option(metavar="FILE", help="Require TLS, and trust these CAs.")] = None,
 ) -> None:
@@ -45,7 +45,7 @@ def clean(
             elif stored is None and run:  # a crash of the store may have lost the note
                 active[mark] = ""
             elif stored is None:
-                say(f"{mark}: skipped, because its keys have no run's note; if it was a run, give --run {mark}")
+                say(f"{mark}: skipped, because no registered run owns its keys; if it was a run, give --run {mark}")
         for mark, why in sorted(active.items()):
             if why and not force:
                 say(f"run {mark}: skipped, because {why}; --force removes it")
@@ -54,6 +54,6 @@ def clean(
             else:
                 say(f"run {mark}: removed {', '.join(keeper.remove(mark)) or 'nothing'}")
         if not active:
-            say("nothing removed: no run is registered. If the store has lost a run's note, give --run MARK")
+            say("nothing removed: no run is registered. If the store has lost a run's registration, give --run MARK")
     except (BadHost, ClusterError) as error:
         raise TargetError(str(error)) from None

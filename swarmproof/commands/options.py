@@ -8,13 +8,13 @@ import typer
 
 RUNS = Path("runs")
 
-Quiet = Annotated[bool, typer.Option("--quiet", "-q", help="Only results and errors.")]
-Out = Annotated[Path, typer.Option("--out", metavar="DIR", help="Where run directories are made.")]
+Quiet = Annotated[bool, typer.Option("--quiet", "-q", help="Print only results and errors.")]
+Out = Annotated[Path, typer.Option("--out", metavar="DIR", help="Where to create run directories.")]
 Run = Annotated[
-    Path | None, typer.Option("--run", metavar="RUN_DIR", help="The run to talk to; by default the newest.")
+    Path | None, typer.Option("--run", metavar="RUN_DIR", help="The run to control; by default the newest.")
 ]
 Markdown = Annotated[
-    Path | None, typer.Option("--markdown", metavar="FILE", help="Also write a summary, for a pull request or a job.")
+    Path | None, typer.Option("--markdown", metavar="FILE", help="Also write a Markdown summary, for CI.")
 ]
 
 

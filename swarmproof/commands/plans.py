@@ -41,61 +41,64 @@ def run(
     ] = None,
     run_time: Annotated[str | None, typer.Option("--run-time", "-t", metavar="TIME", help="30s, 1m30s, 1h.")] = None,
     host: Annotated[
-        str | None, typer.Option("--host", "-H", metavar="URL", help="What is loaded, in place of the plan's host.")
+        str | None, typer.Option("--host", "-H", metavar="URL", help="Address to test; overrides the plan's host.")
     ] = None,
     rate: Annotated[
-        str | None, typer.Option(metavar="RATE", help='Open load: 2000/s, "0..5000 in 30s", "500 for 10s then 900".')
+        str | None,
+        typer.Option(metavar="RATE", help='Open-loop rate: 2000/s, "0..5000 in 30s", "500 for 10s then 900".'),
     ] = None,
     arrivals: Annotated[
-        str | None, typer.Option(metavar="KIND", help="Open load: constant (default) or poisson arrivals.")
+        str | None, typer.Option(metavar="KIND", help="Open-loop arrivals: constant (default) or poisson.")
     ] = None,
     workers: Annotated[int | None, typer.Option(min=0, help="Locust worker processes; 0 = one process.")] = None,
     expect_workers: Annotated[
         int, typer.Option(min=0, metavar="N", help="Wait for N workers that you start; their command is printed.")
     ] = 0,
     master_bind_host: Annotated[
-        str, typer.Option(metavar="HOST", help="The address on which the master listens for them.")
+        str, typer.Option(metavar="HOST", help="The address on which the master listens for workers.")
     ] = "127.0.0.1",
     master_bind_port: Annotated[
-        int | None, typer.Option(min=1, max=65535, metavar="PORT", help="Its port; default 5557.")
+        int | None, typer.Option(min=1, max=65535, metavar="PORT", help="The master's port; default 5557.")
     ] = None,
-    seed: Annotated[int | None, typer.Option(min=0, help="Seed of everything that is random.")] = None,
+    seed: Annotated[int | None, typer.Option(min=0, help="Random seed.")] = None,
     faults: Annotated[
         list[str] | None,
-        typer.Option("--fault", metavar="FAULT", help='As "kill leader @10s restart 5s"; repeatable.'),
+        typer.Option("--fault", metavar="FAULT", help='Such as "kill leader @10s restart 5s"; repeatable.'),
     ] = None,
     thresholds: Annotated[
         list[str] | None,
         typer.Option(
-            "--threshold", metavar="LIMIT", help='As "p99{envelope echo}<5ms", "fail_ratio over 9s<5% abort".'
+            "--threshold", metavar="LIMIT", help='Such as "p99{envelope echo}<5ms", "fail_ratio over 9s<5% abort".'
         ),
     ] = None,
     claims: Annotated[
         str | None,
-        typer.Option(metavar="CLAIM", help="Judge by this promise: sequential, 'no lost writes', serializable ..."),
+        typer.Option(
+            metavar="CLAIM", help="Consistency model to check: sequential, 'no lost writes', serializable ..."
+        ),
     ] = None,
     options: Annotated[
         list[str] | None,
-        typer.Option("--option", "-o", metavar="NAME=VALUE", help="For the scenario: depth=16; repeatable."),
+        typer.Option("--option", "-o", metavar="NAME=VALUE", help="Scenario option, such as depth=16; repeatable."),
     ] = None,
-    web: Annotated[bool, typer.Option("--web", help="Locust's web UI instead of headless.")] = False,
-    dry_run: Annotated[bool, typer.Option("--dry-run", help="Show what would happen, and when.")] = False,
+    web: Annotated[bool, typer.Option("--web", help="Control the run from Locust's web UI.")] = False,
+    dry_run: Annotated[bool, typer.Option("--dry-run", help="Print the schedule without running.")] = False,
     keep_data: Annotated[
-        bool, typer.Option("--keep-data", help="Leave the run's data in a cluster that was already running.")
+        bool, typer.Option("--keep-data", help="Leave the run's data in an existing cluster.")
     ] = False,
-    only_summary: Annotated[bool, typer.Option("--only-summary", help="No progress while the load runs.")] = False,
+    only_summary: Annotated[bool, typer.Option("--only-summary", help="Do not print progress.")] = False,
     out: Out = RUNS,
     markdown: Markdown = None,
     quiet: Quiet = False,
     context: typer.Context = None,  # type: ignore[assignment]  # typer recognises no optional context
 ) -> None:
-    """Start the plan's targets, load them, break them on schedule, and judge what happened.
+    """Start the plan's targets, apply load, inject faults on schedule, and check the results.
 
     It also takes Locust's command line: `-f a.py,b.py`, user classes, `--tags`, `--csv`, `--html`, `--processes`,
     `--reset-stats`, `--config` and so on, and the locustfile's own options. If it defines `--rate` too, ours is
     `--swarmproof-rate`, and likewise for other names.
 
-    Exit code: 0 valid, 1 invalid, 2 unknown, 3 the harness failed, 4 only a threshold was missed.
+    Exit code: 0 valid, 1 invalid, 2 unknown, 3 harness error, 4 valid but a threshold was missed.
 
     Example: `swarmproof run raft-failover -u 50 -t 2m --fault "pause follower @30s for 3s"`,
     `swarmproof run locustfile.py -u 20 -t 30s --host http://127.0.0.1:8000`

@@ -8,12 +8,12 @@ from typing import Annotated
 
 import typer
 
-app = typer.Typer(name="raft", help="Look into a Raft node's data directory.", no_args_is_help=True)
+app = typer.Typer(name="raft", help="Inspect a Raft node's data directory.", no_args_is_help=True)
 
 
 @app.callback()
 def raft() -> None:
-    """Look into a Raft node's data directory."""
+    """Inspect a Raft node's data directory."""
 
 
 @app.command()
@@ -22,7 +22,7 @@ def inspect(
     entries: Annotated[int, typer.Option("--entries", metavar="N", help="Show the last N entries.")] = 10,
     keys: Annotated[bool, typer.Option("--keys", help="Show every key, as if all entries were committed.")] = False,
 ) -> None:
-    """Print a node's log and snapshot for people. Nothing is changed; the node may be running.
+    """Print a node's log and snapshot in readable form. Nothing is changed; the node may be running.
 
     Example: `swarmproof raft inspect runs/latest/nodes/n1/data`
     """

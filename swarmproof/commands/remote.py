@@ -1,9 +1,9 @@
 """The commands that talk to a running supervisor: status, fault, heal, down."""
 
-import os
 import time
 from pathlib import Path
 
+import psutil
 from rich.console import Group
 from rich.live import Live
 from rich.text import Text
@@ -37,7 +37,7 @@ def show_status(path: Path | None, root: Path, *, watch: bool, as_json: bool) ->
 
 
 def send_fault(path: Path | None, root: Path, kind: str, target: str, heal_after: str | None) -> int:
-    """Strike now; 0 when the effect was seen, 2 when it was not. Errors: ControlError."""
+    """Inject a fault now; 0 when the effect was seen, 2 when it was not. Errors: ControlError."""
     request = {"command": "fault", "kind": kind, "target": target, "heal_after": heal_after}
     reply = ask(find_run(path, root), request)
     printer = Printer()
@@ -61,20 +61,18 @@ def send_down(path: Path | None, root: Path) -> None:
     deadline = time.monotonic() + STOPPED_WITHIN_S
     while _runs(pid):
         if time.monotonic() > deadline:
-            raise ControlError(f"the supervisor (pid {pid}) still runs after {STOPPED_WITHIN_S:g} s; see {run.path}")
+            raise ControlError(
+                f"the supervisor (pid {pid}) is still running after {STOPPED_WITHIN_S:g} s; see {run.path}"
+            )
         time.sleep(0.02)
     Printer().result(f"stopped {run.path}")
 
 
 def _runs(pid: int) -> bool:
     try:
-        os.kill(pid, 0)
-    except OSError:
+        return bool(psutil.Process(pid).status() != psutil.STATUS_ZOMBIE)
+    except psutil.Error:
         return False
-    try:  # a zombie that nobody reaps has ended all the same
-        return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
-    except OSError:
-        return True
 
 
 def _view(reply: Reply) -> Group:

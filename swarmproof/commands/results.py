@@ -17,18 +17,20 @@ def check(
     as_json: Annotated[bool, typer.Option("--json", help="Print the verdict as JSON, as in verdict.json.")] = False,
     model: Annotated[
         str | None,
-        typer.Option("--model", metavar="MODEL", help="What a history is about, if it is not what it looks like."),
+        typer.Option("--model", metavar="MODEL", help="The history's data model; detected by default."),
     ] = None,
     initial: Annotated[
         str | None,
-        typer.Option("--initial", metavar="VALUE", help="What every key of a history held at first; nil: nothing."),
+        typer.Option("--initial", metavar="VALUE", help="Initial value of every key in the history; nil for none."),
     ] = None,
     claims: Annotated[
         str | None,
-        typer.Option(metavar="CLAIM", help="Judge by this promise: sequential, 'snapshot isolation' ..."),
+        typer.Option(metavar="CLAIM", help="Consistency model to check: sequential, 'snapshot isolation' ..."),
     ] = None,
 ) -> None:
-    """Judge again, offline. Exit code: 0 valid, 1 invalid, 2 unknown, 4 only a threshold failed, 3 could not judge.
+    """Check a stored run or a history file.
+
+    Exit code: 0 valid, 1 invalid, 2 unknown, 3 harness error, 4 valid but a threshold was missed.
 
     Example: `swarmproof check runs/latest`, `swarmproof check history.jsonl --claims sequential`
     """
@@ -51,12 +53,12 @@ def report(
     ],
     html: Annotated[
         Path | None,
-        typer.Option("--html", metavar="FILE", help="Where the page of several runs goes; by default beside them."),
+        typer.Option("--html", metavar="FILE", help="Trend page; by default in the runs' parent directory."),
     ] = None,
-    as_json: Annotated[bool, typer.Option("--json", help="Print the figures as JSON, write no page.")] = False,
+    as_json: Annotated[bool, typer.Option("--json", help="Print JSON instead of writing HTML.")] = False,
     markdown: Markdown = None,
 ) -> None:
-    """Build report.html and junit.xml again from what a run left, and print its result; of several runs, the trend.
+    """Rebuild a run's report.html and junit.xml and print its result. For several runs, show the trend.
 
     Example: `swarmproof report runs/latest`, `swarmproof report runs/*-demo --html trend.html`
     """
@@ -70,20 +72,20 @@ def report(
 
 
 def compare(
-    run_a: Annotated[Path, typer.Argument(metavar="RUN_A", help="A run directory.", readable=False)],
-    run_b: Annotated[Path, typer.Argument(metavar="RUN_B", help="Another one.", readable=False)],
+    run_a: Annotated[Path, typer.Argument(metavar="RUN_A", help="The baseline run directory.", readable=False)],
+    run_b: Annotated[Path, typer.Argument(metavar="RUN_B", help="The run to compare with it.", readable=False)],
     *,
-    html: Annotated[Path | None, typer.Option("--html", metavar="FILE", help="Also write a page.")] = None,
-    as_json: Annotated[bool, typer.Option("--json", help="Print it as JSON.")] = False,
+    html: Annotated[Path | None, typer.Option("--html", metavar="FILE", help="Also write an HTML page.")] = None,
+    as_json: Annotated[bool, typer.Option("--json", help="Print the comparison as JSON.")] = False,
     markdown: Markdown = None,
     fail_if: Annotated[
         list[str] | None,
-        typer.Option("--fail-if", metavar="CHANGE", help='As "p99{GET /} > +10%", "rate < -5%"; repeatable.'),
+        typer.Option("--fail-if", metavar="CHANGE", help='Such as "p99{GET /} > +10%", "rate < -5%"; repeatable.'),
     ] = None,
 ) -> None:
-    """Two runs side by side: percentiles with ratios, recovery, verdicts, and what was different.
+    """Compare two runs: percentiles, recovery times, verdicts and settings.
 
-    Exit code 0. With `--fail-if`: 4 if RUN_B changed so much, 2 if there is too little to tell.
+    Exit code 0. With `--fail-if`: 4 for a regression in RUN_B, 2 if the comparison is inconclusive.
 
     Example: `swarmproof compare runs/20260101-120000-demo runs/latest --html compare.html --fail-if 'p99 > +10%'`
     """

@@ -92,7 +92,7 @@ def _write_reports(run: RunDirectory) -> None:
         write_reports(run)
     except OSError as error:
         raise RunDirectoryError(
-            f"cannot write the report into {run.path}: {error.strerror}; copy the run to where you may write"
+            f"cannot write the report into {run.path}: {error.strerror}; copy the run to a writable directory"
         ) from error
 
 

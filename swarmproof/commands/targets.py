@@ -13,19 +13,19 @@ def up(
         typer.Argument(metavar="[TARGET]...", help="envelope, f00d, websocket_echo, websocket_rpc, raft; default all."),
     ] = None,
     links: Annotated[
-        bool, typer.Option("--links", help="Put links between all of them, for partitions, toxics and disconnects.")
+        bool, typer.Option("--links", help="Proxy all connections, for partitions, toxics and disconnects.")
     ] = False,
     *,
     disks: Annotated[
-        bool, typer.Option("--disks", help="Put the data of each node on a disk that can fail, for power failures.")
+        bool, typer.Option("--disks", help="Put each node's data on a simulated disk, for power failures.")
     ] = False,
     clocks: Annotated[
-        bool, typer.Option("--clocks", help="Give each process a clock of its own, which the fault `clock` sets wrong.")
+        bool, typer.Option("--clocks", help="Give each process its own clock, for clock skew faults.")
     ] = False,
     out: Out = RUNS,
     quiet: Quiet = False,
 ) -> None:
-    """Start targets, print a table of their addresses, and stay until Ctrl-C.
+    """Start targets, print a table of their addresses, and run until Ctrl-C.
 
     `envelope:9000` sets the port, `raft:5` the number of nodes.
 
@@ -38,10 +38,10 @@ def up(
 
 def status(
     run: Run = None,
-    watch: Annotated[bool, typer.Option("--watch", "-w", help="Show it again every second until Ctrl-C.")] = False,
-    as_json: Annotated[bool, typer.Option("--json", help="As JSON, for scripts.")] = False,
+    watch: Annotated[bool, typer.Option("--watch", "-w", help="Refresh every second until Ctrl-C.")] = False,
+    as_json: Annotated[bool, typer.Option("--json", help="Print the status as JSON.")] = False,
 ) -> None:
-    """Show what the running supervisor sees: targets, pids, roles, terms, faults.
+    """Show the running targets with their pids, roles, terms and active faults.
 
     Example: `swarmproof status --watch`
     """
@@ -58,11 +58,11 @@ def fault(
     ] = None,
     heal_after: Annotated[
         str | None,
-        typer.Option("--restart", "--for", metavar="TIME", help="Heal after this long; without it, `heal` does."),
+        typer.Option("--restart", "--for", metavar="TIME", help="Heal after this long; otherwise use `heal`."),
     ] = None,
     run: Run = None,
 ) -> None:
-    """Strike a target of the running supervisor now.
+    """Inject a fault into a running target.
 
     Example: `swarmproof fault kill leader --restart 5s`, `swarmproof fault link leader latency=50ms --for 10s`
     """
@@ -75,7 +75,7 @@ def heal(
     name: Annotated[str | None, typer.Argument(help="One process, such as n1; by default everything.")] = None,
     run: Run = None,
 ) -> None:
-    """Heal the faults of the running supervisor: restart what was killed, continue what was paused.
+    """Heal active faults: for example, restart killed processes and resume paused ones.
 
     Example: `swarmproof heal n1`
     """

@@ -33,7 +33,7 @@ def up(
     tables = [_with(table_for(word), links=links, disks=disks, clocks=clocks) for word in words or EVERYTHING]
     kinds = [table.kind for table in tables if isinstance(table, ClusterTable)]
     if twice := [kind for kind in kinds if kinds.count(kind) > 1]:
-        raise PlanError(f"{twice[0]} is asked for twice; start the second with a `swarmproof up` and --out of its own")
+        raise PlanError(f"{twice[0]} is listed twice; start the second with a separate `swarmproof up --out DIR`")
     run = RunDirectory.create(root, "up")
     supervisor = Supervisor(run, tables, seed=1, say=printer.say)
     try:

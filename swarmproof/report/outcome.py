@@ -53,7 +53,7 @@ def report_run(
     try:
         verdict = judge(run, write=False)
     except (HistoryError, RunDirectoryError) as error:
-        problems = [*problems, f"cannot judge this run: {error}"]
+        problems = [*problems, f"cannot check this run: {error}"]
         for problem in problems:
             printer.error(problem)
         return EXIT_HARNESS, Contents(run, problems=problems)
@@ -142,7 +142,7 @@ def show_verdict(verdict: Verdict, printer: Printer, problems: Sequence[str] = (
     """Each check with its reason, then the counterexample and the block that ends a run."""
     found = verdict.to_json()
     if verdict.taken_for:
-        printer.say(f"taken for {verdict.taken_for}")
+        printer.say(f"detected as {verdict.taken_for}")
     for _, text in check_lines(found, label=False):
         printer.say(text)
     for _, text in [*explanation_lines(found), *because_lines(verdict.counterexample)]:

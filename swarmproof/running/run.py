@@ -190,16 +190,16 @@ class Session:
         try:
             fleet.start()
             if fleet.web_address:
-                self._printer.say(f"web UI at {fleet.web_address}; start the load there, end it here with Ctrl-C")
+                self._printer.say(f"web UI at {fleet.web_address}; start the load there, and press Ctrl-C here to exit")
             with self._live_progress() as live:
                 self._follow(live)
         except KeyboardInterrupt:
             if self._request.launch.is_main_job and not ProgressReader(self._supervisor.run).read_new():
-                self._printer.say("Ctrl-C before any load: there is nothing to judge")
+                self._printer.say("Ctrl-C before any load: there is nothing to check")
                 fleet.stop()
                 raise
             self._interrupted = True
-            self._printer.say("Ctrl-C: ending the load early; once more to leave without a verdict")
+            self._printer.say("Ctrl-C: ending the load early; press it again to exit without a verdict")
             if self._request.launch.is_main_job:
                 finish_failover(self._supervisor, self._run)
             fleet.stop()
@@ -240,7 +240,7 @@ class Session:
         if applied := found.get("applied"):
             self._printer.say(f"Locust's own settings apply too: {', '.join(applied)}")
         if ignored := found.get("ignored"):
-            self._printer.say(f"the plan decides, so these settings of Locust do not count: {', '.join(ignored)}")
+            self._printer.say(f"the plan overrides these Locust settings: {', '.join(ignored)}")
 
     def note(self, facts: dict[str, Any]) -> None:
         """Add to run.json. What cannot be written is a problem of the harness, and keeps nobody from the verdict."""
@@ -325,10 +325,10 @@ class Session:
             waited_s = time.monotonic() - began
             if not started and waited_s > FIRST_PROGRESS_WITHIN_S:
                 raise HarnessFailed(
-                    f"Locust began no load within {FIRST_PROGRESS_WITHIN_S:g} s; see {self._fleet.commander.log_path}"
+                    f"Locust sent no load within {FIRST_PROGRESS_WITHIN_S:g} s; see {self._fleet.commander.log_path}"
                 )
             if run_time_s is not None and waited_s > run_time_s * (1 + OVERTIME_SHARE) + overtime_s:
-                raise HarnessFailed(f"Locust did not end by itself; see {self._fleet.commander.log_path}")
+                raise HarnessFailed(f"Locust did not exit after the run time; see {self._fleet.commander.log_path}")
         self._fleet.output.show_new()
         if not started and not reader.read_new():  # a short run may end between two looks
             if refusal := self._fleet.refusal():

@@ -64,7 +64,7 @@ class WebSession(Session):
     def next_run(self) -> RunDirectory:
         """A directory for the test that is about to begin, once the last is judged. Errors: ValueError."""
         if not self._test.judged.wait(JUDGED_WITHIN_S):
-            raise ValueError("the last test is still being read back and judged; start the next one in a moment")
+            raise ValueError("the previous test is still being checked; start the next one in a moment")
         with self._lock:
             request = self._request
             run = RunDirectory.create(request.root, request.name)
@@ -140,7 +140,7 @@ class WebSession(Session):
 
     def _judge(self, test: _Test) -> None:
         """Heal, read back and judge one test, while the web UI and the targets stay."""
-        self._printer.say("the test has ended: healing, reading everything back, judging")
+        self._printer.say("the test has ended: healing faults, running final reads, checking")
         self._supervisor.stage = "settling"
         self._supervisor.engine.end_load()
         facts = self._await_written(test)
@@ -155,7 +155,7 @@ class WebSession(Session):
         self._problems = []
         self._supervisor.stage = "judged"
         test.judged.set()
-        self._printer.say(f"web UI still at {self._fleet.web_address}; start the next test there, or end with Ctrl-C")
+        self._printer.say(f"web UI still at {self._fleet.web_address}; start the next test there, or exit with Ctrl-C")
 
     @staticmethod
     def _await_written(test: _Test) -> dict[str, Any]:

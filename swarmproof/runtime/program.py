@@ -37,7 +37,7 @@ def run_as_program(program: Callable[[], None], user_errors: Callable[[], Errors
             print(f"error: {OUT_OF_MEMORY}", file=sys.stderr)
         else:
             traceback.print_exc()
-            print("error: this is a fault of swarmproof itself; please report it with the lines above", file=sys.stderr)
+            print("error: this is a bug in swarmproof; please report it with the lines above", file=sys.stderr)
         sys.exit(EXIT_HARNESS)
 
 

@@ -7,7 +7,7 @@ import typer
 
 app = typer.Typer(
     name="zoo",
-    help="Planted bugs: does the judge see each of them, and leave the healthy ones alone?",
+    help="Test the checkers against seeded bugs, with control runs to detect false alarms.",
     invoke_without_command=True,
 )
 
@@ -18,7 +18,7 @@ OUT = Path("runs") / "zoo"
 
 @app.callback()
 def list_exhibits(context: typer.Context) -> None:
-    """List the planted bugs and what must be said of each.
+    """List the seeded bugs and the verdict expected for each.
 
     Example: `swarmproof zoo`
     """
@@ -36,13 +36,13 @@ def run(
     seeds: Annotated[int, typer.Option(min=1, max=1000, help="Runs with each bug, and as many without it.")] = (
         DEFAULT_SEEDS
     ),
-    first_seed: Annotated[int, typer.Option(min=1, help="Where the seeds begin.")] = 1,
-    twins: Annotated[bool, typer.Option("--twins/--no-twins", help="Also run the same without the bug.")] = True,
-    keep: Annotated[bool, typer.Option("--keep", help="Keep every run directory, not only the surprising ones.")] = (
-        False
-    ),
-    markdown: Annotated[Path | None, typer.Option(metavar="FILE", help="Also write the table there.")] = None,
-    out: Annotated[Path, typer.Option("--out", metavar="DIR", help="Where run directories are made.")] = OUT,
+    first_seed: Annotated[int, typer.Option(min=1, help="The first random seed.")] = 1,
+    twins: Annotated[bool, typer.Option("--twins/--no-twins", help="Also do control runs without the bug.")] = True,
+    keep: Annotated[
+        bool, typer.Option("--keep", help="Keep every run directory, even if the verdict is as expected.")
+    ] = (False),
+    markdown: Annotated[Path | None, typer.Option(metavar="FILE", help="Also write the table as Markdown.")] = None,
+    out: Annotated[Path, typer.Option("--out", metavar="DIR", help="Where to create run directories.")] = OUT,
 ) -> None:
     """Run each bug's scenario with it and without it, with several seeds.
 
@@ -69,17 +69,17 @@ def run(
 @app.command()
 def healthy(
     *,
-    runs: Annotated[int, typer.Option(min=0, max=1000, help="Runs of the own cluster.")] = DEFAULT_HEALTHY_RUNS,
+    runs: Annotated[int, typer.Option(min=0, max=1000, help="Runs of the built-in Raft.")] = DEFAULT_HEALTHY_RUNS,
     etcd_runs: Annotated[int, typer.Option(min=0, max=1000, help="Runs of etcd, which must be installed.")] = 0,
-    first_seed: Annotated[int, typer.Option(min=1, help="Where the seeds begin.")] = 1,
-    keep: Annotated[bool, typer.Option("--keep", help="Keep every run directory, not only the surprising ones.")] = (
-        False
-    ),
-    out: Annotated[Path, typer.Option("--out", metavar="DIR", help="Where run directories are made.")] = OUT,
+    first_seed: Annotated[int, typer.Option(min=1, help="The first random seed.")] = 1,
+    keep: Annotated[
+        bool, typer.Option("--keep", help="Keep every run directory, even if the verdict is as expected.")
+    ] = (False),
+    out: Annotated[Path, typer.Option("--out", metavar="DIR", help="Where to create run directories.")] = OUT,
 ) -> None:
     """Kill the leader of stores without a bug, twice in each run, and count the false alarms.
 
-    Exit code 0 when every run came to a verdict and none was called invalid, else 1.
+    Exit code 0 when every run has a verdict and none is invalid, else 1.
 
     Example: `swarmproof zoo healthy --runs 70 --etcd-runs 30`
     """
@@ -106,9 +106,9 @@ def healthy(
 
 @app.command()
 def plan(
-    name: Annotated[str, typer.Argument(help="A bug.")],
-    seed: Annotated[int, typer.Option(min=1, help="Moves the faults in time.")] = 1,
-    twin: Annotated[bool, typer.Option("--twin", help="The same plan without the bug.")] = False,
+    name: Annotated[str, typer.Argument(help="The name of a seeded bug.")],
+    seed: Annotated[int, typer.Option(min=1, help="Random seed for the timing of faults.")] = 1,
+    twin: Annotated[bool, typer.Option("--twin", help="Print the control plan, without the bug.")] = False,
 ) -> None:
     """Print the plan of one bug, to run it by hand: SWARMPROOF_ZOO=1 swarmproof run FILE.
 

@@ -12,7 +12,7 @@ from typing import Any
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID
 from swarmproof.records.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.zoo.run import Outcome, run_plan, tidy
+from swarmproof.zoo.run import Outcome, run_scenario, tidy
 from swarmproof.zoo.scenario import Scenario
 
 
@@ -54,7 +54,7 @@ def run_healthy(
     """Run the scenario with every seed. Run directories of valid runs are removed, unless `keep`."""
     tally = Tally(scenario.target)
     for seed in seeds:
-        outcome = run_plan(scenario.plan(seed), root / f"healthy-{scenario.target}" / str(seed))
+        outcome = run_scenario(scenario.plan(seed), root / f"healthy-{scenario.target}" / str(seed))
         note = count(tally, outcome, seed)
         say(f"{scenario.target} seed {seed}: {outcome.verdict}" + (f", {note}" if note else ""))
         tidy(outcome, keep or bool(note))

@@ -1,21 +1,22 @@
-"""Runs exhibits and their healthy twins over seeds, each as a `swarmproof run` of its own, and counts what was caught.
+"""Runs exhibits and their healthy twins over seeds, and counts what was caught.
 
 A twin without the bug is the same for all bugs of one scenario, so it is run once for each seed and serves them all.
 """
 
 import json
-import os
 import shutil
-import subprocess
-import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+from swarmproof.aliases import keep_released_names
+from swarmproof.api import runner
+from swarmproof.api.errors import RunError, RunTimeout
 from swarmproof.exit_codes import EXIT_HARNESS
 from swarmproof.judge.verdict import INVALID, MISSED, UNKNOWN, VALID
-from swarmproof.records.run_directory import LATEST, VERDICT_JSON
+from swarmproof.plan.errors import PlanError
+from swarmproof.records.run_directory import LATEST
 from swarmproof.runtime.errors import TargetError
 from swarmproof.zoo.catalogue import CATALOGUE, Exhibit
 
@@ -111,14 +112,14 @@ def run_zoo(
         row = Row(exhibit)
         rows.append(row)
         for seed in numbers:
-            outcome = run_plan(exhibit.scenario.plan(seed, exhibit.bug), root / exhibit.name / str(seed))
+            outcome = run_scenario(exhibit.scenario.plan(seed, exhibit.bug), root / exhibit.name / str(seed))
             count_bug(row, outcome, seed)
             tidy(outcome, keep or bool(row.missed and row.missed[-1].startswith(f"seed {seed}:")))
             if not twins:
                 continue
             plan = exhibit.twin_plan_of.plan(seed)
             if plan not in known_twins:
-                known_twins[plan] = run_plan(plan, root / f"{exhibit.name}-twin" / str(seed))
+                known_twins[plan] = run_scenario(plan, root / f"{exhibit.name}-twin" / str(seed))
                 tidy(known_twins[plan], keep or known_twins[plan].verdict != VALID)
             count_twin(row, known_twins[plan], seed)
         say(line_of(row))
@@ -126,40 +127,25 @@ def run_zoo(
     return rows
 
 
-def run_plan(plan: str, directory: Path) -> Outcome:
-    """Run a plan in a process of its own; never raises for what the run says, or for a run that says nothing."""
+def run_scenario(plan: str, directory: Path) -> Outcome:
+    """Save the plan's text in `directory` and run it. A run without a verdict is an outcome too."""
     shutil.rmtree(directory, ignore_errors=True)
     directory.mkdir(parents=True)
     path = directory / "plan.toml"
     path.write_text(plan, "utf-8")
-    command = [sys.executable, "-m", "swarmproof.cli", "run", str(path), "--out", str(directory), "--quiet"]
-    with (directory / "output").open("wb") as output:
-        try:
-            code = subprocess.run(
-                command,
-                stdin=subprocess.DEVNULL,
-                stdout=output,
-                stderr=subprocess.STDOUT,
-                env=os.environ | SWITCH,
-                timeout=RUN_WITHIN_S,
-                check=False,
-            ).returncode
-        except subprocess.TimeoutExpired:
-            return Outcome("hangs", EXIT_HARNESS, {}, f"no verdict within {RUN_WITHIN_S:g} s", directory)
     run = directory / LATEST
     try:
-        verdict = json.loads((run / VERDICT_JSON).read_text("utf-8"))
-    except (OSError, ValueError):
-        lines = (directory / "output").read_text("utf-8", "replace").splitlines() or ["nothing"]
-        return Outcome("no verdict", code, {}, lines[-1], run)
-    checks = {check["name"]: check["verdict"] for check in verdict["checks"]}
+        result = runner.run_plan(path, out=directory, env=SWITCH, timeout=RUN_WITHIN_S)
+    except (PlanError, RunError) as error:
+        return Outcome("hangs" if isinstance(error, RunTimeout) else "no verdict", EXIT_HARNESS, {}, str(error), run)
+    (directory / "output").write_text(result.output, "utf-8")
+    checks = {name: str(check.verdict) for name, check in result.checks.items()}
     sentences = {
-        check["name"]: str(check["counterexample"]["sentence"])
-        for check in verdict["checks"]
-        if check.get("counterexample")
+        name: check.counterexample["sentence"] for name, check in result.checks.items() if check.counterexample
     }
-    sentence = next(iter(sentences.values()), str(verdict["summary"]))
-    return Outcome(verdict["verdict"], code, checks, sentence, run, sentences, int(verdict["operations"]))
+    sentence = next(iter(sentences.values()), result.reason)
+    verdict = result.verdict if checks else "no verdict"
+    return Outcome(verdict, result.exit_code, checks, sentence, run, sentences, result.operations)
 
 
 def count_bug(row: Row, outcome: Outcome, seed: int) -> None:
@@ -209,3 +195,6 @@ def line_of(row: Row) -> str:
         f"{row.exhibit.name:<24} caught in {row.caught} of {row.runs} runs ({by or 'by none'}){alarms}: {row.sentence}"
     )
     return "\n".join([text, *(f"    {line}" for line in row.missed)])
+
+
+keep_released_names(__name__)

@@ -36,7 +36,7 @@ class Scenario:
     def plan(self, seed: int, bug: str = "") -> str:
         """The plan as TOML; `bug` is what `--bug` plants in every process of the target."""
         arguments = [*self.arguments, *(["--bug", bug] if bug else [])]
-        lines = [f'title = "zoo: {bug or "healthy twin"}"', f"seed = {seed}", "", "[[target]]"]
+        lines = [f'title = "zoo: {bug or "control run"}"', f"seed = {seed}", "", "[[target]]"]
         lines += _pairs({"kind": self.target, "arguments": arguments})
         load: dict[str, object] = {"locustfile": self.locustfile, "users": self.users}
         load["run_time"] = f"{self.run_time_s:g}s"

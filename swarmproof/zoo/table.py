@@ -11,13 +11,13 @@ from swarmproof.zoo.healthy import Tally
 from swarmproof.zoo.run import Row
 
 _LONG_VALUE = re.compile(r"…[0-9a-f,]{10,}([0-9a-f]{6},?)(?=\")")
-_COLUMNS = ("bug", "caught", "by", "false alarms", "what the judge said")
+_COLUMNS = ("bug", "caught", "by", "false alarms", "finding")
 
 
 def listing() -> Table:
     """Every exhibit with what is expected of it."""
     table = Table(box=None, pad_edge=False, header_style="bold")
-    for column in ("bug", "target", "must be", "by", "what it does"):
+    for column in ("bug", "target", "expected", "by", "description"):
         table.add_column(column, no_wrap=True)
     for exhibit in CATALOGUE.values():
         checks = " or ".join(exhibit.checks)

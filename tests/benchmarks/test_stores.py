@@ -5,18 +5,18 @@ from typing import Any
 import pytest
 
 from benchmarks.stores import PAIRS, Measured, Outcome, Slice, counted, outcome_of, table
+from swarmproof import CheckResult
 from swarmproof.plan.schema import Plan, built_in_plans, load_plan
 
 
 def verdict(durability: str, linearizability: str, lost: int = 0, stale: int = 0) -> dict[str, Any]:
-    """As verdict.json says it."""
     checks = {
         "durability": (durability, {"lost_writes": lost}),
         "linearizability": (linearizability, {"stale_reads": stale} if stale else {}),
     }
     return {
         "verdict": "invalid" if "invalid" in (durability, linearizability) else "valid",
-        "checks": [{"name": name, "verdict": said, "evidence": found} for name, (said, found) in checks.items()],
+        "checks": {name: CheckResult(name, said, "", found) for name, (said, found) in checks.items()},
     }
 
 
@@ -43,13 +43,13 @@ def test_every_plan_that_starts_such_a_store_is_in_a_pair() -> None:
     ],
 )
 def test_only_what_breaks_the_claim_counts(given: dict[str, Any], expected: Outcome) -> None:
-    assert outcome_of(given) == expected
+    assert outcome_of(**given) == expected
 
 
 def test_lost_messages_count_too() -> None:
-    queue = {"name": "queue", "verdict": "invalid", "evidence": {"lost_messages": 9}}
-    keys = {"name": "durability", "verdict": "not applicable", "evidence": {}}
-    assert outcome_of({"verdict": "invalid", "checks": [queue, keys]}) == Outcome("invalid", 9)
+    queue = CheckResult("queue", "invalid", "", {"lost_messages": 9})
+    keys = CheckResult("durability", "not applicable", "")
+    assert outcome_of("invalid", {"queue": queue, "durability": keys}) == Outcome("invalid", 9)
 
 
 @pytest.mark.parametrize(

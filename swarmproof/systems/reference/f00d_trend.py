@@ -25,9 +25,9 @@ def trend(paths: Sequence[Path], say: Callable[[str], None]) -> None:
         try:
             reports.append((read_report(path), path))
         except PerformanceReportError as error:
-            say(f"left out: {error}")
+            say(f"skipped: {error}")
         except OSError as error:
-            say(f"left out: {path}: {error.strerror}")
+            say(f"skipped: {path}: {error.strerror}")
     if not reports:
         raise TrendError(
             "there is no performance report among these files; the F00D tests and "
