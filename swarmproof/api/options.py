@@ -4,10 +4,9 @@ import difflib
 import json
 import os
 from collections.abc import Mapping, Sequence
-from typing import Annotated, Any
+from typing import Annotated, Any, TypedDict
 
 from pydantic import Field, TypeAdapter, ValidationError
-from typing_extensions import TypedDict  # pydantic rejects that of Python 3.11
 
 from swarmproof.api.errors import OverrideError
 from swarmproof.plan.errors import PlanError
@@ -47,12 +46,13 @@ def check_options(given: Mapping[str, Any]) -> dict[str, Any]:
         hint = "".join(f"did you mean {guess!r}? " for guess in difflib.get_close_matches(name, known, n=1))
         raise OverrideError(f"unknown override {name!r}; {hint}the overrides are: {', '.join(known)}")
     values: dict[str, Any] = as_json(given, "the overrides")
-    try:
-        TypeAdapter(RunOptions).validate_json(json.dumps(values), strict=True)
-    except ValidationError as error:
-        first = error.errors()[0]
-        # Not chained: pydantic quotes the value, which may hold a password.
-        raise OverrideError(f"invalid override {first['loc'][0]}: {first['msg'].replace('array', 'list')}") from None
+    for name, value in values.items():
+        try:
+            TypeAdapter(RunOptions.__annotations__[name]).validate_json(json.dumps(value), strict=True)
+        except ValidationError as error:
+            reason = error.errors()[0]["msg"].replace("array", "list").replace("an object", "a dict").lower()
+            # Not chained: pydantic quotes the value, which may hold a password.
+            raise OverrideError(f"invalid override {name}: {reason}") from None
     for name, unit in (("run_time", "s"), ("rate", "")):
         if isinstance(values.get(name), int | float):
             values[name] = f"{values[name]:.12g}{unit}"

@@ -10,7 +10,6 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.api import runner
 from swarmproof.api.errors import RunError, RunTimeout
 from swarmproof.exit_codes import EXIT_HARNESS
@@ -197,4 +196,4 @@ def line_of(row: Row) -> str:
     return "\n".join([text, *(f"    {line}" for line in row.missed)])
 
 
-keep_released_names(__name__)
+run_plan = run_scenario  # its released name
