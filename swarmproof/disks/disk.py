@@ -261,7 +261,7 @@ def why_unavailable() -> str:
     except (DiskError, OSError) as error:
         if "not permitted" in str(error) or "denied" in str(error):
             return (
-                f"this system forbids to mount a file system ({error}); a container needs "
+                f"this system does not allow mounting a file system ({error}); a container needs "
                 f"--device {DEVICE} --cap-add SYS_ADMIN --security-opt apparmor=unconfined"
             )
         return str(error)

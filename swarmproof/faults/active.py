@@ -75,7 +75,7 @@ class ActiveFault:
         except (RuntimeError, MemoryError):
             self.record.error = OUT_OF_MEMORY
             self._write()
-            self._say(f"{self.record.kind} {self.record.target}: not carried out, {OUT_OF_MEMORY}")
+            self._say(f"{self.record.kind} {self.record.target}: not injected, {OUT_OF_MEMORY}")
             self.effect_seen.set()
             self.done.set()
 

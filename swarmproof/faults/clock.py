@@ -23,7 +23,7 @@ def read_jump_s(text: str) -> float:
     sign = -1 if text.startswith("-") else 1
     jump_s = parse_duration_s(text.lstrip("+-") if text[:2] not in ("--", "++", "+-", "-+") else text)
     if not 0 < jump_s <= MAX_JUMP_S:
-        raise ValueError("it must be more than nothing, and at most 10 years")
+        raise ValueError("it must be above 0 and at most 10 years")
     return sign * jump_s
 
 
@@ -34,7 +34,7 @@ def read_drift(text: str) -> float:
         raise ValueError(f"{text!r} is not a share such as 1% or -10%")
     drift = float(found[2]) / 100
     if not 0 < drift <= MAX_DRIFT:
-        raise ValueError("it must be above 0% and at most 100%, or as much below")
+        raise ValueError("it must be between -100% and 100%, and not 0")
     return -drift if found[1] == "-" else drift
 
 
@@ -44,7 +44,7 @@ DRIFT: Final = Option("drift", read_drift, example="10%", help="How much faster 
 
 class Clock(Fault):
     name = CLOCK
-    summary = "the wall clock of the node jumps, or runs too fast or too slow; that of the machine stays right"
+    summary = "clock skew: the node's wall clock jumps or drifts; the host's clock is not changed"
     accepts = (JUMP, DRIFT)
     silences = False
     requires = (systems.CLOCK,)
@@ -69,13 +69,13 @@ class Clock(Fault):
             victim.clock.set(0)
 
     def healed(self, members: Sequence[Member]) -> str:
-        return f"the clock of {names_of(members)} is right again"
+        return f"the clock of {names_of(members)} is restored"
 
 
 def clock_of(victim: Member) -> NodeClock:
     """Errors: NoEffect without one, or without a process that could look at it."""
     if victim.clock is None:
-        raise NoEffect(f"{victim.name} has no clock of its own")
+        raise NoEffect(f"{victim.name} has no virtual clock")
     if victim.process.pid is None:
         raise NoEffect(not_running(victim))
     return victim.clock

@@ -57,7 +57,7 @@ class Commands:
         try:
             _wait(process, text, lambda: _has_ended(status) or process.wait_for_exit(0), give_up)
             if not _has_ended(status):
-                raise CommandFailed(f"`{text}` was killed, and the shell around it{_said(process)}")
+                raise CommandFailed(f"`{text}` was killed together with its shell{_said(process)}")
             _check(text, process, int(status.read_text()))
         except BaseException:
             process.kill()
@@ -84,7 +84,7 @@ _shell = partial(Option, read=read_command, types=(str,))
 
 class UserCommand(Fault):
     name = COMMAND
-    summary = "a command of your own, for a cluster that runs already; only in a plan"
+    summary = "runs a shell command, for example against an existing cluster; requires a plan file"
     selectors: ClassVar[Sequence[str]] = ()
     accepts = (
         _shell("command", example="'ssh n1 systemctl stop db'", help="The shell command to run.", required=True),
@@ -106,7 +106,7 @@ class UserCommand(Fault):
         check = injection.options.get("check")
         if check is None:
             injection.memory["unseen_effect"] = True
-            return ["nobody looked whether it took effect: it has no check"]
+            return ["effect not verified: the fault has no check"]
         if time.monotonic() < injection.memory.get("check_at", 0.0):
             return [None]
         try:
@@ -114,7 +114,7 @@ class UserCommand(Fault):
         except CommandFailed as error:
             injection.memory["check_at"], injection.memory["unseen"] = time.monotonic() + CHECK_AGAIN_S, str(error)
             return [None]
-        return [f"`{check}` found its effect"]
+        return [f"`{check}` confirmed the effect"]
 
     def unseen(self, injection: Injection, seen: Sequence[str | None]) -> str:
         return f"{injection.target}: {injection.memory.get('unseen', 'its check was not made')}"
@@ -164,4 +164,4 @@ def _check(text: str, process: ChildProcess, code: int | None) -> None:
 
 def _said(process: ChildProcess) -> str:
     lines = process.last_lines()
-    return f"; it says: {' | '.join(lines)}" if lines else "; it says nothing"
+    return f"; it says: {' | '.join(lines)}" if lines else "; no output"

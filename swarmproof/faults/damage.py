@@ -91,7 +91,7 @@ class _Damage(Fault):
                 if process.pid is not None:
                     injection.memory["after"] = f"; {member.name} started with it{since}"
                     return
-            refusal = (process.last_lines(1) or ["it said nothing"])[0]
+            refusal = (process.last_lines(1) or ["no output"])[0]
             process.stop()
             _put_back(member, path)
             member.start()

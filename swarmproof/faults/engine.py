@@ -1,7 +1,7 @@
 """The engine: carries out a schedule and live requests, one decision at a time, and heals everything in the end.
 
 A cluster fault is decided only while the cluster has a leader and every earlier victim of it is back; until then the
-engine waits, and the record says so. What was not carried out before the end of the load did not take effect.
+engine waits, and the record says so. What was not injected before the end of the load did not take effect.
 """
 
 import random
@@ -43,11 +43,11 @@ LIVE_WAIT_S = 10.0
 EFFECT_WAIT_S = 50.0
 # A schedule counts from 1; live requests come at any time, and must not take a number that it has given away.
 FIRST_LIVE_ID = MAX_SCHEDULED + 1
-LOAD_IS_OVER = "the load is over: nothing is injected while everything is read back and judged"
+LOAD_IS_OVER = "the load is over: faults cannot be injected during the final reads and checks"
 
 
 class FaultRefused(ValueError):
-    """A live request that is not carried out, and leaves no record; the text is one sentence."""
+    """A live request that is not injected, and leaves no record; the text is one sentence."""
 
 
 class FaultEngine:
@@ -109,7 +109,7 @@ class FaultEngine:
         record = FaultRecord(number, spec.kind, spec.target, requested_ns=time.monotonic_ns(), how=spec.how)
         active = self._start_when_allowed(record, spec, time.monotonic() + LIVE_WAIT_S, refuse=self._in_the_way_of)
         if active is None:
-            raise FaultRefused(f"{spec.kind} {spec.target} was not carried out: {record.error}")
+            raise FaultRefused(f"{spec.kind} {spec.target} was not injected: {record.error}")
         active.effect_seen.wait(EFFECT_WAIT_S)
         return record
 
@@ -191,7 +191,7 @@ class FaultEngine:
             if self._start_when_allowed(record, spec, float("inf"), met) is not None:
                 return
         self._write(record)
-        self._say_when(f"{record.kind} {record.target}: not carried out, {record.error}")
+        self._say_when(f"{record.kind} {record.target}: not injected, {record.error}")
 
     def _start_when_allowed(
         self,
@@ -228,7 +228,7 @@ class FaultEngine:
             if reason not in reasons:
                 reasons.append(reason)
             if is_over or time.monotonic() > deadline:
-                record.error = f"waited {show_s(time.monotonic() - began)} in vain because {reason}"
+                record.error = f"waited {show_s(time.monotonic() - began)} without success because {reason}"
                 return None
             self._ending.wait(LOOK_AGAIN_S)
 
@@ -254,7 +254,7 @@ class FaultEngine:
         for active in self._unfinished():
             if active.silences and names & {member.name for member in active.choice.members}:
                 return (
-                    f"{active.record.kind} {', '.join(member.name for member in active.choice.members)} is under way; "
+                    f"{active.record.kind} {', '.join(member.name for member in active.choice.members)} is active; "
                     "wait until it is healed, or heal it"
                 )
         down = sorted(

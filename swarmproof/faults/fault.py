@@ -198,7 +198,7 @@ class Fault:
 def disk_of(victim: Member) -> Disk:
     """Errors: NoEffect when its data is on the disk of the machine."""
     if victim.disk is None:
-        raise NoEffect(f"the data of {victim.name} is on no disk of its own")
+        raise NoEffect(f"the data of {victim.name} is not on a virtual disk")
     return victim.disk
 
 

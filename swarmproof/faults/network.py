@@ -45,7 +45,7 @@ class _LinkFault(Fault):
         """Nothing is left to do for one victim."""
 
     def healed(self, members: Sequence[Member]) -> str:
-        return f"the links of {names_of(members)} are as before"
+        return f"the links of {names_of(members)} are restored"
 
     def _apply(self, injection: Injection, toxics: Mapping[str, Sequence[str]]) -> None:
         names = list(toxics)
@@ -82,7 +82,7 @@ class _Cut(_LinkFault):
 
 class Partition(_Cut):
     name = "partition"
-    summary = "the victims and the other nodes do not hear each other; halves and bridge split the cluster"
+    summary = "network partition that isolates the selected nodes; halves and bridge split the cluster"
     selectors: ClassVar[Sequence[str]] = ("leader", "follower", "node", "halves", "bridge")
 
     def _silenced(self, injection: Injection) -> list[tuple[str, str]]:
@@ -102,7 +102,7 @@ class Partition(_Cut):
 
 class PartitionOut(_Cut):
     name = "partition-out"
-    summary = "one-way: nobody hears the victim, which still hears the others"
+    summary = "one-way partition: drops the node's traffic to its peers"
     selectors: ClassVar[Sequence[str]] = ("leader", "follower", "node")
 
     def _silenced(self, injection: Injection) -> list[tuple[str, str]]:
@@ -113,7 +113,7 @@ class PartitionOut(_Cut):
 
 class PartitionIn(_Cut):
     name = "partition-in"
-    summary = "one-way: the victim hears nobody, the others still hear it"
+    summary = "one-way partition: drops the node's traffic from its peers"
     selectors: ClassVar[Sequence[str]] = ("leader", "follower", "node")
 
     def _silenced(self, injection: Injection) -> list[tuple[str, str]]:
@@ -124,7 +124,7 @@ class PartitionIn(_Cut):
 
 class Toxics(_LinkFault):
     name = "link"
-    summary = "toxics on the links of the victims: latency, jitter, bandwidth, drop, stall, reset, corrupt ..."
+    summary = "toxics on the links of the selected nodes: latency, jitter, bandwidth, drop, stall, reset, corrupt ..."
     selectors: ClassVar[Sequence[str]] = ("leader", "follower", "node", "all")
     heals_from_injection = True  # its effect may take a while to be seen; it does not last longer for that
 
@@ -226,7 +226,7 @@ class Toxics(_LinkFault):
 
 class Disconnect(_LinkFault):
     name = "disconnect"
-    summary = "every client connection of the victims is reset at the same moment; they may connect again at once"
+    summary = "resets all client connections of the selected nodes; clients can reconnect immediately"
     selectors: ClassVar[Sequence[str]] = ("leader", "follower", "node", "all")
     needs_links = CLIENT_LINKS
     silences = False

@@ -65,7 +65,7 @@ NAMES: Final = Option(
 
 class Power(EndsTheProcess):
     name = POWER
-    summary = "the power fails: the processes are gone, and with them what they had not synced to the disk"
+    summary = "power failure: kills the processes and discards their unsynced writes"
     requires = (DATA,)
     accepts = (TORN, NAMES)
 

@@ -112,7 +112,7 @@ def check_live(spec: FaultSpec, targets: Sequence[Target], link_control: Network
         _check_disks(spec, target, needed_disk(spec, victim))
         if systems.CLOCK in CATALOGUE[spec.kind].requires and any(member.clock is None for member in target.members):
             raise FaultMistake(
-                f"{spec.kind} {spec.target}: {target.name} has no clocks of its own; start it with `clock = true` in "
+                f"{spec.kind} {spec.target}: {target.name} has no virtual clock; start it with `clock = true` in "
                 "[[target]], or `swarmproof up --clocks`"
             )
     links = needed_links(spec, victims)
@@ -137,7 +137,7 @@ def _check_disks(spec: FaultSpec, target: Target, wanted: Names | None) -> None:
     how = '`disk = "strict"`' if wanted == STRICT else "`disk = true`"
     live = "" if wanted == STRICT else ", or `swarmproof up --disks`"
     raise FaultMistake(
-        f"{spec.kind} {spec.target}: the data of {target.name} is on no disk that it can reach; start it with {how} in "
+        f"{spec.kind} {spec.target}: the data of {target.name} is not on a virtual disk; start it with {how} in "
         f"[[target]]{live}"
     )
 

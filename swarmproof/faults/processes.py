@@ -55,7 +55,7 @@ class EndsTheProcess(Signal):
 
 class Kill(EndsTheProcess):
     name = "kill"
-    summary = "SIGKILL: the process is gone at once, its disk stays"
+    summary = "SIGKILL: crashes the process; its data is kept"
     accepts = (CUT_LINKS,)
 
     def links_for(self, options: Mapping[str, str]) -> str | None:
@@ -85,7 +85,7 @@ class Kill(EndsTheProcess):
 
 class Term(EndsTheProcess):
     name = "term"
-    summary = "SIGTERM: the process is asked to end and may drain"
+    summary = "SIGTERM: graceful shutdown"
     effect_within_s = 10.0  # a graceful end is allowed to take its time
     is_gradual = True
 
@@ -95,7 +95,7 @@ class Term(EndsTheProcess):
 
 class Pause(Signal):
     name = "pause"
-    summary = "SIGSTOP: the process stands still, its connections stay open; SIGCONT ends it"
+    summary = "SIGSTOP: pauses the process until SIGCONT; its connections stay open"
 
     def inject(self, injection: Injection) -> None:
         for member in injection.choice.members:  # at the same moment; what they have started follows one by one
@@ -109,7 +109,7 @@ class Pause(Signal):
 
     def observed(self, victim: Member) -> str | None:
         is_paused = victim.process.is_stopped_by_kernel() and not survives(victim)
-        return f"{victim.name} stands still (SIGSTOP)" if is_paused else None
+        return f"{victim.name} is paused (SIGSTOP)" if is_paused else None
 
     def heal(self, victim: Member) -> None:
         victim.process.resume()

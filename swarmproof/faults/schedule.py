@@ -112,7 +112,7 @@ def check_kind(kind: str) -> str:
 def refuse_command(kind: str) -> None:
     """Whoever may ask for faults may not run commands for that. Errors: FaultMistake."""
     if kind == COMMAND:
-        raise FaultMistake("the fault `command` can only stand in a plan, as a [[fault]] table with its `command`")
+        raise FaultMistake("the fault `command` requires a [[fault]] table in a plan file")
 
 
 def parse_fault(text: str) -> FaultSpec:
@@ -212,7 +212,7 @@ def check_spec(spec: FaultSpec) -> None:
     selector, _ = split_target(spec.target)
     if selector in CLUSTER_SELECTORS | {"all"} and selector not in fault.selectors:
         words = "".join(f"{word if word != 'node' else 'node N'}, or " for word in fault.selectors)
-        raise FaultMistake(f"{spec.kind} cannot be aimed at {spec.target!r}; it can be {words}a name")
+        raise FaultMistake(f"{spec.kind} does not support the target {spec.target!r}; it can be {words}a name")
     if spec.kind != "link" and spec.toxics:
         raise FaultMistake(f"{spec.kind} takes no toxics; the fault `link` does: link leader latency=50ms @10s")
     if spec.kind == "link":
@@ -320,6 +320,6 @@ def _clauses(words: Sequence[str]) -> dict[str, list[str]]:
             clauses[current].append(word)
             continue
         if current in clauses:
-            raise FaultMistake(f"{word!r} stands twice in one fault; write it like {EXAMPLE}")
+            raise FaultMistake(f"{word!r} appears twice in one fault; write it like {EXAMPLE}")
         clauses[current] = [rest] if rest else []
     return clauses

@@ -124,10 +124,10 @@ def choose(targets: Sequence[Target], text: str, rng: random.Random) -> Choice:
     wanted, hit = split_target(text)[0], hit_by(text, targets)
     cluster = next((target for target in hit if isinstance(target, ClusterTarget)), None)
     if wanted == "all":
-        return Choice([member for target in hit for member in target.members], "all of them were asked for", cluster)
+        return Choice([member for target in hit for member in target.members], "all nodes were selected", cluster)
     if wanted in CLUSTER_SELECTORS and cluster is not None:
         return (_choose_by_role if cluster.has_leader else _choose_at_random)(cluster, wanted, rng)
-    return Choice([find_member(targets, text)], "asked for by name", cluster)
+    return Choice([find_member(targets, text)], "selected by name", cluster)
 
 
 def _choose_at_random(cluster: ClusterTarget, wanted: str, rng: random.Random) -> Choice:

@@ -35,7 +35,7 @@ def _is_gone(member: Member) -> str | None:
 
 class RollingKill(Fault):
     name = "rolling-kill"
-    summary = "SIGKILL for one node after the other, each when the one before is back"
+    summary = "SIGKILL for each node in turn, once the previous one has recovered"
     heal_word = "restart"
     is_deadly = True
     selectors: ClassVar[Sequence[str]] = ("all",)
@@ -73,7 +73,7 @@ class RollingKill(Fault):
 
 class KillDuringElection(Fault):
     name = "kill-election"
-    summary = "SIGKILL for the leader, and for a follower as soon as nobody leads"
+    summary = "SIGKILL for the leader, then for a follower during the election"
     heal_word = "restart"
     is_deadly = True
     selectors: ClassVar[Sequence[str]] = ("leader",)
@@ -110,7 +110,7 @@ class KillDuringElection(Fault):
             if cluster.leader() is None:
                 with contextlib.suppress(NoEffect):
                     _kill(second)
-                    injection.memory["moment"] = "while nobody led"
+                    injection.memory["moment"] = "during the election"
                 return
             time.sleep(LOOK_AGAIN_S)
 

@@ -95,7 +95,7 @@ class _Refusing(_OnDisk):
             type(self).switch(member.disk, False)
             ends = member.process.wait_for_exit(STOPS_WITHIN_S) or not member.survives_disk_errors
             if ends or not has_caught_up(injection, member, WORKS_AGAIN_WITHIN_S):
-                after = f"it {member.process.describe_end()}" if member.process.pid is None else "it did not go on"
+                after = f"it {member.process.describe_end()}" if member.process.pid is None else "it did not recover"
                 injection.memory["after"] = (
                     f"{injection.memory.get('after', '')}; {member.name} was started again: {after}"
                 )
@@ -109,7 +109,7 @@ class _Refusing(_OnDisk):
 
 class DiskFull(_Refusing):
     name = "disk-full"
-    summary = "no file of the node can grow (ENOSPC); it must stop rather than acknowledge, and come back with room"
+    summary = "no file of the node can grow (ENOSPC); it must stop rather than acknowledge, then recover"
     wish = "full"
     error = "No space left on device"
     without_effect = "no file grew"
@@ -118,7 +118,7 @@ class DiskFull(_Refusing):
 
 class IoError(_Refusing):
     name = "io-error"
-    summary = "the node's disk fails with EIO; the node must stop rather than acknowledge, and come back when it works"
+    summary = "the node's disk fails with EIO; the node must stop rather than acknowledge, then recover"
     wish = "eio"
     error = "Input/output error"
     without_effect = "nothing was read or written"
@@ -156,7 +156,7 @@ class SlowFsync(_OnDisk):
             _control_file(victim).unlink(missing_ok=True)
 
     def healed(self, members: Sequence[Member]) -> str:
-        return f"the disk of {names_of(members)} is as fast as before"
+        return f"the disk of {names_of(members)} is back to normal speed"
 
 
 def _was_slowed(injection: Injection, member: Member) -> bool:

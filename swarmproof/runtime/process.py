@@ -135,7 +135,7 @@ class ChildProcess:
         """Start the command. Errors: TargetNotStarted when the program is missing or the system refuses."""
         with self._lock:
             if self.state in (State.RUNNING, State.PAUSED):
-                raise RuntimeError(f"{self.name} runs already")
+                raise RuntimeError(f"{self.name} is already running")
             program = self.command[0]
             if self._cwd is not None and os.sep in program:
                 program = str(self._cwd / program)

@@ -81,7 +81,7 @@ class ServerPrograms:
         if process.exit_code:
             lines = process.last_lines(self.lines_of_error)
             said = self.said.findall("\n".join(lines)) or lines[-1:]
-            raise TargetError(f"{name} {process.describe_end()}: {'; '.join(said) or 'it says nothing'}")
+            raise TargetError(f"{name} {process.describe_end()}: {'; '.join(said) or 'no output'}")
         return "\n".join(process.last_lines(LINES))
 
     def end(self) -> None:

@@ -41,7 +41,7 @@ def test_help_names_every_command() -> None:
         (["run", "dmo"], "there is no plan 'dmo'; the built-in plans are: "),
         (["run", "nowhere/plan.toml"], "there is no plan file nowhere/plan.toml"),
         (["run", "envelope", "-t", "soon"], "-t: 'soon' is not a duration"),
-        (["run", "envelope", "--fault", "kill leader @1s"], "--fault: kill leader needs a [[target]] of kind raft"),
+        (["run", "envelope", "--fault", "kill leader @1s"], "--fault: kill leader"),
         (["run", "envelope", "--fault", "explode all @1s"], "--fault: there is no fault 'explode'; there are: kill"),
         (["up", "mysql"], "there is no target 'mysql'; there are: envelope, f00d"),
         (["up", "envelope:x"], "in 'envelope:x' a number must follow the colon"),

@@ -143,7 +143,7 @@ def test_programs_that_ask_the_kernel_are_refused_before_anything_starts(around:
 
 
 def test_a_clock_of_its_own_is_needed(sleeper: CommandTarget, harness: Callable[..., Harness]) -> None:
-    with pytest.raises(FaultMistake, match=r"sleeper has no clocks of its own; start it with `clock = true` in"):
+    with pytest.raises(FaultMistake, match=r"sleeper.*`clock = true`"):
         harness(sleeper).engine.inject("clock", "sleeper")
 
 

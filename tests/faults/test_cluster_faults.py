@@ -245,7 +245,7 @@ def test_kills_in_a_sequence(text: str, laboratory: Laboratory) -> None:
         assert "were killed and came back in turn" in record.observed
     else:
         assert sorted(again) == [0, 1, 1]
-        assert "while nobody led" in record.observed
+        assert "during the election" in record.observed
 
 
 def test_a_full_disk_stops_the_node_and_room_brings_it_back(laboratory: Laboratory) -> None:

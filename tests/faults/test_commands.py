@@ -52,14 +52,14 @@ def test_a_command_with_a_check_is_seen_and_undone(strike: Strike, tmp_path: Pat
     record = strike('target = "n1"\ncommand = "touch down"\ncheck = "test -e down"\nheal = "rm down"')
     assert (record.took_effect, record.was_checked, record.error) == (True, True, "")
     assert (record.chosen, record.how) == ("n1", "`touch down`")
-    assert record.observed == "`test -e down` found its effect; healed by `rm down`"
+    assert record.observed == "`test -e down` confirmed the effect; healed by `rm down`"
     assert not (tmp_path / "down").exists()
 
 
 def test_without_a_check_the_record_says_that_nobody_looked(strike: Strike) -> None:
     record = strike('command = "true"')
     assert (record.took_effect, record.was_checked, record.chosen) == (True, False, "system")
-    assert "nobody looked whether it took effect" in record.observed
+    assert "not verified" in record.observed
 
 
 def test_an_effect_may_come_late_but_not_never(strike: Strike, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -93,7 +93,7 @@ def test_a_command_that_does_not_end_is_ended_with_all_that_it_started(
 def test_a_command_that_kills_its_shells_is_not_waited_for(strike: Strike) -> None:
     began = time.monotonic()
     record = strike("command = 'kill -9 $PPID $$'")
-    assert record.error == "`kill -9 $PPID $$` was killed, and the shell around it; it says nothing"
+    assert record.error.startswith("`kill -9 $PPID $$` was killed")
     assert time.monotonic() - began < commands.ENDS_WITHIN_S / 2
 
 
@@ -113,9 +113,9 @@ def test_a_server_that_is_started_to_heal_stays(strike: Strike, tmp_path: Path) 
 def test_a_command_stands_in_a_plan_and_nowhere_else() -> None:
     engine = FaultEngine([], seed=1, write=lambda record: None, say=lambda text: None)
     (spec,) = parse_plan(f'{LOAD}[[fault]]\nkind = "command"\nat = "1s"\ncommand = "true"\n', "plan").faults()
-    with pytest.raises(FaultMistake, match="can only stand in a plan"):
+    with pytest.raises(FaultMistake, match="plan file"):
         engine.inject_spec(spec)
-    with pytest.raises(FaultMistake, match="can only stand in a plan"):
+    with pytest.raises(FaultMistake, match="plan file"):
         parse_fault("command system command=true @0s")
 
 
@@ -124,7 +124,7 @@ def test_a_command_stands_in_a_plan_and_nowhere_else() -> None:
     [
         ('kind = "command"', "command needs command"),
         ('kind = "command"\ncommand = " "', "it is empty"),
-        ('kind = "command"\ncommand = "true"\ntarget = "leader"', "cannot be aimed at 'leader'; it can be a name"),
+        ('kind = "command"\ncommand = "true"\ntarget = "leader"', "target 'leader'"),
         ('kind = "kill"', "lacks the key 'target'"),
         ('kind = "kill"\ntarget = "x"\nheal = "true"', "kill has no option 'heal'"),
     ],

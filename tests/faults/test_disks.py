@@ -169,7 +169,7 @@ def test_a_replica_that_answers_and_stores_nothing_more_is_started_again(
         with nats.member_of(leader.node).connect() as connection:
             while seen.engine.active():
                 connection.call(KvRequest(PUT, "key", str(time.monotonic_ns())))
-        assert seen.last(record.id).observed.endswith("was started again: it did not go on")
+        assert seen.last(record.id).observed.endswith("was started again: it did not recover")
         assert nats.wait_until_all_answer(BACK_WITHIN_S) == []
     finally:
         nats.stop()

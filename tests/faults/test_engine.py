@@ -28,7 +28,7 @@ AT_ONCE = 0.05
     [
         ("kill", "sleeper is gone: it was killed by SIGKILL"),
         ("term", "sleeper is gone: it was killed by SIGTERM"),
-        ("pause", "sleeper stands still"),
+        ("pause", "sleeper is paused"),
     ],
 )
 def test_each_kind_is_observed_and_healed(kind: str, words: str, sleeper: CommandTarget, harness: MakeHarness) -> None:
@@ -192,7 +192,7 @@ def test_without_a_leader_there_is_nobody_to_kill(cluster: RaftTarget, harness: 
     assert seen.written == []
     seen.engine.end_load()
     assert not seen.last(1).took_effect
-    assert "in vain because the cluster had no leader" in seen.last(1).error
+    assert "no leader" in seen.last(1).error
     assert cluster.members[2].process.state is State.RUNNING
 
 

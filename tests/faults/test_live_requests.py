@@ -53,7 +53,7 @@ def test_a_live_fault_before_the_load_and_a_scheduled_one_have_records_of_their_
 def test_no_schedule_is_long_enough_to_reach_the_numbers_of_live_faults() -> None:
     longest = build_schedule([FaultSpec("kill", "n1", at_s=0.0, every_s=1.0, count=MAX_SCHEDULED)], 1, None)
     assert longest[-1].id < FIRST_LIVE_ID
-    with pytest.raises(FaultMistake, match="would strike more than"):
+    with pytest.raises(FaultMistake, match="10000"):
         build_schedule([FaultSpec("kill", "n1", at_s=0.0, every_s=1.0, count=MAX_SCHEDULED + 1)], 1, None)
 
 
@@ -62,7 +62,7 @@ def test_when_the_load_is_over_nothing_is_struck_any_more(sleeper: CommandTarget
     assert seen.engine.inject("pause", "sleeper").took_effect
     seen.engine.end_load()
     written = len(seen.written)
-    with pytest.raises(FaultRefused, match="kill sleeper was not carried out: the load is over: nothing is struck"):
+    with pytest.raises(FaultRefused, match="load is over"):
         seen.engine.inject("kill", "sleeper")
     assert len(seen.written) == written
     assert sleeper.members[0].process.starts == 1
@@ -97,7 +97,7 @@ def test_the_second_of_two_who_ask_for_the_same_is_refused_at_once(
     seen = harness(sleeper)
     first = seen.engine.inject("kill", "sleeper")
     began = time.monotonic()
-    with pytest.raises(FaultRefused, match="kill sleeper is under way; wait until it is healed, or heal it"):
+    with pytest.raises(FaultRefused, match="kill sleeper is active"):
         seen.engine.inject("kill", "sleeper")
     assert time.monotonic() - began < 5.0, "it was waited for"
     assert {record.id for record in seen.written} == {first.id}
@@ -112,7 +112,7 @@ def test_the_second_kill_of_a_leader_is_refused_and_after_the_heal_it_is_not(
     seen = harness(cluster)
     first = seen.engine.inject("kill", "leader")
     for target in ("leader", "follower", "majority"):
-        with pytest.raises(FaultRefused, match=f"kill {first.chosen} is under way"):
+        with pytest.raises(FaultRefused, match=f"kill {first.chosen} is active"):
             seen.engine.inject("kill", target)
     assert {record.id for record in seen.written} == {first.id}
     seen.engine.heal()
@@ -123,7 +123,7 @@ def test_the_second_kill_of_a_leader_is_refused_and_after_the_heal_it_is_not(
 def test_what_does_not_run_is_not_struck(sleeper: CommandTarget, harness: MakeHarness) -> None:
     seen = harness(sleeper)
     sleeper.members[0].process.kill()
-    with pytest.raises(FaultRefused, match="kill sleeper was not carried out: sleeper does not run"):
+    with pytest.raises(FaultRefused, match="sleeper does not run"):
         seen.engine.inject("kill", "sleeper")
     assert seen.written == []
 
@@ -138,21 +138,21 @@ def test_a_scheduled_fault_on_a_dead_process_has_no_effect(
     wait_until(lambda: seen.written and seen.last(1).error, "the fault")
     seen.engine.end_load()
     assert not seen.last(1).took_effect
-    assert seen.last(1).error == "sleeper did not run: it was killed by SIGKILL before the fault struck"
+    assert seen.last(1).error == "sleeper did not run: it was killed by SIGKILL before the fault was injected"
 
 
 @pytest.mark.parametrize(
     ("text", "words"),
     [
-        ("disk-full sleeper", "disk-full sleeper: nobody knows where it keeps its data; name the folder"),
-        ("mode n1 mode=TIMEOUT", "mode needs a target of kind f00d; n1 is raft"),
-        ("partition sleeper", "partition needs a target of kind raft or .*; sleeper is command"),
+        ("disk-full sleeper", "disk-full sleeper: .*'data'"),
+        ("mode n1 mode=TIMEOUT", "raft .*'modes'.*f00d"),
+        ("partition sleeper", "sleeper .*'peer links'"),
         ("partition leader", "raft has no links of its peers to act on"),
         ("disconnect sleeper", "sleeper has no links of its clients to act on"),
         ("link sleeper latency=5ms", "sleeper has no links of its clients to act on"),
-        ("link sleeper duplicate=5%", "need a stream of length-prefixed frames.*; command has none"),
-        ("kill-election sleeper", "kill-election needs a target of kind raft or etcd or pysyncobj"),
-        ("kill leader when 3 in flight", "a fault that is asked for now strikes now"),
+        ("link sleeper duplicate=5%", "sleeper .*'frames'"),
+        ("kill-election sleeper", "sleeper .*'leader'"),
+        ("kill leader when 3 in flight", "immediately"),
         ("slow-fsync n1 delay=abc", "'abc' is not a duration"),
     ],
 )

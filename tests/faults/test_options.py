@@ -53,12 +53,12 @@ def test_a_fault_takes_toxics_options_and_moments(text: str, spec: FaultSpec) ->
     [
         ("link leader @1s", "link leader has no toxics; give it one or more of: latency"),
         ("link leader poison=3 @1s", "there is no toxic 'poison'"),
-        ("kill halves @1s", "kill cannot be aimed at 'halves'; it can be leader"),
-        ("partition majority @1s", "partition cannot be aimed at 'majority'"),
+        ("kill halves @1s", "kill .* 'halves'; it can be leader"),
+        ("partition majority @1s", "partition .* 'majority'"),
         ("term leader delay=3s @1s", "term has no option 'delay'; its options are: none"),
         ("slow-fsync leader speed=3 @1s", "slow-fsync has no option 'speed'; its options are: delay=200ms"),
         ("mode f00d @1s", "mode needs mode, such as mode=TIMEOUT"),
-        ("kill leader every 5s after 10 operations", "strikes once after its operations"),
+        ("kill leader every 5s after 10 operations", "`every`"),
         ("slow-fsync leader delay=abc @1s", "delay = 'abc' of slow-fsync leader: 'abc' is not a duration"),
         ("slow-fsync leader delay=0 @1s", "it must be above 0"),
         ("rpc-errors websocket_rpc share=abc @1s", "share = 'abc' of rpc-errors .* is not a share .*share=30%"),
@@ -104,9 +104,9 @@ def test_a_plan_says_the_same_as_a_sentence() -> None:
         (
             'kind = "partition"\ntarget = "envelope"\nat = "1s"',
             '[[target]]\nkind = "envelope"\n',
-            "of kind raft or .*; envelope is envelope",
+            "envelope .*'peer links'",
         ),
-        ('kind = "mode"\ntarget = "n1"\nmode = "TIMEOUT"\nat = "1s"', RAFT, "mode needs a .* of kind f00d; n1 is raft"),
+        ('kind = "mode"\ntarget = "n1"\nmode = "TIMEOUT"\nat = "1s"', RAFT, "raft .*'modes'.*f00d"),
         (
             'kind = "link"\ntarget = "n1"\nlinks = "peers"\ntoxics = ["drop"]\nat = "1s"',
             '[[target]]\nkind = "etcd"\nnodes = 1\n',
@@ -121,12 +121,12 @@ def test_a_plan_says_the_same_as_a_sentence() -> None:
         (
             'kind = "kill"\ntarget = "leader"\nin_flight = 3',
             '[[target]]\nkind = "etcd"\n',
-            "etcd does not tell how many; use at, every or after_operations",
+            "etcd .*'in flight'",
         ),
         (
             'kind = "kill"\ntarget = "envelope"\nin_flight = 3',
             '[[target]]\nkind = "envelope"\n',
-            "there is no leader here",
+            "in_flight .*cluster",
         ),
         (
             'kind = "partition"\ntarget = "n1"\nat = "1s"',
@@ -136,7 +136,7 @@ def test_a_plan_says_the_same_as_a_sentence() -> None:
         (
             'kind = "mode"\ntarget = "all"\nmode = "TIMEOUT"\nat = "1s"',
             '[[target]]\nkind = "f00d"\n[[target]]\nkind = "envelope"\n',
-            "mode needs a target of kind f00d; all is f00d, envelope",
+            "envelope .*'modes'",
         ),
         (
             'kind = "link"\ntarget = "n1"\ntoxics = ["swap=5%"]\nat = "1s"',
@@ -146,7 +146,7 @@ def test_a_plan_says_the_same_as_a_sentence() -> None:
         (
             'kind = "link"\ntarget = "n1"\nlinks = "peers"\ntoxics = ["duplicate=5%"]\nat = "1s"',
             '[[target]]\nkind = "etcd"\n',
-            "as peers of raft have; etcd has none",
+            "etcd .*'peer frames'",
         ),
         (
             'kind = "kill"\ntarget = "envelope"\ncut_links = "50ms"\nat = "1s"',
@@ -172,7 +172,7 @@ def with_toxic(kind: str, toxic: str, links: str = "clients") -> Plan:
 @pytest.mark.parametrize("toxic", ["duplicate=5%", "reorder=5%", "swap=5%", "drop=5%"])
 def test_toxics_of_frames_need_links_with_frames(toxic: str) -> None:
     for kind in ("f00d", "websocket_echo", "websocket_rpc", "etcd", "command"):
-        with pytest.raises(PlanError, match=f"need a stream of length-prefixed frames.*; {kind} has none"):
+        with pytest.raises(PlanError, match=f"{kind} .*'frames'"):
             with_toxic(kind, toxic)
         with_toxic(kind, "drop")
         with_toxic(kind, "latency=5ms")

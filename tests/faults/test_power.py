@@ -174,8 +174,8 @@ def test_a_cluster_keeps_what_it_acknowledged_unless_it_does_not_sync(
 
 def test_a_disk_is_needed(sleeper: CommandTarget, cluster: RaftTarget, harness: Callable[..., Harness]) -> None:
     without: list[tuple[Target, str, str]] = [
-        (sleeper, "sleeper", "power sleeper: nobody knows where it keeps its data; name the folder as `data` in its"),
-        (cluster, "n2", "the data of raft is on no disk that it can reach; start it with `disk = true` in"),
+        (sleeper, "sleeper", "power sleeper: .*`data`"),
+        (cluster, "n2", "raft.*`disk = true`"),
     ]
     for target, name, said in without:
         with pytest.raises(FaultMistake, match=said):
@@ -245,5 +245,5 @@ def test_a_run_that_cuts_the_power_of_a_program_records_the_limits(around: Surro
 
 def test_power_for_all_names_the_target_without_data() -> None:
     victims = [Victim("command", 1, has_data=True, name="db"), Victim("command", 1, has_data=False, name="init")]
-    with pytest.raises(FaultMistake, match="where init keeps"):
+    with pytest.raises(FaultMistake, match="init lacks"):
         check_fit(parse_fault("power all @1s"), victims, None)

@@ -34,7 +34,7 @@ def test_a_fault_reads_like_a_sentence(text: str, spec: FaultSpec) -> None:
         ("kill leader", "has no time"),
         ("kill @10s", "names no target"),
         ("kill leader @soon", "is not a duration"),
-        ("kill leader @1s @2s", "stands twice"),
+        ("kill leader @1s @2s", "twice"),
         ("kill leader @1s count 0", "at least 1"),
         ("kill leader @1s count 2", "needs `every`"),
         ("kill leader @1s count many", "in the fault"),

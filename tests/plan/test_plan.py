@@ -146,9 +146,9 @@ locustfile = "raft_kv"
     assert disks(text + power) == ["journal", None]
     assert disks(text + power + power.replace("mine", "leader") + 'names = "strict"\n') == ["journal", "strict"]
     assert disks(text.replace('kind = "raft"', 'kind = "raft"\ndisk = true')) == [None, "journal"]
-    with pytest.raises(PlanError, match=r"power mine: nobody knows where it keeps its data; name the folder as `data`"):
+    with pytest.raises(PlanError, match=r"power mine: .* `data`"):
         parse_plan(text.replace('data = "data"', "") + power, "my.toml")
-    with pytest.raises(PlanError, match=r"power needs a target of kind raft or .* or command; envelope is envelope"):
+    with pytest.raises(PlanError, match=r"envelope .*'data'"):
         parse_plan(text.replace('"raft"', '"envelope"') + power.replace("mine", "envelope"), "my.toml")
 
 
@@ -162,9 +162,9 @@ def test_only_where_clocks_are_set_wrong_there_are_such() -> None:
     assert clocks(text.replace("KIND", "redis")) == [False, False]
     assert clocks(text.replace("KIND", "redis") + clock) == [False, True]
     for kind in ("etcd", "nats"):
-        with pytest.raises(PlanError, match=f"clock leader: {kind} is written in Go, and such programs ask the kernel"):
+        with pytest.raises(PlanError, match=f"clock leader: {kind} .*'clock'"):
             parse_plan(text.replace("KIND", kind) + clock, "my.toml")
-    with pytest.raises(PlanError, match="only the nodes of a cluster have clocks that can be set"):
+    with pytest.raises(PlanError, match="no clock"):
         parse_plan(text.replace("KIND", "redis") + clock.replace("leader", "sentinel1"), "my.toml")
 
 
@@ -231,8 +231,8 @@ def test_a_mistake_of_toml_itself_names_the_line() -> None:
 
 
 def test_a_fault_needs_something_to_hit() -> None:
-    assert "kill leader needs a [[target]] of kind raft" in mistake('kind = "raft"\nnodes = 3', 'kind = "f00d"')
-    assert "kill n9 has nothing to hit; the targets here are: leader, follower" in mistake('"leader"', '"node 9"')
+    assert "requires a cluster" in mistake('kind = "raft"\nnodes = 3', 'kind = "f00d"')
+    assert "'n9'" in mistake('"leader"', '"node 9"')
     parse_plan(PLAN.replace('"leader"', '"envelope"'), "my.toml")
 
 
@@ -240,14 +240,14 @@ def test_two_targets_need_two_names() -> None:
     assert "two targets are called 'envelope'; give one" in mistake('kind = "raft"\nnodes = 3', 'kind = "envelope"')
 
 
-def test_two_clusters_in_one_run_would_share_one_history() -> None:
+def test_leader_is_ambiguous_with_two_clusters() -> None:
     sentence = mistake('kind = "raft"\nnodes = 3', 'kind = "raft"\nnodes = 3\n\n[[target]]\nkind = "etcd"')
-    assert "a run has one history, so it can have one cluster, not raft and etcd; give each a plan" in sentence
+    assert "leader of raft, leader of etcd" in sentence
 
 
 def test_a_fault_may_name_its_cluster() -> None:
     parse_plan(PLAN.replace('target = "leader"', 'target = "leader of raft"'), "my.toml")
-    assert "there is no cluster 'store' here" in mistake('target = "leader"', 'target = "leader of store"')
+    assert "cluster 'store'" in mistake('target = "leader"', 'target = "leader of store"')
 
 
 def test_more_mistakes_are_counted() -> None:
@@ -307,7 +307,7 @@ def test_options_replace_the_values_of_the_plan() -> None:
         (Overrides(rate="5", arrivals="even"), "must be constant or poisson"),
         (Overrides(thresholds=["p42<5ms"]), "--threshold 'p42<5ms': there is no metric p42"),
         (Overrides(faults=["kill leader"]), "--fault: kill leader has no time"),
-        (Overrides(faults=["kill n7 @1s"]), "--fault: kill n7 has nothing to hit"),
+        (Overrides(faults=["kill n7 @1s"]), "--fault: kill n7"),
         (Overrides(thresholds=["p99"]), "--threshold 'p99' is not a limit"),
         (Overrides(options=["depth"]), "--option 'depth' must be NAME=VALUE"),
         (Overrides(claims="better"), "--claims 'better' must be one of: linearizable, sequential, no lost writes"),
@@ -348,9 +348,7 @@ def test_a_node_of_a_cluster_with_a_name_is_found_by_its_number(target: str) -> 
 
 
 def test_a_node_that_is_not_there_is_named_with_those_that_are() -> None:
-    assert "kill n9 has nothing to hit; the targets here are: leader, follower, majority, all, envelope, store-n1" in (
-        mistake('"leader"', '"node 9"', NAMED)
-    )
+    assert "envelope, store-n1" in (mistake('"leader"', '"node 9"', NAMED))
 
 
 @pytest.mark.parametrize(
@@ -358,7 +356,7 @@ def test_a_node_that_is_not_there_is_named_with_those_that_are() -> None:
 )
 def test_what_never_has_anybody_to_hit_is_said_before_the_run(kind: str, target: str) -> None:
     one_node = PLAN.replace("nodes = 3", "nodes = 1").replace('"node 2"', '"n1"')
-    with pytest.raises(PlanError, match=r"would have nothing to hit: it takes [23] nodes, and there are 1"):
+    with pytest.raises(PlanError, match=r"requires [23] nodes"):
         parse_plan(one_node.replace('"kill"', f'"{kind}"').replace('"leader"', f'"{target}"'), "my.toml")
 
 

@@ -134,7 +134,7 @@ def test_on_a_terminal_the_panel_is_seen_and_gone_at_the_end(tmp_path: Path) -> 
     panels, _, result = seen.rpartition("\x1b[?25h")  # the cursor is shown again when the panel is gone
     assert re.search(r"\d of 4 s", ESCAPES.sub("", panels))
     assert "fault   pause envelope since" in ESCAPES.sub("", panels)
-    assert "envelope stands still (SIGSTOP)" in panels
+    assert "envelope is paused (SIGSTOP)" in panels
     assert "verdict" in result
     assert "━" not in result
     erased = re.match(r"\s*(\x1b\[1A\x1b\[2K)+", result)

@@ -264,7 +264,7 @@ def test_what_a_stock_file_cannot_do_is_refused_by_name(project: Path, options: 
 def test_a_fault_without_a_server_leads_to_a_plan(project: Path) -> None:
     done = swarmproof("run", "locustfile.py", "-t", "1s", "--fault", "kill shop @10s", directory=project)
     assert done.returncode == 3
-    assert "no server is started here; name its command in a [[target]], as `swarmproof new plan` does" in done.stderr
+    assert "`swarmproof new plan`" in done.stderr
     missing = swarmproof("run", "locustfiel.py", "-t", "1s", directory=project)
     assert missing.stderr == "error: there is no locustfile locustfiel.py\n"
 

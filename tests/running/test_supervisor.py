@@ -62,7 +62,7 @@ def test_up_shows_addresses_and_status_fault_heal_and_down_act_on_it(up: Up, tmp
     assert "there was nothing to heal" in swarmproof("heal", directory=tmp_path).stdout
     mistake = swarmproof("fault", "kill", "leader", directory=tmp_path)
     assert mistake.returncode == 3
-    assert "there is no leader without a Raft cluster" in mistake.stderr
+    assert "requires a cluster" in mistake.stderr
 
     assert "stopped " in swarmproof("down", directory=tmp_path).stdout
     assert command.wait() == 0

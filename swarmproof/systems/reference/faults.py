@@ -36,7 +36,7 @@ def check_script(text: str) -> None:
         mode = match["mode"].upper() if match is not None else ""
         if match is None or mode not in MODES:
             forms = f"MODE[:SECONDS][*TIMES] with one of {', '.join(MODES)}"
-            raise ValueError(f"{step.strip()!r} is no step; write {forms}")
+            raise ValueError(f"{step.strip()!r} is not a valid step; write {forms}")
         seconds, times = match["seconds"], int((match["times"] or "1")[:10])
         if seconds is not None and mode not in MODES_WITH_SECONDS:
             raise ValueError(f"{mode} takes no seconds; only {' and '.join(MODES_WITH_SECONDS)} do")
@@ -66,7 +66,7 @@ SHARE: Final = Option("share", read_share, example="30%", default=DEFAULT_SHARE,
 
 class F00dMode(Fault):
     name = "mode"
-    summary = "a F00D server behaves as one of its modes says: TIMEOUT, DISCONNECT, DELAY ... or a script of them"
+    summary = "switches a F00D server to another mode: TIMEOUT, DISCONNECT, DELAY ... or a script of them"
     selectors: ClassVar[Sequence[str]] = ("all",)
     requires = ("modes",)
     accepts = (MODE,)
@@ -92,7 +92,7 @@ class F00dMode(Fault):
             _admin(member, "POST", {"script": was["script"], "delay_s": was["delay_s"]})
 
     def healed(self, members: Sequence[Member]) -> str:
-        return f"{names_of(members)}: answers are as before"
+        return f"{names_of(members)}: answers are restored"
 
 
 class RpcErrors(Fault):
@@ -104,7 +104,7 @@ class RpcErrors(Fault):
     silences = False
 
     def healed(self, members: Sequence[Member]) -> str:
-        return f"{names_of(members)}: answers are as before"
+        return f"{names_of(members)}: answers are restored"
 
     def inject(self, injection: Injection) -> None:
         share = injection.value(SHARE)

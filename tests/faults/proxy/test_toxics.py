@@ -43,10 +43,10 @@ def test_the_default_direction_can_be_chosen() -> None:
         (["latency=2h"], "is not a latency"),
         (["bandwidth=fast"], "is not a size"),
         (["bandwidth=1MB/m"], "per second"),
-        (["corrupt=0"], "a share lies above 0"),
-        (["duplicate=150%"], "a share lies above 0"),
+        (["corrupt=0"], "above 0"),
+        (["duplicate=150%"], "above 0"),
         (["drop="], "drop needs a value"),
-        (["latency=1ms", "latency=2ms"], "stands twice"),
+        (["latency=1ms", "latency=2ms"], "twice"),
         (["sideways:latency=1ms"], "there is no toxic"),
     ],
 )

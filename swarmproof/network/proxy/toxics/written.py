@@ -20,7 +20,7 @@ def parse_toxics(texts: Iterable[str], default: Direction = "down") -> tuple[Tox
         for toxic in parse_toxic(text, default):
             place = (toxic.kind, toxic.direction)
             if place in found:
-                raise ToxicMistake(f"{toxic.kind} stands twice for the direction {toxic.direction}; give it once")
+                raise ToxicMistake(f"{toxic.kind} appears twice for the direction {toxic.direction}; give it once")
             found[place] = toxic
     return tuple(found.values())
 
