@@ -81,6 +81,13 @@ NAMES: Final[dict[str, Renamed]] = {
     },
     "workloads.counter.checker": {"in_all": f"{_ADAPTERS}:increments_in_all"},
     "workloads.sets.checker": {"in_all": f"{_ADAPTERS}:elements_in_all"},
+    "judge.claims": {"ANY_CLAIMS": "aliases.claims"},
+    "judge.foreign.models": {"KEYS": "records.workloads", "model_of": "judge.files"},
+    "records.events": {
+        **{name: f"workloads.{name.lower()}:NAME" for name in ("BANK", "COUNTER", "LOCK", "LONG_FORK", "QUEUE")},
+        "RW_REGISTER": "workloads.registers:NAME",
+        "SET": "workloads.sets:NAME",
+    },
     "judge.order.lineage": _in("judge.findings", "APPLIED_TWICE DISAGREEING Finding"),
     "judge.remaining": {
         "FAIR_CHANCE_NS": "judge.checks.write_liveness",

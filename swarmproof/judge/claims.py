@@ -4,15 +4,15 @@
 verdict calls a claim kept only if all its checks are valid and examined operations of the users.
 """
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final, Literal, get_args
 
+from swarmproof.aliases import keep_released_names
+from swarmproof.judge.transactions.levels import LEVELS, SERIALIZABLE
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, NOT_CLAIMED, UNKNOWN, VALID, Check, Claimed, Verdict
-from swarmproof.records.events import BANK, COUNTER, LIST_APPEND, LOCK, LONG_FORK, QUEUE, RW_REGISTER, SET
-
-#: The workload of operations on single keys; `records.events` names the others.
-KEYS: Final = "keys"
+from swarmproof.records.workloads import KEYS as KEYS  # noqa: PLC0414
+from swarmproof.records.workloads import installed
 
 #: About keys, from strong to weak.
 Claim = Literal["linearizable", "sequential", "no lost writes"]
@@ -23,40 +23,40 @@ NO_LOST_WRITES: Final = "no lost writes"
 
 CLAIMS: Final[tuple[Claim, ...]] = get_args(Claim)
 
-_Level = Literal[
-    "read uncommitted",
-    "read committed",
-    "snapshot isolation",
-    "serializable",
-    "session read committed",
-    "strong session snapshot isolation",
-    "strong session serializable",
-    "strong read committed",
-    "strong snapshot isolation",
-    "strict serializable",
-]
-AnyClaim = Literal[Claim, _Level, "no negative balances", "constant total", "no long fork"]
-ANY_CLAIMS: Final[tuple[str, ...]] = get_args(AnyClaim)
+#: Workloads bring their own claims: see `known_claims`.
+AnyClaim = str
 
 _DURABILITY: Final = "durability"
-_DURABLE: Final[dict[str, tuple[str, ...]]] = {NO_LOST_WRITES: (_DURABILITY,)}
-_ISOLATED: Final[dict[str, tuple[str, ...]]] = dict.fromkeys(("serializable", *get_args(_Level)), ("isolation",))
+#: For the claims of a workload that looks for lost writes with `loss_checks.with_durability`.
+DURABLE: Final[dict[str, tuple[str, ...]]] = {NO_LOST_WRITES: (_DURABILITY,)}
+#: For those of a workload of transactions.
+ISOLATED: Final[dict[str, tuple[str, ...]]] = dict.fromkeys((SERIALIZABLE, *LEVELS), ("isolation",))
+_OF_KEYS: Final = {LINEARIZABLE: ("linearizability",), SEQUENTIAL: ("sequential",), **DURABLE}
+
+
+class _ClaimsByWorkload(Mapping[str, Mapping[str, tuple[str, ...]]]):
+    """Lazy, because descriptors import this module."""
+
+    def __getitem__(self, workload: str) -> Mapping[str, tuple[str, ...]]:
+        return _OF_KEYS if workload == KEYS else installed()[workload].claims
+
+    def __iter__(self) -> Iterator[str]:
+        return iter((KEYS, *installed()))
+
+    def __len__(self) -> int:
+        return 1 + len(installed())
+
 
 #: Workload -> claim -> the checks that establish it. The first claim of each workload is its default.
-ESTABLISHED_BY: Final[dict[str, dict[str, tuple[str, ...]]]] = {
-    KEYS: {LINEARIZABLE: ("linearizability",), SEQUENTIAL: ("sequential",), **_DURABLE},
-    LIST_APPEND: {**_ISOLATED, **_DURABLE},
-    RW_REGISTER: {**_ISOLATED, **_DURABLE},
-    BANK: {"no negative balances": ("bank",), "constant total": ("bank",), **_DURABLE},
-    LONG_FORK: {"no long fork": ("long fork",), **_DURABLE},
-    QUEUE: dict.fromkeys(CLAIMS, ("queue",)),
-    SET: dict.fromkeys(CLAIMS, ("set",)),
-    COUNTER: dict.fromkeys(CLAIMS, ("counter",)),
-    LOCK: {LINEARIZABLE: ("lock",)},
-}
+ESTABLISHED_BY: Final = _ClaimsByWorkload()
 
 #: The check that a verdict gets when no other check examined a claim.
 NAME: Final = "claim"
+
+
+def known_claims() -> tuple[str, ...]:
+    """The claims of all installed workloads."""
+    return tuple(dict.fromkeys((*CLAIMS, *LEVELS, *(claim for claims in ESTABLISHED_BY.values() for claim in claims))))
 
 
 def claim_in(value: object) -> Claim:
@@ -91,7 +91,7 @@ def conclude(by_workload: Mapping[str, Sequence[Check]], stated: str | None) -> 
     verdict = Verdict([], claims=stated if stated in (SEQUENTIAL, NO_LOST_WRITES) else "")
     unexamined = [why] if (why := why_uncheckable(stated, by_workload)) else []
     for workload, answers in by_workload.items():
-        if workload not in ESTABLISHED_BY:  # recorded by a later version, as its only check says
+        if workload not in ESTABLISHED_BY:  # not installed: its only check is UNKNOWN
             verdict.checks += answers
             continue
         claim = claim_for(workload, stated)
@@ -128,3 +128,6 @@ def as_claimed(check: Check, claim: str, workload: str = KEYS) -> Check:
         evidence["example"] = check.counterexample["sentence"]
     nothing: dict[str, Any] = {"counterexample": None, "explanation": None, "invalid_keys": (), "unknown_keys": ()}
     return replace(check, verdict=NOT_CLAIMED, evidence=evidence, **nothing)
+
+
+keep_released_names(__name__)

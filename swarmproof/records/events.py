@@ -17,6 +17,7 @@ from typing import Any, Final, NamedTuple
 
 import msgpack
 
+from swarmproof.aliases import keep_released_names
 from swarmproof.records.clocks import read_clocks
 from swarmproof.records.operations import COMPLETE, INFO, INVOKE, OK, STATUSES, HistoryError, RecordLog
 from swarmproof.records.run_directory import RunDirectory
@@ -24,17 +25,9 @@ from swarmproof.records.run_directory import RunDirectory
 MAGIC: Final = "swarmproof-events"
 FORMAT_VERSION: Final = 1
 
-#: What events can be about.
+#: The judge holds this workload's events in columns, because there may be millions.
 LIST_APPEND: Final = "list-append"
-RW_REGISTER: Final = "rw-register"
-QUEUE: Final = "queue"
-SET: Final = "set"
-COUNTER: Final = "counter"
-LOCK: Final = "lock"
-BANK: Final = "bank"
-LONG_FORK: Final = "long-fork"
-
-#: What is done by events of the models list-append, rw-register and long-fork: a list of steps [what, key, value].
+#: In every workload, the operation whose value is a list of steps [what, key, value].
 TRANSACTION: Final = "txn"
 
 
@@ -189,3 +182,6 @@ def _completed(process: str, call: list[Any], outcome: list[Any]) -> RecordedEve
 
 def _is_time(value: Any) -> bool:
     return type(value) is int and 0 <= value < 1 << 63
+
+
+keep_released_names(__name__)

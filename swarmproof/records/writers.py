@@ -6,18 +6,16 @@ Each process appends to ``writers/<process>.jsonl``, one line for each client, w
 """
 
 import json
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple
 
 from swarmproof.protocols.host import Host
-from swarmproof.records.events import TRANSACTION, read_events
-from swarmproof.records.operations import OK, OURS, HistoryError, read_operations
+from swarmproof.records.history import history_of, is_write, steps_of
+from swarmproof.records.operations import OK, OURS, HistoryError
 from swarmproof.records.run_directory import RunDirectory
 
 FOLDER: Final = "writers"
-#: The model of operations on single keys, beside the models of events.
-KEYS: Final = "keys"
 #: The name in run.json of a run's only store, unless it is the plan's cluster.
 STORE: Final = "store"
 
@@ -82,11 +80,14 @@ def written_in(run: RunDirectory) -> list[Written]:
     writers = _read_writers(run)
     touched: dict[tuple[str, str | None], dict[Writer | None, bool]] = {}
     answered = set()
-    for client, model, name, writes, status in _accesses(run):
-        writer = writers.get(client)
-        by = touched.setdefault((model, name), {})
-        by[writer] = writes or by.get(writer, False)
-        if status == OK:
+    for event in history_of(run):
+        if event.process in OURS:
+            continue
+        writer = writers.get((event.process, event.client))
+        for what, name, _ in steps_of(event):
+            by = touched.setdefault((event.model, name), {})
+            by[writer] = by.get(writer) or is_write(event.model, what)
+        if event.status == OK:
             answered.add(writer)
     reached = {writer and writer.host.url for writer in answered}
     involved = {writer for by in touched.values() if any(by.values()) for writer in by}
@@ -106,22 +107,6 @@ def store_names(stores: Sequence[Written]) -> list[str]:
     """A distinct name in run.json for each: that of its class, if there are several."""
     names = [one.writer.user_class if one.writer and len(stores) > 1 else STORE for one in stores]
     return [name if names.count(name) == 1 else f"{name}-{number}" for number, name in enumerate(names, 1)]
-
-
-def _accesses(run: RunDirectory) -> Iterator[tuple[tuple[str, int], str, str | None, bool, str]]:
-    """Client, model, name, whether it writes, and status of each access by a user."""
-    for one in read_operations(run):
-        if one.process not in OURS:
-            yield (one.process, one.client), KEYS, one.key, one.op != "get", one.status
-    for event in read_events(run):
-        if event.process in OURS:
-            continue
-        client = event.process, event.client
-        if event.key is None and event.what == TRANSACTION:
-            for what, key, _ in event.value:
-                yield client, event.model, key, what != "r", event.status
-        else:
-            yield client, event.model, event.key, event.what not in ("read", "receive"), event.status
 
 
 def _read_writers(run: RunDirectory) -> dict[tuple[str, int], Writer]:

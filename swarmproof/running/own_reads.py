@@ -7,7 +7,8 @@ from typing import Any, Final
 from swarmproof.fleet.final_reads import ANSWER_SUFFIX, failed
 from swarmproof.launcher.locust_process import LocustFleet
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.records.writers import KEYS, STORE, Written
+from swarmproof.records.workloads import KEYS
+from swarmproof.records.writers import STORE, Written
 from swarmproof.running.final_reads import describe
 from swarmproof.runtime.errors import TargetError
 

@@ -11,7 +11,8 @@ from swarmproof.launcher.locust_process import LocustFleet
 from swarmproof.records.existing_clusters import UNSUPPORTED, read_clusters
 from swarmproof.records.periods import show_s
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.records.writers import KEYS, Written, store_names, written_in
+from swarmproof.records.workloads import KEYS
+from swarmproof.records.writers import Written, store_names, written_in
 from swarmproof.report.printer import Printer
 from swarmproof.running.final_reads import describe, read_everything
 from swarmproof.running.own_reads import read_stores

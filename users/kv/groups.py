@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from typing import Any, Final
 
 from swarmproof.protocols.errors import LocalProtocolError
+from swarmproof.records.workloads import needed_methods
 from swarmproof.stores.store import Store
 
 _WRITES: Final = ("put", "append", "cas", "delete", "transaction", "transfer", "send", "add", "increment", "acquire")
@@ -36,7 +37,11 @@ def _places(user_class: Any, environment: Any) -> set[tuple[Any, str]]:
 
 
 def _write_methods(user_class: Any) -> set[str]:
-    return set(user_class.having(_WRITES)) if issubclass(user_class, Store) else set()
+    if not issubclass(user_class, Store):
+        return set()
+    # Any method that a plugin's workload adds may write.
+    added = [name for needs in needed_methods().values() for name in needs if not hasattr(Store, name)]
+    return set(user_class.having([*_WRITES, *added]))
 
 
 def _only_reads(user_class: Any) -> bool:

@@ -1,12 +1,13 @@
 """The state of one store's final reads: what is known beforehand, and the result for run.json."""
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.records.writers import KEYS, Written
-from swarmproof.users.kv.backlog import Backlog, Write, backlog_of, writes_in
+from swarmproof.records.workloads import KEYS
+from swarmproof.records.writers import Written
+from swarmproof.users.kv.backlog import Backlog, Split, Write, backlog_of, split_text, writes_in
 
 
 @dataclass
@@ -19,6 +20,7 @@ class Reading:
     catch_up_s: float = 0
     #: What is being read at the moment.
     model: str = KEYS
+    split: Callable[[Sequence[Write], Any], Split] = split_text
     asked: int = 0
     answered: dict[int, int] = field(default_factory=dict)
     late: set[int] = field(default_factory=set)
@@ -29,7 +31,7 @@ class Reading:
         """What a node that shows these values lacks."""
         if self.model not in self._writes:
             self._writes[self.model] = writes_in(self.run, self.model) if self.run else {}
-        return backlog_of(self.model, self._writes[self.model], shown)
+        return backlog_of(self.split, self._writes[self.model], shown)
 
     def to_json(self) -> dict[str, Any]:
         """One entry of `final_reads` in run.json."""

@@ -17,11 +17,13 @@ from swarmproof.records.durations import parse_duration_s
 from swarmproof.records.existing_clusters import read_clusters
 from swarmproof.records.operations import OperationLog
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.records.writers import KEYS, Written
+from swarmproof.records.workloads import KEYS
+from swarmproof.records.writers import Written
 from swarmproof.stores.address import without_password
 from swarmproof.stores.housekeeping import Housekeeper
 from swarmproof.stores.schemes import resolve_scheme
 from swarmproof.users.kv import existing
+from swarmproof.users.kv.backlog import split_text
 from swarmproof.users.kv.client import KvClient
 from swarmproof.users.kv.final_reads import read_everything
 from swarmproof.users.kv.groups import group_of
@@ -123,7 +125,7 @@ class KvUser(ProtocolUser):
         try:
             user.on_start()
             for model, names in written.names.items():
-                reading.model = model
+                reading.model, reading.split = model, split_text
                 user._read_model(model, names, log)
         finally:
             user.client.close()

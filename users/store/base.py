@@ -3,7 +3,7 @@
 import inspect
 import itertools
 from collections.abc import Callable, Collection, Mapping, Sequence
-from typing import Any, ClassVar, Final
+from typing import Any, ClassVar
 
 from locust import User, events
 
@@ -13,6 +13,8 @@ from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.host import Host
 from swarmproof.protocols.kv import APPEND, DELETE, GET, PUT
 from swarmproof.records.operations import OperationLog
+from swarmproof.records.workloads import KEYS, needed_methods
+from swarmproof.registry import PluginError
 from swarmproof.stores.address import Login, parse_store_host
 from swarmproof.stores.housekeeping import Housekeeper
 from swarmproof.stores.schemes import resolve_scheme, store_class
@@ -29,13 +31,10 @@ from swarmproof.users.store.first_contact import why_turned_away
 from swarmproof.users.store.workloads import WORKLOADS
 from swarmproof.users.store.workloads.base import Workload
 
-#: What users do without tasks of their own, when it is not one of WORKLOADS.
-KEYS: Final = "keys"
-
 options.OPTIONS["workload"] = {
     "choices": [KEYS, *WORKLOADS],
     "default": KEYS,
-    "help": "what users do with the store: the operations of --mix on single keys, or something else that it has",
+    "help": "the workload to run; keys runs the operations of --mix on single keys",
 }
 options.offer("patient", "store_password", "tls_ca", "workload")
 
@@ -129,11 +128,15 @@ class StoreBaseUser(KvUser):
         A store without keys gets the first that it can do.
         """
         name = options.value(parsed_options, "workload")
-        offered = cls.methods_at(target)
+        if name == KEYS and cls.operations_at(target):
+            return None
+        offered = set(cls.methods_at(target))
         if name == KEYS:
-            able = [one for one in WORKLOADS.values() if all(method in offered for method in one.needs)]
-            return able[0] if able and not cls.operations_at(target) else None
-        workload = WORKLOADS[name]
+            return next((WORKLOADS[one] for one, needs in needed_methods().items() if offered.issuperset(needs)), None)
+        try:
+            workload = WORKLOADS[name]
+        except PluginError as error:
+            raise LocalProtocolError(f"--workload {name}: {error}") from error
         if lacking := [method for method in workload.needs if method not in offered]:
             raise LocalProtocolError(f"--workload {name}: {cls.__name__} has no {' and no '.join(lacking)}")
         return workload
@@ -170,7 +173,10 @@ class StoreBaseUser(KvUser):
 
     def _read_model(self, model: str, names: Sequence[str], log: OperationLog) -> None:
         if model in WORKLOADS and isinstance(self.client, StoreClient):
-            WORKLOADS[model](self).finish(self.client, names)
+            workload = WORKLOADS[model](self)
+            if self.client.reading:
+                self.client.reading.split = workload.split
+            workload.finish(self.client, names)
         else:
             super()._read_model(model, names, log)
 

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Sequence
 from typing import Any, Unpack
 
-from swarmproof.records.events import BANK, COUNTER, LIST_APPEND, LOCK, QUEUE, RW_REGISTER, SET, TRANSACTION
+from swarmproof.records.events import LIST_APPEND, TRANSACTION
 from swarmproof.stores import answering
 from swarmproof.stores.store import NotDone, Store
 from swarmproof.users.store.asking import Answer, AskingClient, Where
@@ -26,7 +26,7 @@ class FurtherClient(AskingClient):
         """
         texts = as_text(steps, lists=lists)
         return self.ask(
-            model or (LIST_APPEND if lists else RW_REGISTER),
+            model or (LIST_APPEND if lists else "rw-register"),
             TRANSACTION,
             None,
             [list(step) for step in steps],
@@ -38,44 +38,44 @@ class FurtherClient(AskingClient):
     def transfer(self, source: str, target: str, amount: int) -> Answer | None:
         """Move money from one account to another."""
         value = {"from": source, "to": target, "amount": amount}
-        return self.ask(BANK, "transfer", None, value, _done(lambda store: store.transfer(source, target, amount)))
+        return self.ask("bank", "transfer", None, value, _done(lambda store: store.transfer(source, target, amount)))
 
     def balances(self, **where: Unpack[Where]) -> Answer | None:
         """What every account holds."""
-        return self.ask(BANK, "read", None, None, lambda store: store.balances(), reads=True, **where)
+        return self.ask("bank", "read", None, None, lambda store: store.balances(), reads=True, **where)
 
     def send(self, queue: str, message: str) -> Answer | None:
         """Send a message, which no other may be like."""
-        return self.ask(QUEUE, "send", queue, message, _done(lambda store: store.send(queue, message)))
+        return self.ask("queue", "send", queue, message, _done(lambda store: store.send(queue, message)))
 
     def receive(self, queue: str, **where: Unpack[Where]) -> Answer | None:
         """The next message; the value None when there is none."""
-        return self.ask(QUEUE, "receive", queue, None, lambda store: answering.as_text(store.receive(queue)), **where)
+        return self.ask("queue", "receive", queue, None, lambda store: answering.as_text(store.receive(queue)), **where)
 
     def add(self, name: str, element: int) -> Answer | None:
         """Put an integer into a set."""
-        return self.ask(SET, "add", name, element, _done(lambda store: store.add(name, element)))
+        return self.ask("set", "add", name, element, _done(lambda store: store.add(name, element)))
 
     def members(self, name: str, **where: Unpack[Where]) -> Answer | None:
         """The elements of a set."""
-        return self.ask(SET, "read", name, None, lambda store: list(store.members(name)), reads=True, **where)
+        return self.ask("set", "read", name, None, lambda store: list(store.members(name)), reads=True, **where)
 
     def increment(self, name: str, by: int = 1) -> Answer | None:
         """Add to a counter."""
-        return self.ask(COUNTER, "add", name, by, _done(lambda store: store.increment(name, by)))
+        return self.ask("counter", "add", name, by, _done(lambda store: store.increment(name, by)))
 
     def count(self, name: str, **where: Unpack[Where]) -> Answer | None:
         """What a counter shows."""
-        return self.ask(COUNTER, "read", name, None, lambda store: store.count(name), reads=True, **where)
+        return self.ask("counter", "read", name, None, lambda store: store.count(name), reads=True, **where)
 
     def acquire(self, lock: str) -> Answer | None:
         """Take a lock. The value is its fencing token, None where there are none; not `done` when it is taken."""
-        answer = self.ask(LOCK, "acquire", lock, None, lambda store: _granted(store, store.acquire(lock)))
+        answer = self.ask("lock", "acquire", lock, None, lambda store: _granted(store, store.acquire(lock)))
         return answer._replace(value=answer.value["token"]) if answer is not None and answer.done else answer
 
     def release(self, lock: str, token: Any = None) -> Answer | None:
         """Give a lock back."""
-        return self.ask(LOCK, "release", lock, token, _done(lambda store: store.release(lock, token)))
+        return self.ask("lock", "release", lock, token, _done(lambda store: store.release(lock, token)))
 
     def guarded_write(self, lock: str, token: Any) -> Answer | None:
         """Write to what the lock protects; not `done` when that refused the token."""
@@ -84,7 +84,7 @@ class FurtherClient(AskingClient):
             if not store.guarded_write(lock, token):
                 raise NotDone("the token is too old")
 
-        return self.ask(LOCK, "write", lock, token, write)
+        return self.ask("lock", "write", lock, token, write)
 
 
 def _done(call: Callable[[Store], Any]) -> Callable[[Store], None]:

@@ -24,10 +24,11 @@ from typing import Any, cast
 from swarmproof.load.client import BaseClient
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.host import Host
-from swarmproof.stores.store import FURTHER_METHODS, Store
+from swarmproof.stores.store import Store
 from swarmproof.users.store.asyncio_loop import on_asyncio_thread
 from swarmproof.users.store.base import StoreBaseUser
 from swarmproof.users.store.client import StoreClient
+from swarmproof.users.store.workloads import workload_methods
 
 
 class StoreUser(Store, StoreBaseUser):
@@ -47,7 +48,7 @@ class StoreUser(Store, StoreBaseUser):
 
     @classmethod
     def methods_at(cls, target: Host) -> Collection[str]:
-        return cls.having(FURTHER_METHODS)
+        return workload_methods(cls)
 
     def _make_client(self, target: Host) -> BaseClient:
         return StoreClient(self, target, self.access(target, _copy_of))

@@ -1,56 +1,52 @@
-"""Of what was done with more than single keys: the checks of each workload that the run's events are about.
+"""Runs the checker of each workload in a run, except the keys."""
 
-One more is a line in `judge/workloads.py`, and its claims in `judge/claims.py`.
-"""
-
-from collections.abc import Sequence
 from dataclasses import replace
 
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks import durability
-from swarmproof.judge.claims import ESTABLISHED_BY, KEYS, LINEARIZABLE, SEQUENTIAL, claim_for
+from swarmproof.judge.checker import Asked, Checker, checker_of
+from swarmproof.judge.claims import ESTABLISHED_BY, KEYS, NO_LOST_WRITES, claim_for
 from swarmproof.judge.counterexamples.store_terms import explain_gone, explain_transactions
-from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.gaps import unproven
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, plural
-from swarmproof.judge.workloads import Asked, checks_of, checks_of_appends
-from swarmproof.records.events import COUNTER, LIST_APPEND, SET
-from swarmproof.records.operations import HistoryError
+from swarmproof.records.operations import OK, HistoryError
+from swarmproof.registry import PluginError
 
 
 def checks(case: Case, workload: str | None = None) -> list[Check]:
     """`workload`: one of `case.workloads`, but not the keys; by default all of those."""
     if workload is None:
         return [check for one in case.workloads if one != KEYS for check in checks(case, one)]
-    if workload not in ESTABLISHED_BY:
-        return [Check(workload, UNKNOWN, f"this version has no check for {workload}")]
+    try:
+        checker = checker_of(workload)
+    except PluginError as error:
+        return [Check(workload, UNKNOWN, str(error))]
     asked = Asked(claim_for(workload, case.stated), start_ns=case.start_ns, outdated=case.read_back.outdated)
-    if workload == LIST_APPEND and case.events.appends is not None:
-        found = checks_of_appends(case.events.appends, asked)
-        if all(check.name != durability.NAME for check in found):  # unlike a bare history, a run owes its final reads
-            found.append(Check(durability.NAME, UNKNOWN, "there was no final read: nobody looked for the appends"))
-    else:
-        try:
-            found = checks_of_events(workload, case.events.others[workload], asked)
-        except (HistoryError, TypeError, ValueError, AttributeError, OverflowError) as error:
-            # What a store of the user's own answered may be anything.
-            return [Check(workload, UNKNOWN, f"the answers are not what {workload} has: {error}")]
-    return [unproven(_explained(case, check), case.unsalvaged_workers) for check in found]
+    try:
+        found = checker.check_run(case.events, asked)
+    except (HistoryError, TypeError, ValueError, AttributeError, OverflowError) as error:
+        # A user's own store may return anything.
+        return [Check(workload, UNKNOWN, f"the answers are not what {workload} has: {error}")]
+    except MemoryError:
+        raise
+    except Exception as error:  # a plugin's bug must not cost the run its other checks and its report
+        return [Check(workload, UNKNOWN, f"the checker failed: {error!r}")]
+    found = [_unless_unread(case, workload, check) for check in found]
+    return [unproven(_explained(case, check, checker), case.unsalvaged_workers) for check in found]
 
 
-def checks_of_events(workload: str, events: Sequence[Event], asked: Asked) -> list[Check]:
-    """Sets and counters have no check of sessions: a loss refutes "sequential", and only fresh reads establish it."""
-    found = checks_of(workload, events, asked)
-    if workload not in (SET, COUNTER) or asked.claims != SEQUENTIAL or found[0].verdict != VALID:
-        return found
-    stronger = checks_of(workload, events, replace(asked, claims=LINEARIZABLE))
-    if stronger[0].verdict == VALID:
-        return stronger
-    reason = f"nothing is lost, but some reads were not up to date, and the sessions of a {workload} are not checked"
-    return [replace(found[0], verdict=UNKNOWN, reason=reason)]
+def _unless_unread(case: Case, workload: str, check: Check) -> Check:
+    """Only complete final reads establish "no lost writes". Checks that count losses account for that themselves."""
+    establishing = ESTABLISHED_BY[workload].get(NO_LOST_WRITES, ())
+    if check.verdict != VALID or check.name not in establishing or "acknowledged_writes" in check.evidence:
+        return check
+    if claim_for(workload, case.stated) != NO_LOST_WRITES:
+        return check
+    was_read = any(event.final and event.status == OK for event in case.events.others.get(workload, ()))
+    why = case.read_back.why_incomplete or ("" if was_read else "there was no final read")
+    return replace(check, verdict=UNKNOWN, reason=why) if why else check
 
 
-def _explained(case: Case, check: Check) -> Check:
+def _explained(case: Case, check: Check, checker: Checker) -> Check:
     """With what the store's documentation says about this loss, or this counterexample of transactions."""
     if check.verdict == INVALID and (lost := check.evidence.get("lost_writes")):
         unit = check.examined.what.removesuffix("s") if check.examined else "acknowledged write"
@@ -59,4 +55,4 @@ def _explained(case: Case, check: Check) -> Check:
         check = replace(check, explanation=explain_gone(case, gone))
     if check.explanation is not None or check.counterexample is None:
         return check
-    return replace(check, explanation=explain_transactions(case, check.counterexample))
+    return replace(check, explanation=explain_transactions(case, check.counterexample, checker.advice))

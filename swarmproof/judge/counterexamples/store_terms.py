@@ -27,7 +27,6 @@ from swarmproof.judge.findings import LOST, SPLIT_BRAIN, STALE
 from swarmproof.judge.history import NONE
 from swarmproof.judge.transactions.anomalies import LOST_UPDATE
 from swarmproof.judge.verdict import lasting, plural
-from swarmproof.workloads.bank.checker import WRONG_TOTAL
 
 #: Why writes are gone -> the findings whose advice prevents that, the best first.
 _PREVENTED_AS: Final = {
@@ -36,6 +35,9 @@ _PREVENTED_AS: Final = {
     NOT_STORED: (NOT_STORED,),
     NOT_SYNCED: (NOT_SYNCED,),
     OVERWRITTEN: (OVERWRITTEN,),
+}
+_CAUSES: Final = {
+    LOST_UPDATE: ("Values were read, and written back when others had changed them (lost update).", OVERWRITTEN)
 }
 #: Transactions that only read, answered by a replica; `stores/advice.py` has the same name.
 REPLICA_READ: Final = "replica read"
@@ -96,19 +98,18 @@ def explain_gone(case: Case, sentence: str) -> dict[str, str] | None:
     return _with_advice(case, f"{sentence} {failover}", LOST, what="loss in a failover")
 
 
-def explain_transactions(case: Case, example: Mapping[str, Any]) -> dict[str, str] | None:
-    """What lies behind this counterexample; None when the records show nothing."""
+def explain_transactions(
+    case: Case, example: Mapping[str, Any], causes: Mapping[str, tuple[str, str]] | None = None
+) -> dict[str, str] | None:
+    """What lies behind this counterexample; None when the records show nothing. `causes`: `Checker.advice`."""
     advice = _of_target(case, "advice")
     if failover := _failover(case):  # lost commits look like any anomaly, at any isolation level
         return {"sentence": failover}
     if any(fault.took_effect and fault.kind in ("kill", "power") for fault in case.faults):
         return None
-    if example.get("kind") == LOST_UPDATE and OVERWRITTEN in advice:
-        sentence = "Values were read, and written back when others had changed them (lost update)."
-        return _with_advice(case, sentence, OVERWRITTEN)
-    if example.get("kind") == WRONG_TOTAL and OVERWRITTEN in advice:
-        sentence = "Transfers read a balance and write it back, and these settings allow a lost update."
-        return _with_advice(case, sentence, OVERWRITTEN)
+    sentence, finding = {**_CAUSES, **(causes or {})}.get(example.get("kind", ""), ("", ""))
+    if finding in advice:
+        return _with_advice(case, sentence, finding)
     proof = [one for one in example.get("operations", ()) if one.get("node") and one.get("steps")]
     primaries = {one["node"] for one in proof if any(step[0] != "r" for step in one["steps"])}
     primaries |= {leader.leader.rpartition("-")[2] for leader in case.leaders if leader.leader}

@@ -4,7 +4,6 @@ from collections.abc import Sequence
 from typing import Any
 
 from swarmproof.judge.foreign.events import READS, Event, KeyedAnswer, PlainAnswer, is_pair
-from swarmproof.records.events import BANK, COUNTER, LOCK, QUEUE
 
 
 def registers_are_keyed(events: Sequence[Event]) -> bool:
@@ -18,11 +17,11 @@ def registers_are_keyed(events: Sequence[Event]) -> bool:
     return bool(values) and all(is_pair(value) and type(value) is not PlainAnswer for value in values)
 
 
-def with_keys_unpacked(model: str, events: list[Event]) -> list[Event]:
+def with_keys_unpacked(events: list[Event], *, values_may_be_pairs: bool = False) -> list[Event]:
     """With the key in `key`, if the history has it in every value."""
     if not all(event.key is None and is_pair(event.value) for event in events):
         return events
-    if model not in (BANK, COUNTER) and not (model in (QUEUE, LOCK) and any(map(_names_key, events))):
+    if values_may_be_pairs and not any(map(_names_key, events)):
         return events
     return [
         event._replace(key=event.value[0], value=event.value[1], told=event.told and event.value[1] is not None)

@@ -1,12 +1,23 @@
 """A bank: ``transfer`` moves money between accounts, ``read`` gives all balances. Their sum never changes."""
 
-from collections.abc import Sequence
-from typing import Final
+from collections.abc import Iterable, Iterator, Sequence
+from functools import partial
+from typing import Any, ClassVar, Final
 
+from swarmproof.judge.checker import Asked, Checker
+from swarmproof.judge.counterexamples.losses import OVERWRITTEN
 from swarmproof.judge.foreign.events import Event
-from swarmproof.judge.models.answers import Answers, as_said, rounding
+from swarmproof.judge.foreign.independent import with_keys_unpacked
+from swarmproof.judge.foreign.models import (
+    has_steps,
+    initial_number,
+    values_read,
+)
+from swarmproof.judge.loss_checks import with_durability
+from swarmproof.judge.models.answers import Answers, as_said, judged_apart, rounding
 from swarmproof.judge.verdict import Check, plural
 from swarmproof.records.operations import OK, HistoryError
+from swarmproof.workloads.bank import losses as lost_transfers
 
 #: What a bank can promise, from strong to weak.
 NO_DEBTS: Final = "no negative balances"
@@ -44,3 +55,28 @@ def check(
     if not reads:
         return answers.undecided("the accounts were never read")
     return answers.right(f"in {plural(len(reads), 'read')} the accounts sum to {as_said(total or 0)}")
+
+
+class BankChecker(Checker):
+    signs = ("transfer",)
+    advice: ClassVar = {
+        WRONG_TOTAL: (
+            "Transfers read a balance and write it back, and these settings allow a lost update.",
+            OVERWRITTEN,
+        )
+    }
+
+    def check(self, events: Sequence[Event], asked: Asked) -> list[Check]:
+        claimed = asked.claims if asked.claims in CLAIMS else NO_DEBTS
+        own = judged_apart(events, partial(check, claimed=claimed, total=asked.initial, start_ns=asked.start_ns))
+        return with_durability(own, partial(lost_transfers.losses, start_ns=asked.start_ns), events, asked)
+
+    def resembles(self, events: Sequence[Event]) -> bool:
+        only_reads = all(event.what in ("read", "get") for event in events) and not has_steps(events)
+        return only_reads and any(isinstance(value, dict) for value in values_read(events))
+
+    def initial(self, text: str) -> Any:
+        return initial_number(text)
+
+    def normalize(self, events: Iterator[Event]) -> Iterable[Event]:
+        return with_keys_unpacked(list(events))

@@ -5,13 +5,21 @@ it ended; numbers below 0 the other way round. From read to read the sum falls b
 """
 
 from bisect import bisect_left, bisect_right
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import partial
 from itertools import accumulate
+from typing import Any
 
 from swarmproof.aliases import keep_released_names
+from swarmproof.judge.checker import Asked
 from swarmproof.judge.foreign.events import Event
+from swarmproof.judge.foreign.independent import with_keys_unpacked
+from swarmproof.judge.foreign.models import (
+    initial_number,
+)
+from swarmproof.judge.loss_checks import SessionlessChecker, check_totals
 from swarmproof.judge.loss_counts import FinalReads, Losses, end_ns, fewest, last_acknowledged, masked_by
-from swarmproof.judge.models.answers import Answers, as_said, by_key, rounding
+from swarmproof.judge.models.answers import Answers, as_said, by_key, rounding, with_keys
 from swarmproof.judge.verdict import Check, grouped, plural
 from swarmproof.records.operations import FAIL, OK, HistoryError
 
@@ -104,6 +112,22 @@ def _sums(adds: Iterable[Event], sign: int, *, ended: bool = False) -> Callable[
     sums = [0, *accumulate(value for _, value in moments)]
     find = bisect_left if ended else bisect_right
     return lambda moment: sums[find(times, moment)]
+
+
+class CounterChecker(SessionlessChecker):
+    def check(self, events: Sequence[Event], asked: Asked) -> list[Check]:
+        initial = asked.initial or 0
+        own = partial(check, initial=initial, monotonic=not asked.allows_stale_reads, start_ns=asked.start_ns)
+        return [check_totals(own, partial(losses, initial=initial), with_keys(events), asked)]
+
+    def resembles(self, events: Sequence[Event]) -> bool:
+        return any(event.what == "add" for event in events)
+
+    def initial(self, text: str) -> Any:
+        return initial_number(text)
+
+    def normalize(self, events: Iterator[Event]) -> Iterable[Event]:
+        return with_keys_unpacked(list(events))
 
 
 keep_released_names(__name__)

@@ -8,6 +8,7 @@ import random
 from collections.abc import Sequence
 from typing import Any, ClassVar, Final
 
+from swarmproof.users.kv.backlog import split_transaction
 from swarmproof.users.store.client import StoreClient
 from swarmproof.users.store.steps import APPEND, READ
 from swarmproof.users.store.workloads.base import Workload
@@ -23,6 +24,7 @@ class ListAppend(Workload):
 
     needs: ClassVar = ("transaction",)
     tasks: ClassVar = {"append_and_read": 3, "read": 1}
+    split = staticmethod(split_transaction)
 
     def append_and_read(self, client: StoreClient) -> None:
         """Appends go to the lists in one order, so that no two transactions wait for each other."""

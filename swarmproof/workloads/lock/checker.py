@@ -9,11 +9,15 @@ the resource must refuse old ones. Where there are tokens and nobody says how lo
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
+from functools import partial
 from typing import Any, Final, NamedTuple
 
+from swarmproof.judge.checker import Asked, Checker
 from swarmproof.judge.foreign.events import LARGEST, Event
-from swarmproof.judge.models.answers import Answers, Sum
-from swarmproof.judge.verdict import Check, plural
+from swarmproof.judge.foreign.independent import with_keys_unpacked
+from swarmproof.judge.models.answers import Answers, Sum, judged_apart
+from swarmproof.judge.verdict import INVALID, Check, plural
 from swarmproof.records.operations import FAIL, OK, HistoryError
 
 _NS_PER_S: Final = 1_000_000_000
@@ -136,3 +140,17 @@ def _older_after_newer(events: Iterable[Event]) -> tuple[Event, Event] | None:
         if greatest is not None and event.value < greatest.value:
             return greatest, event
     return None
+
+
+class LockChecker(Checker):
+    signs = ("acquire", "release")
+
+    def check(self, events: Sequence[Event], asked: Asked) -> list[Check]:
+        found = judged_apart(events, partial(check, start_ns=asked.start_ns), one_is_enough=True)
+        if found.verdict != INVALID:
+            return [found]
+        reason, evidence = in_all(events)
+        return [replace(found, reason=reason or found.reason, evidence=evidence)]
+
+    def normalize(self, events: Iterator[Event]) -> Iterable[Event]:
+        return with_keys_unpacked(list(events), values_may_be_pairs=True)

@@ -6,14 +6,22 @@ read [["r", 0, null], ["r", 1, 1]]     saw it the other way round
 Each key is written once, or by one client that counts: 1, 2, 3, ...
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from functools import partial
 from itertools import pairwise
 from typing import Any
 
+from swarmproof.judge.checker import Asked, Checker
 from swarmproof.judge.foreign.events import Event
-from swarmproof.judge.models.answers import Answers
+from swarmproof.judge.foreign.models import (
+    has_steps,
+    with_whole_steps,
+)
+from swarmproof.judge.loss_checks import with_durability
+from swarmproof.judge.models.answers import Answers, judged_apart
 from swarmproof.judge.verdict import Check, plural
 from swarmproof.records.operations import OK, HistoryError
+from swarmproof.workloads.registers import losses as lost_registers
 
 
 def check(events: Sequence[Event], *, start_ns: int | None = None) -> Check:
@@ -67,3 +75,15 @@ def _saw(read: Event, keys: Sequence[Any], *places: int) -> str:
     shown = " and ".join(f"{keys[place]} = {'nothing' if (v := seen[keys[place]]) is None else v}" for place in places)
     who = "somebody" if read.client is None else f"client {read.client}"
     return f"{who} read {shown}{f' at n{read.node}' if read.node else ''}"
+
+
+class LongForkChecker(Checker):
+    def check(self, events: Sequence[Event], asked: Asked) -> list[Check]:
+        own = judged_apart(events, partial(check, start_ns=asked.start_ns))
+        return with_durability(own, partial(lost_registers.losses, start_ns=asked.start_ns), events, asked)
+
+    def resembles(self, events: Sequence[Event]) -> bool:
+        return has_steps(events)
+
+    def normalize(self, events: Iterator[Event]) -> Iterable[Event]:
+        return with_whole_steps(events)

@@ -6,11 +6,12 @@ Two reads of which each shows something newer than the other saw the writes in d
 from collections.abc import Sequence
 from typing import Any, ClassVar, Final
 
-from swarmproof.records.events import LONG_FORK
+from swarmproof.users.kv.backlog import split_transaction
 from swarmproof.users.store.client import StoreClient
 from swarmproof.users.store.steps import READ, WRITE
 from swarmproof.users.store.workloads.base import Workload
 from swarmproof.users.store.workloads.final_reads import read_at_all_nodes
+from swarmproof.workloads.long_fork import NAME
 
 #: So many users count side by side, and read what all of them have.
 GROUP: Final = 8
@@ -21,6 +22,7 @@ class LongFork(Workload):
 
     needs: ClassVar = ("transaction",)
     tasks: ClassVar = {"write": 1, "read": 1}
+    split = staticmethod(split_transaction)
     #: By run the registers of each group.
     _groups: ClassVar[dict[str, list[list[str]]]] = {}
 
@@ -41,21 +43,21 @@ class LongFork(Workload):
         """
         self._written += 1
         key = self._group[self._place]
-        if client.transaction([[READ, key, None], [WRITE, key, self._written]], lists=False, model=LONG_FORK) is None:
+        if client.transaction([[READ, key, None], [WRITE, key, self._written]], lists=False, model=NAME) is None:
             self._group[self._place] = self._new_register()
             self._written = 0
 
     def read(self, client: StoreClient) -> None:
         """The whole group in one transaction, at any node unless `--reads leader`."""
         steps = [[READ, key, None] for key in self._group]
-        client.transaction(steps, lists=False, model=LONG_FORK, anywhere=self.anywhere)
+        client.transaction(steps, lists=False, model=NAME, anywhere=self.anywhere)
 
     def finish(self, client: StoreClient, names: Sequence[str]) -> None:
         """Read every register at every node."""
         read_at_all_nodes(
             client,
             names,
-            lambda one, key, **where: one.transaction([[READ, key, None]], lists=False, model=LONG_FORK, **where),
+            lambda one, key, **where: one.transaction([[READ, key, None]], lists=False, model=NAME, **where),
         )
 
     def _new_register(self) -> str:

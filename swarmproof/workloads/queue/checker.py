@@ -5,20 +5,25 @@ same message may arrive again; for the first time it must come in the order in w
 """
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from functools import partial
 from operator import attrgetter
 from typing import Any, Final
 
+from swarmproof.judge.checker import Asked, Checker
+from swarmproof.judge.claims import NO_LOST_WRITES
 from swarmproof.judge.foreign.error_names import EMPTY, error_name
 from swarmproof.judge.foreign.events import LARGEST, Event, mixed
+from swarmproof.judge.foreign.independent import with_keys_unpacked
+from swarmproof.judge.loss_checks import merged
 from swarmproof.judge.loss_counts import Losses
-from swarmproof.judge.models.answers import Answers, by_key
+from swarmproof.judge.models.answers import Answers, by_key, judged_apart
 from swarmproof.judge.verdict import INVALID, Check, grouped, plural
 from swarmproof.records.operations import FAIL, INFO, OK, HistoryError
+from swarmproof.workloads.queue import RECEIVES
 from swarmproof.workloads.sets.checker import element
 
 SENDS: Final = ("send", "enqueue")
-RECEIVES: Final = ("receive", "dequeue", "drain")
 
 
 def check(events: Sequence[Event], *, in_order: bool = True, start_ns: int | None = None) -> Check:
@@ -173,3 +178,19 @@ def _found_nothing(event: Event) -> bool:
     if event.status == FAIL:
         return EMPTY.fullmatch(error_name(event.error)) is not None
     return event.status == OK and not event.told
+
+
+class QueueChecker(Checker):
+    signs = ("enqueue", "dequeue", "send", "receive")
+
+    def check(self, events: Sequence[Event], asked: Asked) -> list[Check]:
+        own = judged_apart(events, partial(check, in_order=asked.claims != NO_LOST_WRITES, start_ns=asked.start_ns))
+        found = merged(own, losses(events).as_check())
+        if asked.claims != NO_LOST_WRITES:
+            found.not_checked += ("the order of messages of different producers", "exactly-once delivery")
+        if "duplicated_writes" in found.evidence:  # counted, and allowed: delivery is at least once
+            found.evidence["duplicated_writes"] = redelivered(events)
+        return [found]
+
+    def normalize(self, events: Iterator[Event]) -> Iterable[Event]:
+        return with_keys_unpacked(list(events), values_may_be_pairs=True)

@@ -6,7 +6,7 @@ from typing import Any, Final
 
 import gevent
 
-from swarmproof.records.events import QUEUE, read_events
+from swarmproof.records.events import read_events
 from swarmproof.records.operations import OK
 from swarmproof.users.kv import final_reads
 from swarmproof.users.kv.cluster import Node
@@ -14,6 +14,7 @@ from swarmproof.users.kv.final_reads import Reader, at_each
 from swarmproof.users.kv.reading import Reading
 from swarmproof.users.store.asking import Answer
 from swarmproof.users.store.client import StoreClient
+from swarmproof.workloads.queue import NAME
 
 #: Concurrent receivers at each node: one alone would take as long as the run.
 RECEIVERS: Final = 4
@@ -35,7 +36,7 @@ class _Drain:
     def __init__(self, client: StoreClient, name: str, reading: Reading) -> None:
         self.client, self.name, self._reading = client, name, reading
         events = read_events(reading.run) if reading.run else ()
-        receives = (event for event in events if (event.model, event.what, event.key) == (QUEUE, "receive", name))
+        receives = (event for event in events if (event.model, event.what, event.key) == (NAME, "receive", name))
         self.received: list[Any] = [event.value for event in receives if event.status == OK]
         self.received_at = monotonic()
 

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from typing import Any, ClassVar, Final
 
 from swarmproof.aliases import keep_released_names
+from swarmproof.users.kv.backlog import split_value
 from swarmproof.users.store.client import StoreClient
 from swarmproof.users.store.workloads.base import Workload
 from swarmproof.workloads.queue.final_read import drain
@@ -20,6 +21,7 @@ class Queue(Workload):
 
     needs: ClassVar = ("send", "receive")
     tasks: ClassVar = {"send": 2, "receive": 1}
+    split = staticmethod(split_value)
 
     def __init__(self, user: Any) -> None:
         super().__init__(user)

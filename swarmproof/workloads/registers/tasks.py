@@ -8,6 +8,7 @@ import random
 from collections.abc import Sequence
 from typing import ClassVar, Final
 
+from swarmproof.users.kv.backlog import split_transaction
 from swarmproof.users.store.client import StoreClient
 from swarmproof.users.store.steps import READ, WRITE
 from swarmproof.users.store.workloads.base import Workload
@@ -21,6 +22,7 @@ class Registers(Workload):
 
     needs: ClassVar = ("transaction",)
     tasks: ClassVar = {"read_and_write": 3, "read": 1}
+    split = staticmethod(split_transaction)
 
     def read_and_write(self, client: StoreClient) -> None:
         """Read some, then write some of them, in one order, so that no two wait for each other."""

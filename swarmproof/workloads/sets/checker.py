@@ -4,16 +4,22 @@ An element is known to be there once its add, or a read of it, has returned. Eve
 """
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
+from functools import partial
 from heapq import heapify, heappop, heappush
 from itertools import count
 from typing import Any
 
 from swarmproof.aliases import keep_released_names
-from swarmproof.judge.foreign.events import Event, mixed
+from swarmproof.judge.checker import Asked
+from swarmproof.judge.foreign.events import Event, is_pair, mixed
+from swarmproof.judge.foreign.models import (
+    values_read,
+)
+from swarmproof.judge.loss_checks import SessionlessChecker, check_totals
 from swarmproof.judge.loss_counts import FinalReads, Losses, end_ns, last_acknowledged
-from swarmproof.judge.models.answers import Answers
+from swarmproof.judge.models.answers import Answers, with_keys
 from swarmproof.judge.verdict import Check, plural
 from swarmproof.records.operations import FAIL, OK, HistoryError
 from swarmproof.records.values import Distinct, canonical
@@ -119,6 +125,24 @@ def element(value: Any) -> Any:
     if isinstance(value, list):
         return tuple(map(element, value))
     return Distinct(canonical(value)) if isinstance(value, bool | dict) else value
+
+
+class SetsChecker(SessionlessChecker):
+    signs = ("broadcast",)
+
+    def check(self, events: Sequence[Event], asked: Asked) -> list[Check]:
+        own = partial(check, monotonic=not asked.allows_stale_reads, start_ns=asked.start_ns)
+        return [check_totals(own, losses, with_keys(events), asked)]
+
+    def resembles(self, events: Sequence[Event]) -> bool:
+        read, added = values_read(events), [event.value for event in events if event.what == "add"]
+        if not added or (read and all(is_pair(value) and not isinstance(value[1], list) for value in [*read, *added])):
+            return False  # such pairs are counters with their keys
+        unique = not read and len({repr(value) for value in added}) == len(added) > 1
+        return unique or any(isinstance(value, list) for value in [*read, *added])
+
+    def normalize(self, events: Iterator[Event]) -> Iterable[Event]:
+        return (event._replace(what="add") if event.what == "broadcast" else event for event in events)
 
 
 keep_released_names(__name__)

@@ -1,8 +1,10 @@
 """Elements are added to sets, and sets are read: whatever was in one must stay there."""
 
 from collections.abc import Sequence
-from typing import ClassVar, Final
+from typing import ClassVar, Final, Unpack
 
+from swarmproof.users.kv.backlog import split_value
+from swarmproof.users.store.asking import Answer, Where
 from swarmproof.users.store.client import StoreClient
 from swarmproof.users.store.workloads.base import Workload
 from swarmproof.users.store.workloads.final_reads import read_at_all_nodes
@@ -16,6 +18,7 @@ class Sets(Workload):
 
     needs: ClassVar = ("add", "members")
     tasks: ClassVar = {"add": 3, "read": 1}
+    split = staticmethod(split_value)
 
     def add(self, client: StoreClient) -> None:
         """Each element is added once."""
@@ -30,4 +33,10 @@ class Sets(Workload):
 
     def finish(self, client: StoreClient, names: Sequence[str]) -> None:
         """Read every set at every node."""
-        read_at_all_nodes(client, names, StoreClient.members)
+        read_at_all_nodes(client, names, _sorted_members)
+
+
+def _sorted_members(client: StoreClient, name: str, /, **where: Unpack[Where]) -> Answer | None:
+    """Nodes may list the same set in different orders."""
+    answer = client.members(name, **where)
+    return Answer(sorted(answer.value, key=repr)) if answer is not None and answer.done else answer

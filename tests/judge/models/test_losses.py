@@ -6,12 +6,13 @@ from typing import Any
 
 import pytest
 
+from swarmproof.judge.checker import Asked, checker_of
 from swarmproof.judge.claims import ESTABLISHED_BY, NO_LOST_WRITES
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.transactions.columns import read_transactions
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check
-from swarmproof.judge.workloads import Asked, checks_of, checks_of_appends
 from swarmproof.workloads.bank import losses as lost_transfers
+from swarmproof.workloads.list_append.checker import checks_of_appends
 from tests.judge.transactions.agreement import as_registers
 from tests.judge.transactions.databases import KEEPS, history
 from tests.judge.transactions.test_registers import txn
@@ -32,7 +33,7 @@ def judged(model: str, events: list[Event], claims: str = "no lost writes", **mo
     asked = Asked(claims, **more)
     if model == "list-append":
         return checks_of_appends(read_transactions(events), asked)
-    return checks_of(model, events, asked)
+    return checker_of(model).check_events(events, asked)
 
 
 def losses(model: str, events: list[Event], **more: Any) -> Check:

@@ -1,26 +1,31 @@
-"""What users do with a store: `--workload`. Each is a class with its model, what it needs, its tasks, and its end."""
+"""The task classes of the installed workloads, which `--workload` selects."""
 
-from typing import Final
+from collections import ChainMap
+from collections.abc import Iterator, Mapping
+from functools import cache
+from typing import Any, Final, cast
 
-from swarmproof.records.events import BANK, COUNTER, LIST_APPEND, LOCK, LONG_FORK, QUEUE, RW_REGISTER, SET
+from swarmproof.records.workloads import SPECS, load_class, needed_methods
+from swarmproof.stores.store import FURTHER_METHODS, Store
 from swarmproof.users.store.workloads.base import Workload
-from swarmproof.workloads.bank.tasks import Bank
-from swarmproof.workloads.counter.tasks import Counter
-from swarmproof.workloads.list_append.tasks import ListAppend
-from swarmproof.workloads.lock.tasks import Lock
-from swarmproof.workloads.long_fork.tasks import LongFork
-from swarmproof.workloads.queue.tasks import Queue
-from swarmproof.workloads.registers.tasks import Registers
-from swarmproof.workloads.sets.tasks import Sets
 
-#: By their names, which are also those of the models by which the judge knows them.
-WORKLOADS: Final[dict[str, type[Workload]]] = {
-    LIST_APPEND: ListAppend,
-    QUEUE: Queue,
-    RW_REGISTER: Registers,
-    BANK: Bank,
-    LONG_FORK: LongFork,
-    SET: Sets,
-    COUNTER: Counter,
-    LOCK: Lock,
-}
+
+class _Installed(Mapping[str, type[Workload]]):
+    def __getitem__(self, name: str) -> type[Workload]:
+        """Errors: KeyError, PluginError."""
+        return cast(type[Workload], load_class(SPECS[name].tasks, Workload))
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(SPECS)
+
+    def __len__(self) -> int:
+        return len(SPECS)
+
+
+#: By name. A locustfile may replace the tasks of a workload here.
+WORKLOADS: Final[ChainMap[str, type[Workload]]] = ChainMap({}, cast(Any, _Installed()))
+
+
+def workload_methods(store: type[Store]) -> tuple[str, ...]:
+    """The methods of a store that workloads use, including those that only a plugin defines."""
+    return store.having({*FURTHER_METHODS}.union(*needed_methods().values()))

@@ -5,6 +5,7 @@ from collections.abc import Callable, Sequence
 from typing import Any, ClassVar, Final
 
 from swarmproof.load import options
+from swarmproof.users.kv.backlog import Split, Write
 from swarmproof.users.store.client import StoreClient
 
 #: The numbers of Locust's workers lie so far apart.
@@ -35,6 +36,14 @@ class Workload:
         `names`: every list, queue, set, ... that the run's events are about.
         """
         raise NotImplementedError
+
+    @staticmethod
+    def split(writes: Sequence[Write], value: Any) -> Split:
+        """Which writes `value` shows, and which it lacks. The final read waits for those that may still arrive.
+
+        By default it only waits until all nodes agree. `users.kv.backlog` has implementations for common values.
+        """
+        return (), ()
 
     def new_number(self) -> int:
         """One that no other user of this run has: 1, 2, 3, ... where there is one process."""

@@ -3,7 +3,6 @@
 from collections.abc import Sequence
 from typing import Protocol, Unpack
 
-from swarmproof.records.events import SET
 from swarmproof.users.kv.cluster import Node
 from swarmproof.users.kv.final_reads import Reader, read_with
 from swarmproof.users.store.asking import Answer, Where
@@ -33,11 +32,7 @@ class _Reader(Reader):
     def ask(self, key: str) -> Answer | None:
         answer = self._read_one(self._client, key, node=self._node, traceless=True)
         self.refuses = self._client.was_refused
-        if answer is None or not answer.done:
-            return None
-        reading = self._client.reading
-        # Nodes may list the same set in different orders.
-        return Answer(sorted(answer.value, key=repr)) if reading and reading.model == SET else answer
+        return answer if answer is not None and answer.done else None
 
     def read(self, key: str) -> bool:
         answer = self._read_one(self._client, key, node=self._node, final=True, is_down=not self.is_up)

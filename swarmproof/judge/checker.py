@@ -1,0 +1,139 @@
+"""The interface of a workload's checker, for runs and history files alike."""
+
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from typing import Any, ClassVar
+
+from swarmproof.judge.claims import LINEARIZABLE, NO_LOST_WRITES, SEQUENTIAL
+from swarmproof.judge.foreign.events import Event
+from swarmproof.judge.loss_counts import end_ns
+from swarmproof.judge.run_events import RunEvents
+from swarmproof.judge.transactions.columns import without_gc
+from swarmproof.judge.transactions.levels import LEVELS, SERIALIZABLE
+from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, plural
+from swarmproof.records.history import is_write
+from swarmproof.records.operations import OK, HistoryError
+from swarmproof.records.workloads import SPECS, installed, load_class
+from swarmproof.registry import PluginError
+
+
+@dataclass(frozen=True, slots=True)
+class Asked:
+    """What the checks need to know beside the operations."""
+
+    claims: str = LINEARIZABLE
+    #: Times count from here; by default from the first call.
+    start_ns: int | None = None
+    #: Nodes that had not caught up before the final reads.
+    outdated: Collection[int] = ()
+    #: What a register, a counter or all accounts together held at first.
+    initial: Any = None
+    #: Whether the times of calls and returns are real.
+    timed: bool = True
+
+    @property
+    def level(self) -> str:
+        return self.claims if self.claims in LEVELS else SERIALIZABLE
+
+    @property
+    def allows_stale_reads(self) -> bool:
+        return self.claims in (SEQUENTIAL, NO_LOST_WRITES)
+
+
+class Checker:
+    """Subclasses implement `check`. The rest is optional."""
+
+    #: By kind of counterexample: its likely cause, and the finding under which a system's advice has the remedy.
+    advice: ClassVar[Mapping[str, tuple[str, str]]] = {}
+    #: Operations that identify a history file as one of this workload.
+    signs: ClassVar[tuple[str, ...]] = ()
+
+    def __init__(self, name: str) -> None:
+        self.name = name
+
+    def check(self, events: Sequence[Event], asked: Asked) -> list[Check]:
+        """The checks that the workload's claims name. `events` are in no particular order.
+
+        Errors: HistoryError, TypeError or ValueError for operations that the workload does not have.
+        """
+        raise NotImplementedError
+
+    def resembles(self, events: Sequence[Event]) -> bool:
+        """Whether a history file that begins with these events, and has no `signs`, is one of this workload."""
+        return False
+
+    def initial(self, text: str) -> Any:
+        """The value of `--initial`. Errors: HistoryError."""
+        raise HistoryError(f"--initial has nothing to do with {self.name}: it begins empty")
+
+    def normalize(self, events: Iterator[Event]) -> Iterable[Event]:
+        """Translate the notation that other tools use in history files. Errors: HistoryError."""
+        return events
+
+    def check_run(self, events: RunEvents, asked: Asked) -> list[Check]:
+        return self.check_events(events.others[self.name], asked)
+
+    def check_file(
+        self, events: Iterator[Event], asked: Asked, omissions: list[str], *, is_own_format: bool
+    ) -> tuple[list[Check], int]:
+        """The checks and the number of operations. What cannot be checked is added to `omissions`."""
+        listed = list(self.normalize(events))
+        if nil_reads := sum(event.what == "read" and event.status == OK and not event.told for event in listed):
+            omissions.append(f"{plural(nil_reads, 'read')} of nil (record an empty result as [], {{}} or 0)")
+        return self.check_events(listed, asked), len(listed)
+
+    @without_gc()
+    def check_events(self, events: Sequence[Event], asked: Asked) -> list[Check]:
+        """`check`, with what each check examined. Without an acknowledged write nothing is valid."""
+        if asked.start_ns is None:
+            asked = replace(asked, start_ns=min((event.call_ns for event in events), default=0))
+        checks = list(self.check(events, asked))
+        if not all(
+            isinstance(one, Check) and one.verdict in (VALID, INVALID, UNKNOWN, NOT_APPLICABLE) for one in checks
+        ):
+            raise TypeError(f"{type(self).__name__}.check must return checks that are valid, invalid or unknown")
+        done = [event for event in events if event.status == OK]
+        period = (min(one.call_ns for one in done), max(map(end_ns, done))) if done else None
+        examined = examined_of(
+            sum(not one.final for one in done), "operations", {one.node for one in done}, period, asked
+        )
+        read = {one.node for one in done if one.final}
+        has_writes = any(is_write(self.name, one.what, one.value) for one in done)
+        return [completed(check, examined, read, has_writes=has_writes) for check in checks]
+
+
+def checker_of(workload: str) -> Checker:
+    """Errors: PluginError."""
+    if workload not in SPECS:
+        raise PluginError(f"the workload {workload} is not installed")
+    checker: Checker = load_class(SPECS[workload].checker, Checker)(workload)
+    return checker
+
+
+def usable_checkers() -> Iterator[Checker]:
+    """Those that can be loaded, by rank."""
+    for workload in installed():
+        with suppress(PluginError):
+            yield checker_of(workload)
+
+
+def examined_of(
+    count: int, what: str, nodes: Iterable[int | None], period_ns: tuple[int, int] | None, asked: Asked
+) -> Examined:
+    period_s = [round((at_ns - (asked.start_ns or 0)) / 1e9, 3) for at_ns in period_ns] if period_ns else []
+    return Examined(count, what, node_labels(nodes), *period_s)
+
+
+def node_labels(nodes: Iterable[int | None]) -> tuple[str, ...]:
+    return tuple(f"n{node}" for node in sorted(filter(None, nodes)))
+
+
+def completed(check: Check, examined: Examined, read: Iterable[int | None], *, has_writes: bool) -> Check:
+    """With what it examined. `read`: the nodes that answered final reads."""
+    if check.examined is not None:
+        nodes = node_labels(read) or examined.nodes
+        examined = replace(examined, operations=check.examined.operations, what=check.examined.what, nodes=nodes)
+    if check.verdict == VALID and not has_writes:
+        check = replace(check, verdict=UNKNOWN, reason="no write was acknowledged, so the reads prove nothing")
+    return replace(check, examined=examined)

@@ -1,0 +1,51 @@
+"""A run's history as one stream of events, whichever of the two file formats (operations.py, events.py) holds them."""
+
+from collections.abc import Iterator, Sequence
+from functools import cache
+from typing import Any
+
+from swarmproof.records.events import TRANSACTION, RecordedEvent, read_events
+from swarmproof.records.operations import CONDITION_FAILED, FAIL, OK, Operation, read_operations
+from swarmproof.records.run_directory import RunDirectory
+from swarmproof.records.workloads import KEYS, WorkloadSpec, installed
+
+
+def history_of(run: RunDirectory, workload: str | None = None) -> Iterator[RecordedEvent]:
+    """The events of one workload or of all, in no particular order. Errors: HistoryError."""
+    if workload in (None, KEYS):
+        yield from map(as_event, read_operations(run))
+    if workload != KEYS:
+        yield from (event for event in read_events(run) if workload in (None, event.model))
+
+
+def as_event(one: Operation) -> RecordedEvent:
+    """A compare-and-set whose condition did not hold is a failed write."""
+    status, error = (FAIL, CONDITION_FAILED) if one.ok is False else (one.status, one.error)
+    has_result = one.op == "get" and status == OK
+    call = one.process, one.client, KEYS, one.op, one.key, one.out if has_result else one.value, one.call_ns
+    return RecordedEvent(*call, one.return_ns, status, has_result, one.node, one.final, one.attempts, error)
+
+
+def steps_of(event: RecordedEvent) -> Sequence[Sequence[Any]]:
+    """Operation, key and value of each step. Only a transaction has several."""
+    return event.value if event.what == TRANSACTION and event.key is None else [(event.what, event.key, event.value)]
+
+
+def is_write(workload: str, what: str, value: Any = None) -> bool:
+    """Whether an operation, or a step of a transaction, writes data."""
+    if what == TRANSACTION:
+        return any(step[0] != "r" for step in value or ())
+    return what not in _reads(workload)
+
+
+@cache
+def consumes(workload: str, what: str) -> bool:
+    """Whether an operation removes what it reads."""
+    return workload != KEYS and workload in installed() and what in installed()[workload].consumes
+
+
+@cache
+def _reads(workload: str) -> tuple[str, ...]:
+    if workload == KEYS:
+        return ("get",)
+    return ("r", *(installed()[workload].reads if workload in installed() else WorkloadSpec.reads))

@@ -1,0 +1,71 @@
+"""The installed workloads. Each is an entry point in `swarmproof.workloads`, under the name that its events carry."""
+
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import cache
+from pathlib import Path
+from pkgutil import resolve_name
+from typing import Any, Final
+
+from swarmproof.registry import PluginError, Registry
+
+#: The default workload, operations on single keys. It is always present, and has a file format of its own.
+KEYS: Final = "keys"
+
+
+@dataclass(frozen=True, kw_only=True)
+class WorkloadSpec:
+    """Describes a workload. Classes are named as "module:Class", so that checking a history never imports Locust."""
+
+    #: A `users.store.workloads.base.Workload`: the tasks and the final read.
+    tasks: str
+    #: A `judge.checker.Checker`.
+    checker: str
+    #: Each claim, with the names of the checks that establish it. The first is the default.
+    claims: Mapping[str, tuple[str, ...]]
+    #: The operations that write no data. All others count as writes.
+    reads: tuple[str, ...] = ("read",)
+    #: Those of `reads` that remove what they return.
+    consumes: tuple[str, ...] = ()
+    #: Where several workloads fit a store or a history file, the lowest rank is chosen.
+    rank: int = 100
+    #: A folder of plans that can be run by name.
+    plans: Path | None = None
+
+    def __post_init__(self) -> None:
+        if not self.claims or any(not checks or isinstance(checks, str) for checks in self.claims.values()):
+            raise ValueError("claims must map at least one claim to a tuple of check names")
+        if any("-" in claim for claim in self.claims):
+            raise ValueError("a claim cannot contain a hyphen, which --claims reads as a space")
+
+
+SPECS: Final = Registry("swarmproof.workloads", WorkloadSpec)
+
+
+@cache
+def installed() -> Mapping[str, WorkloadSpec]:
+    """The workloads whose descriptors can be loaded, by rank."""
+    return dict(sorted(SPECS.usable().items(), key=lambda item: item[1].rank))
+
+
+@cache
+def load_class(reference: str, base: type = object) -> Any:
+    """The subclass of `base` that a descriptor names. Errors: PluginError."""
+    try:
+        found = resolve_name(reference)
+    except Exception as error:
+        raise PluginError(f"cannot load {reference}: {type(error).__name__}: {error}") from error
+    if not isinstance(found, type) or not issubclass(found, base):
+        raise PluginError(f"{reference} must be a subclass of {base.__name__}")
+    return found
+
+
+@cache
+def needed_methods() -> Mapping[str, tuple[str, ...]]:
+    """By workload, the store methods that its tasks call. Imports Locust."""
+    found = {}
+    for name, spec in installed().items():
+        with suppress(PluginError):  # reported when that workload is chosen
+            found[name] = getattr(load_class(spec.tasks), "needs", ())
+    return found

@@ -1,0 +1,66 @@
+"""Transactions that append to lists and read them: isolation anomalies and lost writes."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from functools import partial
+
+import numpy as np
+
+from swarmproof.judge.checker import Asked, Checker, completed, examined_of
+from swarmproof.judge.claims import NO_LOST_WRITES
+from swarmproof.judge.foreign.events import Event
+from swarmproof.judge.foreign.models import (
+    has_mixed_transactions,
+    steps_in,
+    with_whole_steps,
+)
+from swarmproof.judge.loss_checks import unless_late
+from swarmproof.judge.loss_counts import NAME as DURABILITY
+from swarmproof.judge.run_events import RunEvents
+from swarmproof.judge.transactions import check as isolation
+from swarmproof.judge.transactions import lost_appends
+from swarmproof.judge.transactions.columns import STATUS_OK, Transactions, read_transactions
+from swarmproof.judge.transactions.isolation import judge_transactions
+from swarmproof.judge.verdict import UNKNOWN, Check
+from swarmproof.records.operations import OK
+
+
+class ListAppendChecker(Checker):
+    """There may be a million transactions, so they are held in columns and never all as events."""
+
+    def check(self, events: Sequence[Event], asked: Asked) -> list[Check]:
+        return checks_of_appends(read_transactions(events), asked)
+
+    def check_run(self, events: RunEvents, asked: Asked) -> list[Check]:
+        found = checks_of_appends(events.appends or read_transactions(()), asked)
+        if all(check.name != DURABILITY for check in found):  # unlike a history file, a run must have final reads
+            found.append(Check(DURABILITY, UNKNOWN, "there was no final read: nobody looked for the appends"))
+        return found
+
+    def check_file(
+        self, events: Iterator[Event], asked: Asked, omissions: list[str], *, is_own_format: bool
+    ) -> tuple[list[Check], int]:
+        transactions = read_transactions(events if is_own_format else with_whole_steps(events, lists=True))
+        return checks_of_appends(transactions, asked), len(transactions)
+
+    def resembles(self, events: Sequence[Event]) -> bool:
+        steps = (step for event in events for step in steps_in(event))
+        return has_mixed_transactions(events) and any(
+            step[0] == "append" or isinstance(step[-1], list) for step in steps
+        )
+
+
+def checks_of_appends(history: Transactions, asked: Asked) -> list[Check]:
+    history = replace(history, moments=replace(history.moments, start_ns=asked.start_ns))
+    moments = history.moments
+    own = isolation.check(judge_transactions(history, timed=asked.timed), asked.level)
+    checks = [own]
+    if history.final or asked.claims == NO_LOST_WRITES:
+        checks.append(unless_late(partial(lost_appends.losses, history), asked))
+    done = moments.status == STATUS_OK
+    period = (int(moments.call[done].min()), int(moments.ret[done].max())) if done.any() else None
+    nodes = np.unique(moments.node[done]).tolist()
+    done[list(history.final)] = False
+    examined = examined_of(int(done.sum()), "transactions", nodes, period, replace(asked, start_ns=moments.origin_ns))
+    read = {one.node for one in history.final.values() if one.status == OK}
+    return [completed(one, examined, read, has_writes=bool(done[history.appends.transaction].any())) for one in checks]

@@ -1,0 +1,38 @@
+"""Transactions that read and write registers: isolation anomalies and lost writes."""
+
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
+from functools import partial
+from typing import Any
+
+from swarmproof.judge.checker import Asked, Checker
+from swarmproof.judge.foreign.events import Event
+from swarmproof.judge.foreign.models import (
+    has_mixed_transactions,
+    initial_number,
+    with_whole_steps,
+)
+from swarmproof.judge.loss_checks import with_durability
+from swarmproof.judge.transactions import check as isolation
+from swarmproof.judge.transactions.isolation import judge_registers
+from swarmproof.judge.verdict import Check
+from swarmproof.records.operations import HistoryError
+from swarmproof.workloads.registers import losses as lost_registers
+
+
+class RegistersChecker(Checker):
+    def check(self, events: Sequence[Event], asked: Asked) -> list[Check]:
+        found = judge_registers(events, timed=asked.timed, initial=asked.initial, start_ns=asked.start_ns)
+        search = partial(lost_registers.losses, initial=asked.initial, start_ns=asked.start_ns)
+        return with_durability(isolation.check(found, asked.level), search, events, asked)
+
+    def resembles(self, events: Sequence[Event]) -> bool:
+        return has_mixed_transactions(events)
+
+    def initial(self, text: str) -> Any:
+        with suppress(HistoryError):
+            return initial_number(text)
+        return text
+
+    def normalize(self, events: Iterator[Event]) -> Iterable[Event]:
+        return with_whole_steps(events)
