@@ -83,6 +83,9 @@ NAMES: Final[dict[str, Renamed]] = {
     "workloads.sets.checker": {"in_all": f"{_ADAPTERS}:elements_in_all"},
     "judge.claims": {"ANY_CLAIMS": "aliases.claims"},
     "judge.foreign.models": {"KEYS": "records.workloads", "model_of": "judge.files"},
+    "running.final_reads": _in(
+        "aliases.final_reads", "READ_WITHIN_S REPLY_WITHIN_S RETRY_AFTER_S keys_of read_everything"
+    ),
     "records.events": {
         **{name: f"workloads.{name.lower()}:NAME" for name in ("BANK", "COUNTER", "LOCK", "LONG_FORK", "QUEUE")},
         "RW_REGISTER": "workloads.registers:NAME",

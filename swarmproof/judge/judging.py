@@ -123,7 +123,8 @@ def verdict_of(case: Case, of_run: list[Check] | None = None, *, needs_final_rea
         of_keys = [check for check in of_keys if check.name != durability.NAME]
     by_workload = {name: of_keys if name == KEYS else beside_keys.checks(case, name) for name in case.workloads}
     verdict = conclude(
-        {name: [case.read_back.qualify(check) for check in checks] for name, checks in by_workload.items()}, case.stated
+        {name: [case.read_back.qualify(check, name) for check in checks] for name, checks in by_workload.items()},
+        case.stated,
     )
     answered = {check.name for check in verdict.checks}
     checks = [*verdict.checks, *(check for check in of_keys if check.name not in answered)]

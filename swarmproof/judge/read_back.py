@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from swarmproof.judge.verdict import UNKNOWN, VALID, Check, plural
+from swarmproof.judge.verdict import NOT_APPLICABLE, UNKNOWN, VALID, Check, plural
 
 
 @dataclass(slots=True)
@@ -21,6 +21,8 @@ class ReadBack:
     stores: int = 0
     #: What the nodes "n1", "n2", ... of the history are called in the plan.
     names: dict[str, str] = field(default_factory=dict)
+    #: Workloads in which different clusters were given the same keys, so that the history mixes them up.
+    shared: set[str] = field(default_factory=set)
 
     @classmethod
     def of(cls, facts: Mapping[str, Any]) -> "ReadBack":
@@ -33,6 +35,7 @@ class ReadBack:
             found.unread |= {node: str(why) for node, why in _part(reads, "unread", dict).items()}
             keys, nodes = _part(reads, "keys", int), _part(reads, "nodes", dict)
             found.partial |= {node: (got, keys) for node in nodes if (got := _part(nodes, node, int)) < keys}
+            found.shared.update(map(str, _part(reads, "shared_workloads", list)))
             found.problems += filter(None, [_part(reads, "problem", str)])
         return found
 
@@ -54,8 +57,10 @@ class ReadBack:
             *(f"final reads: {problem}" for problem in self.problems),
         ]
 
-    def qualify(self, check: Check) -> Check:
+    def qualify(self, check: Check, workload: str = "") -> Check:
         """With the plan's names for nodes. A check that looks for lost writes cannot speak for what was not read."""
+        if workload in self.shared and check.verdict != NOT_APPLICABLE:
+            return Check(check.name, UNKNOWN, "different clusters were given the same keys; use separate keys for each")
         if check.examined is not None and self.stores == 1:
             nodes = tuple(self.names.get(node, node) for node in check.examined.nodes)
             check = replace(check, examined=replace(check.examined, nodes=nodes))

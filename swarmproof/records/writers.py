@@ -59,6 +59,11 @@ class Written:
         """How many keys, sets, queues, ... there are."""
         return sum(map(len, self.names.values()))
 
+    def overlap(self, other: "Written") -> set[str]:
+        """The workloads in which both used the same name, or both used none."""
+        both = self.names.keys() & other.names.keys()
+        return {one for one in both if set(self.names[one] or [""]) & set(other.names[one] or [""])}
+
     def to_json(self) -> dict[str, Any]:
         return {**vars(self), "writer": self.writer and self.writer.to_json()}
 

@@ -1,8 +1,4 @@
-"""The supervisor's part in the final reads: wait for the cluster, then have everything read by the class that wrote it.
-
-Keys that a built-in client wrote to the plan's cluster are read by the supervisor, which has the same client. That
-saves starting a process.
-"""
+"""The supervisor's part in the final reads: wait for the clusters, then have the classes that wrote read everything."""
 
 from collections.abc import Callable, Sequence
 from typing import Any, Final
@@ -14,10 +10,11 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.workloads import KEYS
 from swarmproof.records.writers import Written, store_names, written_in
 from swarmproof.report.printer import Printer
-from swarmproof.running.final_reads import describe, read_everything
+from swarmproof.running.final_reads import describe
 from swarmproof.running.own_reads import read_stores
-from swarmproof.running.store_nodes import is_same_database, members_at, nodes_left_out
+from swarmproof.running.store_nodes import members_at, nodes_left_out, with_all_nodes
 from swarmproof.running.supervisor import Supervisor
+from swarmproof.runtime.process import State
 from swarmproof.targets.base import Target
 from swarmproof.targets.cluster import ClusterTarget
 
@@ -30,29 +27,31 @@ def read_back(
     supervisor: Supervisor, fleet: LocustFleet, run: RunDirectory, say: Callable[[str], None]
 ) -> dict[str, Any]:
     """`final_reads` of run.json. Call it when all faults are healed. Errors: HistoryError, OSError."""
-    cluster = next(iter(supervisor.clusters), None)  # there is one at most: a run has one history
-    late = _wait_for(cluster, supervisor, say) if cluster else []
+    late = {cluster.name: _wait_for(cluster, supervisor, say) for cluster in supervisor.clusters}
     stores = written_in(run)
+    homes = [_cluster_of(store, supervisor.clusters) for store in stores]
+    for store, cluster in zip(stores, homes, strict=True):
+        store.settled = cluster is not None
+        if cluster and store.writer and _any_node_can_serve(store):
+            store.writer = store.writer._replace(host=with_all_nodes(store.writer.host, cluster))
     hosts = [store.writer.host for store in stores if store.writer]
-    reads: dict[str, Any] = {}
-    if cluster and (keys := _take_keys(cluster, stores)):
-        reads[cluster.name] = read_everything(cluster, keys, supervisor.history)
-        _add_late(reads[cluster.name], late, cluster.outdated_readers(late))
-    stores = [store for store in stores if store.names]
-    for store in stores:
-        store.settled = cluster is not None and _is_at(cluster, store)
     must_clean = any(one.is_pending for one in read_clusters(run))  # the process of the final reads does that, too
     answers = read_stores(fleet, run, stores) if stores or must_clean else []
-    for name, store, found in zip(store_names(stores), stores, answers, strict=True):
+    reads: dict[str, Any] = {}
+    for name, store, cluster, found in zip(store_names(stores), stores, homes, answers, strict=True):
         if store.writer:
             nodes = members_at(store.writer.host, supervisor.targets)
             _name_nodes(found, store, nodes, supervisor.targets)
-            if cluster and store.settled:
-                outdated = {cluster.member_of(number).name for number in cluster.outdated_readers(late)}
-                _add_late(found, late, [number for number, node in enumerate(nodes, 1) if node in outdated])
+            if cluster:
+                _add_cluster_state(found, store, nodes, cluster, late[cluster.name])
             for node in nodes_left_out(store.writer.host, hosts, supervisor.targets):
                 found.setdefault("unread", {})[node] = "is not in the users' host; list all nodes in [load] host"
-        wanted = cluster.name if cluster and store.settled and cluster.name not in reads else name
+        elsewhere = [
+            other for other, home in zip(stores, homes, strict=True) if cluster and home not in (None, cluster)
+        ]
+        if shared := {workload for other in elsewhere for workload in store.overlap(other)}:
+            found["shared_workloads"] = sorted(shared)
+        wanted = cluster.name if cluster and cluster.name not in reads else name
         reads[wanted if wanted not in reads else f"{wanted}-{len(reads) + 1}"] = found
     for name, found in reads.items():
         for line in describe(found):
@@ -84,23 +83,30 @@ def _wait_for(cluster: ClusterTarget, supervisor: Supervisor, say: Callable[[str
     return cluster.wait_until_all_answer(REPLICATED_WITHIN_S, skip_the_dead=True)
 
 
-def _is_at(cluster: ClusterTarget, store: Written) -> bool:
-    return store.writer is None or all(members_at(store.writer.host, [cluster]))
+def _cluster_of(store: Written, clusters: Sequence[ClusterTarget]) -> ClusterTarget | None:
+    """The cluster that has all of the store's addresses."""
+    return next((one for one in clusters if store.writer and all(members_at(store.writer.host, [one]))), None)
 
 
-def _take_keys(cluster: ClusterTarget, stores: Sequence[Written]) -> list[str]:
-    """Remove from `stores` the keys that the supervisor's client can read, and return them."""
-    keys: set[str] = set()
-    for store in stores:
-        writer = store.writer
-        same_client = writer is None or (writer.built_in and is_same_database(writer.host, cluster))
-        if same_client and _is_at(cluster, store) and not store.isolated:
-            keys.update(store.names.pop(KEYS, ()))
-    return sorted(keys)
+def _any_node_can_serve(store: Written) -> bool:
+    """Keys of a built-in client can be read at every node of their cluster, whichever nodes the users knew."""
+    return store.writer is not None and store.writer.built_in and set(store.names) == {KEYS}
 
 
-def _add_late(found: dict[str, Any], late: Sequence[str], outdated: Sequence[int]) -> None:
-    if outdated:
+def _add_cluster_state(
+    found: dict[str, Any], store: Written, nodes: Sequence[str], cluster: ClusterTarget, late: Sequence[str]
+) -> None:
+    """Add what only the supervisor knows about the nodes that were read."""
+    if nodes == [member.name for member in cluster.members]:
+        found.pop("node_names", None)  # it would tell the judge that the history's numbers are not the cluster's
+    for member in cluster.members:
+        if member.name in found.get("unread", ()):
+            if _any_node_can_serve(store):  # so a refusal is missing evidence
+                found["nodes"].setdefault(member.name, 0)
+            if member.process.state is State.EXITED:
+                found["unread"][member.name] = "is not running"
+    behind = {cluster.member_of(number).name for number in cluster.outdated_readers(late)}
+    if outdated := [number for number, node in enumerate(nodes, 1) if node in behind]:
         found["late"] = sorted({*found.get("late", ()), *late})
         found["outdated_nodes"] = sorted({*found.get("outdated_nodes", ()), *outdated})
 

@@ -26,10 +26,11 @@ def members_at(host: Host, targets: Sequence[Target]) -> list[str]:
     return [names.get(port, "") if name in _LOCAL else "" for name, port in host.addresses]
 
 
-def is_same_database(host: Host, target: Target) -> bool:
-    """Whether `host` names the database that the supervisor uses at this target."""
-    own = _host_of(target)
-    return own is not None and own.path.strip("/") == host.path.strip("/")
+def with_all_nodes(host: Host, target: Target) -> Host:
+    """`host`, followed by the nodes of the target that it lacks. Its own keep their numbers."""
+    own, known = _host_of(target), members_at(host, [target])
+    pairs = zip(own.addresses, members_at(own, [target]), strict=True) if own else ()
+    return Host(host.scheme, [*host.addresses, *(address for address, name in pairs if name not in known)], host.path)
 
 
 def nodes_left_out(host: Host, all_hosts: Sequence[Host], targets: Sequence[Target]) -> list[str]:

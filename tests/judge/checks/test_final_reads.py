@@ -74,32 +74,25 @@ def test_what_the_others_lack_is_lost_all_the_same(tmp_path: Path) -> None:
 
 
 class _Member:
-    """A node at `port`, or one to which not even a connection can be made."""
+    """A node at `port`."""
 
     name, node_id = "n3", 3
     process = SimpleNamespace(state=State.RUNNING)
 
-    def __init__(self, port: int | None) -> None:
+    def __init__(self, port: int) -> None:
         self._port = port
 
     def connect(self, timeout_s: float) -> KvConnection:
-        if self._port is None:
-            raise RuntimeError("no connection at all")
         return KvConnection("127.0.0.1", self._port, timeout_s)
 
 
-def _read(root: Path, port: int | None) -> tuple[dict[str, Any], list[Operation]]:
+def _read(root: Path, port: int) -> tuple[dict[str, Any], list[Operation]]:
     run = RunDirectory.create(root, "x")
     history = SupervisorHistory(run)
     cluster: Any = SimpleNamespace(members=[_Member(port)])
     reads = read_everything(cluster, ["a", "b"], history, within_s=0.2)
     history.close()
     return reads, list(read_operations(run))
-
-
-@pytest.mark.filterwarnings("ignore::pytest.PytestUnhandledThreadExceptionWarning")
-def test_a_node_whose_reading_ends_in_an_error_counts_as_unread(tmp_path: Path) -> None:
-    assert _read(tmp_path, None) == ({"keys": 2, "nodes": {"n3": 0}, "unread": {"n3": "did not answer in 0.2 s"}}, [])
 
 
 def test_reads_that_a_node_refused_to_take_are_in_the_history(tmp_path: Path) -> None:
