@@ -16,13 +16,14 @@ from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.host import Host, parse_host
 from swarmproof.stores.address import Login
 from swarmproof.stores.schemes import load_schemes, resolve_scheme, store_class
-from swarmproof.stores.store import FURTHER_METHODS, Store
+from swarmproof.stores.store import Store
 from swarmproof.stores.url_check import check_url
 from swarmproof.users.kv.mix import OPERATIONS
 from swarmproof.users.kv.raft import RaftKvUser, client_at
 from swarmproof.users.store.asyncio_loop import on_asyncio_thread
 from swarmproof.users.store.base import StoreBaseUser
 from swarmproof.users.store.client import StoreClient
+from swarmproof.users.store.workloads import workload_methods
 
 # Each is for one store: `Store.load_options`.
 _OPTIONS = ("wait_replicas", "sentinels", "sync_reads", "isolation", "updates", "quorum_queues")
@@ -56,7 +57,7 @@ class StoreKv(StoreBaseUser):
 
     @classmethod
     def methods_at(cls, target: Host) -> Collection[str]:
-        return () if target.scheme in RaftKvUser.schemes else store_class(target.scheme).having(FURTHER_METHODS)
+        return () if target.scheme in RaftKvUser.schemes else workload_methods(store_class(target.scheme))
 
     @classmethod
     def target(cls, environment: Any) -> Host:

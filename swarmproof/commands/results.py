@@ -34,14 +34,14 @@ def check(
 
     Example: `swarmproof check runs/latest`, `swarmproof check history.jsonl --claims sequential`
     """
-    from swarmproof.judge.claims import ANY_CLAIMS
+    from swarmproof.judge.claims import known_claims
     from swarmproof.report.outcome import check_path
     from swarmproof.report.printer import Printer
     from swarmproof.report.progress_bar import progress_bar
 
-    claim = next((one for one in ANY_CLAIMS if claims is not None and one == claims.replace("-", " ")), None)
+    claim = next((one for one in known_claims() if claims is not None and one == claims.replace("-", " ")), None)
     if claim is None and claims is not None:
-        raise typer.BadParameter(f"{claims!r} must be one of: {', '.join(ANY_CLAIMS)}", param_hint="--claims")
+        raise typer.BadParameter(f"{claims!r} must be one of: {', '.join(known_claims())}", param_hint="--claims")
     printer = Printer(quiet=quiet)
     with progress_bar([path], printer):
         raise typer.Exit(check_path(path, printer, as_json=as_json, model=model, initial=initial, claims=claim))

@@ -3,23 +3,20 @@
 from array import array
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import Any, Final
+from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
 
 from swarmproof.judge.foreign.events import LARGEST, Event, made_event
 from swarmproof.judge.transactions.columns import Transactions, read_transactions
-from swarmproof.records.events import LIST_APPEND, TRANSACTION, RecordedEvent, read_events
+from swarmproof.records.events import LIST_APPEND, RecordedEvent, read_events
+from swarmproof.records.history import consumes, is_write
 from swarmproof.records.operations import OK
 from swarmproof.records.run_directory import RunDirectory
 
 Ints = NDArray[np.int64]
 Bools = NDArray[np.bool_]
-
-_READ: Final = "read"
-#: It shows what is there, and takes it away.
-_RECEIVE: Final = "receive"
 
 
 @dataclass(slots=True)
@@ -64,8 +61,8 @@ def gathered(events: Iterable[tuple[str, Event]]) -> RunEvents:
             call.append(event.call_ns)
             ret.append(LARGEST if event.return_ns is None else event.return_ns)
             is_ok.append(event.status == OK)
-            changes.append(_changes(event))
-            reads.append(event.what == _RECEIVE or not changes[-1])
+            changes.append(_changes(model, event))
+            reads.append(not changes[-1] or consumes(model, event.what))
             if model == LIST_APPEND:
                 yield event
             else:
@@ -91,7 +88,7 @@ def as_line(event: Event, model: str) -> dict[str, Any]:
     line["call"] = max(0, event.call_ns)
     line |= {} if event.return_ns is None else {"return": max(0, event.return_ns)}
     line["status"] = event.status
-    if event.status == OK and not event.told and event.value is not None and not _changes(event):
+    if event.status == OK and not event.told and event.value is not None and not _changes(model, event):
         line["told"] = False  # the value is the question, not an answer
     more = {"key": event.key, "error": event.error, "final": event.final or None, "node": event.node}
     return {**line, **{name: value for name, value in more.items() if value is not None}}
@@ -110,7 +107,5 @@ def _as_judged(event: RecordedEvent, client: int, wrong_ns: int) -> Event:
     return made_event((client, what, value, call_ns - wrong_ns, return_ns, status, *more))
 
 
-def _changes(event: Event) -> bool:
-    if event.what == TRANSACTION:
-        return any(step[0] != "r" for step in event.value)
-    return event.what != _READ
+def _changes(model: str, event: Event) -> bool:
+    return is_write(model, event.what, event.value) or consumes(model, event.what)

@@ -8,7 +8,7 @@ from pydantic import ValidationError
 from swarmproof.faults.schedule import FaultMistake, parse_fault
 from swarmproof.fleet.option_words import read_options
 from swarmproof.judge.checks.limits import ThresholdError, split_limit
-from swarmproof.judge.claims import ANY_CLAIMS
+from swarmproof.judge.claims import known_claims
 from swarmproof.plan.errors import PlacedError, PlanError
 from swarmproof.plan.fault_table import FaultTable
 from swarmproof.plan.schema import Plan
@@ -54,8 +54,8 @@ def override(plan: Plan, given: Overrides) -> Plan:
     if given.seed is not None:
         changes["seed"] = given.seed
     if given.claims is not None:
-        if (claims := given.claims.replace("-", " ")) not in ANY_CLAIMS:
-            raise PlanError(f"--claims {given.claims!r} must be one of: {', '.join(ANY_CLAIMS)}")
+        if (claims := given.claims.replace("-", " ")) not in known_claims():
+            raise PlanError(f"--claims {given.claims!r} must be one of: {', '.join(known_claims())}")
         changes["claims"] = claims
     if given.thresholds:
         changes["thresholds"] = {**plan.thresholds, **dict(_threshold(text) for text in given.thresholds)}

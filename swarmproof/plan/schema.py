@@ -16,7 +16,7 @@ from pydantic import BaseModel, BeforeValidator, Field, ValidationError, field_v
 from swarmproof.aliases import keep_released_names
 from swarmproof.faults.schedule import FaultMistake, FaultSpec
 from swarmproof.judge.checks.limits import read_limit
-from swarmproof.judge.claims import ESTABLISHED_BY, KEYS, LINEARIZABLE, AnyClaim, why_uncheckable
+from swarmproof.judge.claims import ESTABLISHED_BY, KEYS, LINEARIZABLE, AnyClaim, known_claims, why_uncheckable
 from swarmproof.plan.aims import Aims
 from swarmproof.plan.errors import PlanError, sentence_for
 from swarmproof.plan.fault_table import FaultTable
@@ -26,6 +26,7 @@ from swarmproof.plan.load_tables import LoadTable, StageTable
 from swarmproof.plan.text import read_plan_text
 from swarmproof.plan.toml import parse_toml
 from swarmproof.plan.variables import with_variables
+from swarmproof.records.workloads import installed
 from swarmproof.redaction import remember
 from swarmproof.stores.systems import SYSTEMS
 from swarmproof.targets.references import Reference
@@ -69,6 +70,13 @@ class Plan(BaseModel):
     """Thresholds that a run must pass."""
     evidence: dict[str, int | float | str | bool] = {}
     """Minimum evidence for a VALID verdict."""
+
+    @field_validator("claims")
+    @classmethod
+    def _known(cls, claim: str) -> str:
+        if claim not in known_claims():
+            raise ValueError(f"must be {' or '.join(map(repr, known_claims()))}")
+        return claim
 
     @field_validator("thresholds")
     @classmethod
@@ -147,8 +155,12 @@ TARGET_KINDS = tuple(TABLES)
 
 
 def plan_files() -> dict[str, Path]:
-    """The plans that can be run by name: those of each system, and those that span several."""
-    folders = [*(system.plans for system in SYSTEMS.usable().values()), Path(str(resources.files(BUILT_IN_PACKAGE)))]
+    """The plans that can be run by name: those of each system and workload, and those that span several."""
+    folders = [
+        *(system.plans for system in SYSTEMS.usable().values()),
+        *(workload.plans for workload in installed().values()),
+        Path(str(resources.files(BUILT_IN_PACKAGE))),
+    ]
     found = {path.stem: path for folder in dict.fromkeys(folders) if folder for path in folder.glob(f"*{SUFFIX}")}
     return dict(sorted(found.items()))
 

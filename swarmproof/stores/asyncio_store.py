@@ -3,6 +3,7 @@
 import asyncio
 import inspect
 from collections.abc import Callable, Coroutine
+from functools import partial
 from typing import Any, Final
 
 from swarmproof.protocols.kv import Value
@@ -60,6 +61,13 @@ class AsyncioStore(Store):
     def standing(self) -> Standing | None:
         standing: Standing | None = self._wait(self._store.standing)
         return standing
+
+    def __getattr__(self, name: str) -> Any:
+        """The methods that a plugin's workload adds."""
+        if name.startswith("_"):
+            raise AttributeError(name)
+        found = getattr(self._store, name)
+        return (lambda *more, **named: self._wait(partial(found, *more, **named))) if callable(found) else found
 
     def _wait(self, method: Callable[..., Any], *arguments: Any) -> Any:
         async def run() -> Any:

@@ -239,4 +239,4 @@ class Store:
     @classmethod
     def having(cls, names: Iterable[str]) -> tuple[str, ...]:
         """Those of these methods that this class has."""
-        return tuple(name for name in names if getattr(cls, name) is not getattr(Store, name))
+        return tuple(name for name in names if getattr(cls, name, None) is not getattr(Store, name, None))

@@ -2,7 +2,6 @@
 
 from collections import ChainMap
 from collections.abc import Iterator, Mapping
-from functools import cache
 from typing import Any, Final, cast
 
 from swarmproof.records.workloads import SPECS, load_class, needed_methods
