@@ -1,9 +1,10 @@
 """Systems, faults and workloads by name. Built-in ones and plugins are both entry points of an installed package."""
 
+import pkgutil
 from collections.abc import Iterator, Mapping
 from functools import cached_property
 from importlib.metadata import EntryPoint, entry_points
-from typing import TypeVar
+from typing import Any, TypeVar
 
 T = TypeVar("T")
 
@@ -71,3 +72,14 @@ class Registry(Mapping[str, T]):
         if not isinstance(value, self._expected):
             raise PluginError(f"{what} must be a {self._expected.__name__}, and {point.value} is not")
         return value
+
+
+def load_class(reference: str, base: type) -> Any:
+    """The subclass of `base` that a descriptor refers to. Errors: PluginError."""
+    try:
+        found = pkgutil.resolve_name(reference)
+    except Exception as error:
+        raise PluginError(f"cannot load {reference!r}: {type(error).__name__}: {error}") from error
+    if not (isinstance(found, type) and issubclass(found, base)):
+        raise PluginError(f"{reference} must be a subclass of {base.__name__}")
+    return found

@@ -116,11 +116,13 @@ def main() -> None:
     prepare(whose, report, told)
     from locust import events
 
+    from swarmproof.locust_adapter.listeners import listeners_of
+
     read = _read_instead_of_loading(task)
 
     @events.init_command_line_parser.add_listener  # type: ignore[untyped-decorator]
     def when_the_locustfile_is_there(**_: Any) -> None:
-        if read not in events.init._handlers:  # its own listeners go first
+        if read not in listeners_of(events.init):  # its own listeners go first
             events.init.add_listener(read)
 
     import_module("locust.main").main()

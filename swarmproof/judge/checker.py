@@ -14,8 +14,8 @@ from swarmproof.judge.transactions.levels import LEVELS, SERIALIZABLE
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, plural
 from swarmproof.records.history import is_write
 from swarmproof.records.operations import OK, HistoryError
-from swarmproof.records.workloads import SPECS, installed, load_class
-from swarmproof.registry import PluginError
+from swarmproof.records.workloads import SPECS, installed
+from swarmproof.registry import PluginError, load_class
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,10 +5,9 @@ from contextlib import suppress
 from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
-from pkgutil import resolve_name
-from typing import Any, Final
+from typing import Final
 
-from swarmproof.registry import PluginError, Registry
+from swarmproof.registry import PluginError, Registry, load_class
 
 #: The default workload, operations on single keys. It is always present, and has a file format of its own.
 KEYS: Final = "keys"
@@ -50,22 +49,10 @@ def installed() -> Mapping[str, WorkloadSpec]:
 
 
 @cache
-def load_class(reference: str, base: type = object) -> Any:
-    """The subclass of `base` that a descriptor names. Errors: PluginError."""
-    try:
-        found = resolve_name(reference)
-    except Exception as error:
-        raise PluginError(f"cannot load {reference}: {type(error).__name__}: {error}") from error
-    if not isinstance(found, type) or not issubclass(found, base):
-        raise PluginError(f"{reference} must be a subclass of {base.__name__}")
-    return found
-
-
-@cache
 def needed_methods() -> Mapping[str, tuple[str, ...]]:
     """By workload, the store methods that its tasks call. Imports Locust."""
     found = {}
     for name, spec in installed().items():
         with suppress(PluginError):  # reported when that workload is chosen
-            found[name] = getattr(load_class(spec.tasks), "needs", ())
+            found[name] = getattr(load_class(spec.tasks, object), "needs", ())
     return found

@@ -7,9 +7,9 @@ from importlib import import_module
 
 from swarmproof.aliases import keep_released_names
 from swarmproof.protocols.host import BadHost
-from swarmproof.registry import PluginError
+from swarmproof.registry import PluginError, load_class
 from swarmproof.stores.store import Store
-from swarmproof.stores.systems import SYSTEMS, Scheme, load_class
+from swarmproof.stores.systems import SYSTEMS, Scheme
 
 
 @functools.cache
@@ -19,7 +19,7 @@ def known_schemes() -> Mapping[str, Scheme]:
 
 def load_schemes() -> tuple[str, ...]:
     """Those whose load goes through their Store class."""
-    return tuple(name for name, scheme in known_schemes().items() if scheme.carries_load)
+    return tuple(name for name, scheme in known_schemes().items() if not scheme.client)
 
 
 def resolve_scheme(written: str) -> tuple[str, bool]:

@@ -3,13 +3,12 @@
 A descriptor refers to its classes as "package.module:Class", so that listing systems imports none of them.
 """
 
-import pkgutil
 from collections.abc import Mapping, Set
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
-from swarmproof.registry import PluginError, Registry
+from swarmproof.registry import Registry
 
 # Capabilities, which faults require. Plugins may define more.
 #: One node leads, and each node reports its role.
@@ -50,8 +49,8 @@ class Scheme:
     aliases: str = ""
     tls_aliases: str = ""
     tls_port: int | None = None
-    #: False: the class is used only for preflight and cleanup.
-    carries_load: bool = True
+    #: A RaftKvClient subclass that carries the load instead; `store` then does only preflight and cleanup.
+    client: str = ""
     #: A login without a password is a token, and so a secret.
     token_login: bool = False
     #: (parameter, value) -> the parameter that it stands for.
@@ -88,14 +87,3 @@ SYSTEMS: Final = Registry("swarmproof.systems", System)
 def kinds_with(*capabilities: str) -> tuple[str, ...]:
     """The kinds of target that have all of these."""
     return tuple(kind for kind, system in SYSTEMS.usable().items() if system.capabilities >= set(capabilities))
-
-
-def load_class(reference: str, base: type) -> Any:
-    """The subclass of `base` that a descriptor refers to. Errors: PluginError."""
-    try:
-        found = pkgutil.resolve_name(reference)
-    except Exception as error:
-        raise PluginError(f"cannot load {reference!r}: {type(error).__name__}: {error}") from error
-    if not (isinstance(found, type) and issubclass(found, base)):
-        raise PluginError(f"{reference} must be a subclass of {base.__name__}")
-    return found

@@ -6,10 +6,11 @@ from pathlib import Path
 from typing import NamedTuple
 
 from swarmproof.protocols.kv import GET, PUT
+from swarmproof.registry import load_class
 from swarmproof.runtime.errors import TargetNotStarted
 from swarmproof.runtime.ports import free_ports
 from swarmproof.stores.store import Store
-from swarmproof.stores.systems import SYSTEMS, load_class
+from swarmproof.stores.systems import SYSTEMS
 from swarmproof.targets.base import LOOPBACK
 from swarmproof.targets.cluster import ClusterMember
 from swarmproof.targets.store_cluster import Setting, StoreTarget

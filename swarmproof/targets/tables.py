@@ -21,8 +21,8 @@ from pydantic_core import PydanticKnownError
 from swarmproof.aliases import keep_released_names
 from swarmproof.network.links import CLIENTS, PEERS
 from swarmproof.records.periods import parse_duration_s
-from swarmproof.registry import PluginError
-from swarmproof.stores.systems import SYSTEMS, load_class
+from swarmproof.registry import PluginError, load_class
+from swarmproof.stores.systems import SYSTEMS
 from swarmproof.targets.base import Context, Target
 from swarmproof.targets.disks import JOURNAL, Names
 from swarmproof.targets.disks import STRICT as STRICT_NAMES

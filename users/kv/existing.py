@@ -16,6 +16,7 @@ import gevent
 from locust import events
 
 from swarmproof.load import options
+from swarmproof.locust_adapter.listeners import listeners_of, prepend_listener
 from swarmproof.own_options import own_option
 from swarmproof.process_identity import identify
 from swarmproof.protocols.errors import LocalProtocolError
@@ -173,7 +174,7 @@ class Lifecycle:
 
     def listen(self) -> None:
         hooks = self._environment.events
-        hooks.test_start._handlers.insert(0, self._before_test)  # before any clock starts
+        prepend_listener(hooks.test_start, self._before_test)  # before any clock starts
         hooks.test_start.add_listener(self._on_test_start)  # when the run directory is known
         hooks.test_stopping.add_listener(self._on_test_stopping)
         hooks.quit.add_listener(self._on_quit)
@@ -261,5 +262,5 @@ def _on_init(environment: Any, **_: Any) -> None:
 @events.init_command_line_parser.add_listener  # type: ignore[untyped-decorator]
 def _after_the_locustfiles_own_listeners(**_: Any) -> None:
     """They may make what is needed to connect."""
-    if _on_init not in events.init._handlers:
+    if _on_init not in listeners_of(events.init):
         events.init.add_listener(_on_init)

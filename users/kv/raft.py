@@ -19,10 +19,10 @@ from swarmproof.load.recording.failures import (
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.host import Host
 from swarmproof.protocols.kv import KvReply, KvRequest
+from swarmproof.registry import load_class
 from swarmproof.stores.address import Login, parse_store_host
-from swarmproof.stores.schemes import resolve_scheme
+from swarmproof.stores.schemes import known_schemes, resolve_scheme, scheme_of, store_class
 from swarmproof.stores.url_check import check_url
-from swarmproof.systems.etcd.store import EtcdStore
 from swarmproof.users.kv.client import (  # names of release 0.1.0 among them
     ATTEMPT_TIMEOUT_S,
     NO_LEADER,
@@ -113,14 +113,14 @@ class RaftKvUser(KvUser):
 
     abstract = True
     client_class: ClassVar[type[BaseClient]] = RaftKvClient
-    schemes = ("kv", "etcd")
+    schemes = ("kv", *(name for name, scheme in known_schemes().items() if scheme.client))
     host = "kv://127.0.0.1:9001,127.0.0.1:9002,127.0.0.1:9003"
     client: RaftKvClient
 
     @classmethod
     def target(cls, environment: Any) -> Host:
-        found = _etcd_address(cls, environment) if "etcd" in cls.schemes else None
-        if found:
+        found = _store_address(cls, environment)
+        if found and found[0].scheme in cls.schemes:
             return found[0]
         target = super().target(environment)
         if len(environment.user_classes) <= 1 and options.value(environment.parsed_options, "tls_ca"):
@@ -133,25 +133,24 @@ class RaftKvUser(KvUser):
 
 def client_at(user: Any, target: Host) -> RaftKvClient:
     """The client that speaks as the nodes at this host do."""
-    if target.scheme == "etcd":
-        from swarmproof.systems.etcd.client import EtcdKvClient  # which builds on this module
-
-        own, login = _etcd_address(type(user), user.environment) or (target, Login())
+    if reference := scheme_of(target.scheme).client:
+        own, login = _store_address(type(user), user.environment) or (target, Login())
         if own.addresses != target.addresses and login != Login():
             raise LocalProtocolError("the users wrote to another host than the one that the login was given for")
-        return EtcdKvClient(user, target, login, user.run_mark)
+        client: RaftKvClient = load_class(reference, RaftKvClient)(user, target, login, user.run_mark)
+        return client
     return RaftKvClient(user, target)
 
 
-def _etcd_address(user_class: type[KvUser], environment: Any) -> tuple[Host, Login] | None:
-    """The class's host, if it is one of etcd. Raises BadHost."""
+def _store_address(user_class: type[KvUser], environment: Any) -> tuple[Host, Login] | None:
+    """The class's host, if its system has a client of its own. Raises BadHost."""
     parsed, option = environment.parsed_options, user_class.host_option
     url = user_class._host_text(environment)
     scheme, has_tls = resolve_scheme(url.partition("://")[0])
-    if scheme != "etcd":
+    if not scheme_of(scheme).client:
         return None
     # In a scenario with several targets, --tls-ca may be meant for another.
     tls_ca = options.value(parsed, "tls_ca") if has_tls or not option else ""
     host, login = parse_store_host(url, options.value(parsed, "store_password"), tls_ca)
-    check_url(EtcdStore, host, login)
+    check_url(store_class(scheme), host, login)
     return host, login

@@ -21,7 +21,7 @@ from swarmproof.records.workloads import KEYS
 from swarmproof.records.writers import Written
 from swarmproof.stores.address import without_password
 from swarmproof.stores.housekeeping import Housekeeper
-from swarmproof.stores.schemes import resolve_scheme
+from swarmproof.stores.schemes import resolve_scheme, scheme_of
 from swarmproof.users.kv import existing
 from swarmproof.users.kv.backlog import split_text
 from swarmproof.users.kv.client import KvClient
@@ -79,7 +79,7 @@ class KvUser(ProtocolUser):
     @classmethod
     def housekeeper(cls, environment: Any, target: Host, mark: str) -> Housekeeper | None:
         """What inspects and cleans up the cluster at `target`, if anything does. Raises LocalProtocolError."""
-        return cls._built_in_housekeeper(environment, target, mark) if target.scheme == "etcd" else None
+        return cls._built_in_housekeeper(environment, target, mark) if scheme_of(target.scheme).client else None
 
     @classmethod
     def _built_in_housekeeper(cls, environment: Any, target: Host, mark: str) -> Housekeeper:

@@ -9,6 +9,7 @@ from locust import User, events
 
 from swarmproof.load import options
 from swarmproof.load.options import OptionMistake
+from swarmproof.locust_adapter.listeners import listeners_of
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.host import Host
 from swarmproof.protocols.kv import APPEND, DELETE, GET, PUT
@@ -234,7 +235,7 @@ def _refuse_who_is_turned_away(environment: Any, **_: Any) -> None:
 @events.init_command_line_parser.add_listener  # type: ignore[untyped-decorator]
 def _after_the_locustfiles_own_listeners(**_: Any) -> None:
     """They may make what is needed to connect. The final read goes before, and ends the process."""
-    if _refuse_who_is_turned_away not in events.init._handlers:
+    if _refuse_who_is_turned_away not in listeners_of(events.init):
         events.init.add_listener(_refuse_who_is_turned_away)
 
 

@@ -8,7 +8,11 @@ ETCD = System(
     f"{__name__}.target:EtcdTarget",
     f"{__name__}.config:EtcdTable",
     capabilities=(REPLICATED - {CLOCK}) | {CLIENT_LINKS_FIRST, COMPACTION},
-    schemes=(Scheme("etcd", f"{__name__}.store:EtcdStore", 2379, tls_aliases="etcds", carries_load=False),),
+    schemes=(
+        Scheme(
+            "etcd", f"{__name__}.store:EtcdStore", 2379, tls_aliases="etcds", client=f"{__name__}.client:EtcdKvClient"
+        ),
+    ),
     references={"url": "http://{host}:{port}"},
     plans=Path(__file__).with_name("plans"),
     scenarios=("raft_kv", "store_kv", "mixed:kv-host"),

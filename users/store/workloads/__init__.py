@@ -4,7 +4,8 @@ from collections import ChainMap
 from collections.abc import Iterator, Mapping
 from typing import Any, Final, cast
 
-from swarmproof.records.workloads import SPECS, load_class, needed_methods
+from swarmproof.records.workloads import SPECS, needed_methods
+from swarmproof.registry import load_class
 from swarmproof.stores.store import FURTHER_METHODS, Store
 from swarmproof.users.store.workloads.base import Workload
 
