@@ -83,7 +83,7 @@ def why_uncheckable(claim: str | None, workloads: Collection[str]) -> str:
         return ""
     if not possible:
         return f"{claim!r} cannot be checked: the users record no history of writes and reads, as a StoreUser does"
-    return f"{claim!r} is no claim about {' and '.join(workloads)}: it is one of {', '.join(possible)}"
+    return f"{claim!r} is not a claim about {' and '.join(workloads)}: it is one of {', '.join(possible)}"
 
 
 def conclude(by_workload: Mapping[str, Sequence[Check]], stated: str | None) -> Verdict:

@@ -49,7 +49,7 @@ def _judge_file(path: Path, model: str | None, initial: str | None, claims: str 
     found = format_of(path)
     if found is None:
         raise HistoryError(
-            f"{path}: this is no history that can be read: it begins with {beginning_of(path)!r}; "
+            f"{path}: unrecognized history format: it begins with {beginning_of(path)!r}; "
             "docs/history.md shows the formats"
         )
     header = header_of(path) if found is OWN else None
@@ -105,7 +105,7 @@ def _judge_history(path: Path, found: Format, model: str | None, initial: str | 
         said = str(error)
         raise HistoryError(said if said.startswith(str(path)) else f"{path}: {said}") from error
     except (TypeError, ValueError, AttributeError, ArithmeticError, LookupError) as error:
-        raise HistoryError(f"{path}: it is no history of the model {about}: {error}") from error
+        raise HistoryError(f"{path}: it is not a history of the model {about}: {error}") from error
     verdict.checks = [unproven(check, lost) for check in verdict.checks]
     verdict.omissions += omissions
     verdict.taken_for = f"{found.name}, {about}"

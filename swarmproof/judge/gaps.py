@@ -17,7 +17,7 @@ _OF_HISTORY = frozenset({"linearizability", "sequential", "values", "durability"
 def softened(check: Check, case: Case) -> Check:
     """The check as it may be said of a history with a gap; unchanged when there is none."""
     if check.name == "generator" and check.verdict == VALID and _has_no_end(case):
-        reason = "the process that commanded the load died before it could end the run: the records go up to there"
+        reason = "the process that controlled the load died before it could end the run: the records stop there"
         return replace(check, verdict=UNKNOWN, reason=reason)
     return unproven(check, case.unsalvaged_workers) if check.name in _OF_HISTORY else check
 

@@ -28,7 +28,7 @@ class FinalReads:
     def gap(self, acknowledged_ns: dict[Any, int]) -> str:
         """Why these reads do not cover all writes, or "". `acknowledged_ns`: the last acknowledgement of each key."""
         if not self.of and not self.unanswered:
-            return "there was no final read: nobody looked whether the writes are there"
+            return "there was no final read, so the writes were not verified"
         for key, node in self.unanswered:
             if key in acknowledged_ns:
                 return f"the final read{_of(key)} had no answer{f' at n{node}' if node else ''}"

@@ -131,7 +131,7 @@ def test_a_history_of_others_is_judged_as_the_options_say(tmp_path: Path) -> Non
     assert json.loads(told.stdout)["taken_for"] == "EDN of Jepsen, keys"
     for options, mistake in (
         (("--model", "tree"), "there is no model tree; there are keys, list-append"),
-        (("--claims", "serializable"), "'serializable' is no claim about keys: it is one of linearizable"),
+        (("--claims", "serializable"), "'serializable' is not a claim about keys: it is one of linearizable"),
         (("--claims", "nothing"), "must be one of"),
     ):
         refused = swarmproof("check", "history.edn", *options, directory=tmp_path)

@@ -137,7 +137,5 @@ def test_a_locustfile_that_has_never_heard_of_us_runs_from_a_plan_to_a_verdict(c
         )
         done = swarmproof("run", "plan.toml", directory=tmp_path)
     assert done.returncode == (4 if code else 0), done.stdout + done.stderr
-    assert "responses were good by their clients' own rules" in done.stdout
-    assert (f"MISSED  the locustfile itself says that the test failed: it has set exit code {code}" in done.stdout) is (
-        code > 0
-    )
+    assert "responses passed their clients' checks" in done.stdout
+    assert (f"MISSED  the locustfile failed the test: it set exit code {code}" in done.stdout) is (code > 0)

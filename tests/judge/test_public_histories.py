@@ -44,7 +44,7 @@ def test_histories_of_keys_are_decided_as_published(folder: str) -> None:
 #: What is said of the other models, and with which options. The published verdict is beside it in the table.
 MODELS: dict[str, tuple[str, dict[str, str]]] = {
     "etcd.json": ("invalid", {}),
-    # Somebody read 3, which nobody wrote: valid only if that was there at first, which Elle takes for granted.
+    # Somebody read 3, which no client wrote: valid only if that was there at first, which Elle takes for granted.
     "rw-register.json": ("valid", {"initial": "3"}),
     "paper-example.json": ("invalid", {"claims": "serializable"}),
     # Published as valid, but nobody ever read the counter: there is nothing that could be wrong.

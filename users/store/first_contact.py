@@ -26,7 +26,7 @@ def why_turned_away(client: StoreClient) -> str:
                 endpoint: Any = node.connection
                 if not listens(endpoint.host, endpoint.port):
                     return ""
-                said = said or f"{node.address} lets no user in: {connections.words_for(failure)}"
+                said = said or f"{node.address} rejects connections: {connections.words_for(failure)}"
             else:
                 if not connections.follows(node):
                     return ""

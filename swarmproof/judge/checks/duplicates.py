@@ -46,7 +46,7 @@ def _answer(case: Case, appends: int, swaps: int) -> Check:
         return Check(NAME, INVALID, reason, evidence, counterexample(case, twice[0]))
     seen = int(np.count_nonzero(history.is_read))
     if not seen:
-        return Check(NAME, UNKNOWN, "nothing was read, so nobody could see a request applied twice", evidence)
+        return Check(NAME, UNKNOWN, "nothing was read, so duplicates could not be detected", evidence)
     return Check(
         NAME, VALID, f"none of {plural(appends, 'append')} and {grouped(swaps)} cas was applied twice", evidence
     )

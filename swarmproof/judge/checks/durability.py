@@ -88,7 +88,7 @@ def _answer(case: Case, acknowledged: Ints) -> Check:
         )
         return Check(NAME, UNKNOWN, reason, evidence)
     if not len(final):
-        return Check(NAME, UNKNOWN, "there was no final read: nobody looked whether the writes are there", evidence)
+        return Check(NAME, UNKNOWN, "there was no final read, so the writes were not verified", evidence)
     if why := case.read_back.why_incomplete:
         return Check(NAME, UNKNOWN, why, evidence)
     if missing:
@@ -106,7 +106,7 @@ def _answer(case: Case, acknowledged: Ints) -> Check:
     unjudged = keys_without_order(history, untold, case.limits) if untold else []
     if unjudged:
         named = history.keys[unjudged[0]] + (", ..." if len(unjudged) > 1 else "")
-        reason = f"the final reads of {plural(len(unjudged), 'key')} cannot be told apart ({named})"
+        reason = f"the final reads of {plural(len(unjudged), 'key')} are ambiguous ({named})"
         return Check(NAME, UNKNOWN, reason, evidence)
     return Check(NAME, VALID, f"{plural(len(acknowledged), 'acknowledged write')} all found", evidence)
 

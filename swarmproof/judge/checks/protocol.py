@@ -67,12 +67,12 @@ def check(case: Case) -> Check | None:
         shown = _counterexample(case, examples, chosen, others) if examples else None
         return answer(INVALID, f"{named}{more}, in {grouped(came)} replies{crossed}", evidence, shown)
     if not checked and not accepted:
-        return answer(UNKNOWN, f"no request was answered as it should be: there is no data{waited}", evidence)
+        return answer(UNKNOWN, f"no request got a valid reply: there is no data{waited}", evidence)
     late = f" ({', '.join(f'{count} × {kind}' for kind, count in told.items())})" if told else ""
     besides = f", {plural(failed, 'request')} failed" if failed else ""
     said = [f"{grouped(checked)} replies matched their requests{late}{besides}"] if checked else []
     if accepted:
-        said.append(f"{grouped(accepted)} of {grouped(of_others)} responses were good by their clients' own rules")
+        said.append(f"{grouped(accepted)} of {grouped(of_others)} responses passed their clients' checks")
     return answer(VALID, f"{'; '.join(said)}{waited}", evidence)
 
 

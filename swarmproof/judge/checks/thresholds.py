@@ -54,7 +54,7 @@ def check(case: "Case") -> Check:
         elif (samples := _samples(case, limit)) and (note := hidden_wait(case, limit, *samples)):
             skipped += (note,)
     if chosen:
-        missed.append(f"the locustfile itself says that the test failed: it has set exit code {chosen}")
+        missed.append(f"the locustfile failed the test: it set exit code {chosen}")
         results.append({"limit": _OWN, "measured": chosen, "holds": False, "text": missed[-1]})
     evidence = {"limits": len(results), "missed": len(missed), "results": results}
     aborted = case.load.get("aborted")

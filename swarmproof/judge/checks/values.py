@@ -31,8 +31,8 @@ def _answer(case: Case) -> Check:
         keys = tuple(case.history.keys[one.key] for one in found)
         evidence["kinds"] = sorted({one.kind for one in found})
         of = f"{len(found)} of {plural(len(case.history.keys), 'key')}"
-        reason = f"on {of} a value was read that nobody wrote, or only a refused write"
+        reason = f"on {of} a read returned a value that was never written, or whose write was rejected"
         return Check(NAME, INVALID, reason, evidence, counterexample(case, found[0]), invalid_keys=keys)
     if not reads:
         return Check(NAME, UNKNOWN, "nothing was read", evidence)
-    return Check(NAME, VALID, f"{plural(reads, 'read')} gave only what had been written", evidence)
+    return Check(NAME, VALID, f"{plural(reads, 'read')} returned only written values", evidence)

@@ -113,7 +113,7 @@ class Wording:
         rows = self.finding.rows
         match self.finding.kind:
             case findings.PHANTOM:
-                return f"{self.read(rows[0])}, {self.origin(rows[0]) or 'which nobody wrote to that key'}"
+                return f"{self.read(rows[0])}, {self.origin(rows[0]) or 'which no client wrote to that key'}"
             case findings.ABORTED:
                 return (
                     f"{self.read(rows[0])}, but {self.write(rows[1])} had been refused: a rejected write became visible"
@@ -126,12 +126,12 @@ class Wording:
             case findings.REFUSED_MATCH:
                 return f"{self.read(rows[0])}, the very value that it demanded: it cannot have failed"
             case findings.CYCLE:
-                return f"{self.write(rows[0])} followed, through other cas, from its own result: that cannot begin"
+                return f"{self.write(rows[0])} followed, through other cas, from its own result, which is a cycle"
             case findings.APPLIED_TWICE:
                 return f"{self.write(rows[-1])} occurs twice in what was read ({self.read(rows[0])}): applied twice"
             case findings.DISAGREEING:
                 return (
-                    f"{self.read(rows[0])} and {self.read(rows[1])}: neither list is the beginning of the other, "
+                    f"{self.read(rows[0])} and {self.read(rows[1])}: neither list is a prefix of the other, "
                     "so the nodes disagree on the order of the appends or lost one"
                 )
         return ""
@@ -147,7 +147,7 @@ class Wording:
         others = [row for row in writes if row not in same]
         if same and not others and all(self.returned(read) < self.called(row) for row in same):
             which = self.write(same[0]) if len(same) == 1 else f"any of its {len(same)} writes"
-            early = "a value that nobody had written yet, left from an earlier run?"
+            early = "a value that had not been written yet, left from an earlier run?"
             return f"{self.read(read)} before {which} had begun: {early}"
         if len(others) == 1 and self.is_acknowledged(others[0]) and self.returned(others[0]) < self.called(read):
             return self.of_a_missing_write(others[0], read, same)
@@ -383,7 +383,7 @@ class Wording:
             return "the very value that it was to write itself: it got the reply of another request (replies crossed)"
         return (
             f"which only the cas by client {int(self.history.client[refused])} at {self.at(self.called(refused))} was "
-            "to write, and that was told that it had failed: replies crossed, or a refused write became visible"
+            "to write, and that was reported as failed: replies crossed, or a refused write became visible"
         )
 
     def other_key(self, row: int, value: str | bytes) -> str:
@@ -401,8 +401,8 @@ class Wording:
             where, first_ns = self.history.keys[key], int(self.history.call[writers].min())
             if first_ns > self.returned(row):
                 return (
-                    f"a value that nobody had written yet (to key {where} only at {self.at(first_ns)}): "
+                    f"a value that had not been written yet (to key {where} only at {self.at(first_ns)}): "
                     "left from an earlier run?"
                 )
-            return f"which nobody wrote to that key; it was written to key {where}: a reply of another key"
+            return f"which no client wrote to that key; it was written to key {where}: a reply of another key"
         return ""

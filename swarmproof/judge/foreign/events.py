@@ -117,7 +117,9 @@ def moment_ns(time: Any) -> int | None:
             return ((since.days * 86_400 + since.seconds) * 1_000_000 + since.microseconds) * 1000
     except (ValueError, OverflowError):
         pass
-    raise HistoryError(f"{time!r} is no time: write whole nanoseconds, seconds with a point, or 2026-01-31T12:00:00.5")
+    raise HistoryError(
+        f"{time!r} is not a time: write whole nanoseconds, seconds with a point, or 2026-01-31T12:00:00.5"
+    )
 
 
 class _Clock:

@@ -18,7 +18,7 @@ def entries(maps: Iterable[Any]) -> Iterator[Entry]:
     """Errors: HistoryError with the number of the map."""
     for number, line in enumerate(maps, 1):
         if not isinstance(line, dict) or not isinstance(line.get("type"), str):
-            raise HistoryError(f"entry {number} is no operation: it needs a type (invoke, ok, fail or info)")
+            raise HistoryError(f"entry {number} is not an operation: it needs a type (invoke, ok, fail or info)")
         if type(line.get("process")) in (list, dict):
             raise HistoryError(f"entry {number}: process must be a number or a name")
         what = line.get("f")

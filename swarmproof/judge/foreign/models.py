@@ -34,7 +34,7 @@ def with_whole_steps(events: Iterator[Event], *, lists: bool = False) -> Iterato
             if len(step) == 2 and step[0] == "r":
                 step.append(None)
             if len(step) != 3:
-                raise HistoryError(f"the transaction {event.value!r:.100} is no list of [what, key, value]")
+                raise HistoryError(f"the transaction {event.value!r:.100} is not a list of [what, key, value]")
             what, _, value = step
             kind = type(value)
             if lists and what == "r" and value is not None and kind is not list:

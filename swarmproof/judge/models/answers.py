@@ -93,7 +93,7 @@ def judged_apart(
             return replace(worst, reason=f"{key}: {worst.reason}", counterexample=example, not_checked=left_out)
     key, first = next(iter(checks.items()))
     number = f"all {len(parts)}" if len(checks) == len(parts) else f"{len(checks)} of {len(parts)}"
-    return replace(first, reason=f"{number} keys are right; {key}: {first.reason}", not_checked=left_out)
+    return replace(first, reason=f"{number} keys passed; {key}: {first.reason}", not_checked=left_out)
 
 
 def by_key(events: Sequence[Event]) -> dict[Any, list[Event]]:

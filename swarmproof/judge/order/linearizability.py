@@ -159,7 +159,7 @@ def _search_keys(history: History, keys: list[int], limits: Limits, result: Line
         if found.answer == NOT_LINEARIZABLE:
             result.findings[key] = Finding(key, NO_ORDER, tuple(step.row for step in steps))
         elif found.answer != LINEARIZABLE:
-            result.unknown[key] = f"{found.reason} ({len(steps)} operations that replies alone do not tell apart)"
+            result.unknown[key] = f"{found.reason} ({len(steps)} operations with ambiguous replies)"
 
 
 def _least(*limits_s: float | None) -> float | None:

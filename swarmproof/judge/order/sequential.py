@@ -65,7 +65,7 @@ def check_sequential(history: History, known: Linearizability) -> Sequential:
         if order is None:
             result.findings[key] = Finding(key, CROSSED, layout.crossed(key))
         elif key in doubtful and not explained_by_sessions(history, rows_of_key[key], order):
-            result.unknown[key] = "replies do not tell which of several equal states they saw"
+            result.unknown[key] = "replies do not identify which of several equal states they saw"
     return result
 
 

@@ -181,7 +181,7 @@ def read_transactions(events: Iterable[Event]) -> Transactions:
         except (TypeError, ValueError, IndexError, KeyError) as error:
             shown = repr(steps)[:100]
             raise HistoryError(
-                f"transaction {len(status)} is no list of [what, key, value]: {shown} ({error})"
+                f"transaction {len(status)} is not a list of [what, key, value]: {shown} ({error})"
             ) from error
         put_end(len(step_key))
     strangers: dict[Any, int] = {}

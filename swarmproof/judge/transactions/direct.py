@@ -53,7 +53,7 @@ def _of_versions(history: Transactions, versions: Versions) -> Iterator[Anomaly]
     def stranger(version: int) -> tuple[tuple[int, ...], str]:
         who = reader(version)
         key, element = history.keys[versions.key[version]], history.element(int(versions.element[version]))
-        return (who,), f"T{who} read {element!r} in {key}, which nobody appended"
+        return (who,), f"T{who} read {element!r} in {key}, which no client appended"
 
     def twice(version: int) -> tuple[tuple[int, ...], str]:
         who = reader(version)
@@ -70,7 +70,8 @@ def _of_versions(history: Transactions, versions: Versions) -> Iterator[Anomaly]
         other = tuple(int(reads.transaction[row]) for row in others[:1])
         sentence = (
             f"T{first.transaction} read {_around(first.seen, place)} in {key}, and "
-            f"{f'T{other[0]}' if other else 'another'} {_around(first.longest, place)}: neither is how the other began"
+            f"{f'T{other[0]}' if other else 'another'} {_around(first.longest, place)}: "
+            "neither is a prefix of the other"
         )
         yield Anomaly(
             INCOMPATIBLE, REFUTES[INCOMPATIBLE], (first.transaction, *other), sentence, len(history.incompatible)

@@ -54,7 +54,7 @@ def judge_transactions(history: Transactions, *, timed: bool = True) -> Isolatio
     if twice is not None:
         key = history.keys[history.appends.key[twice]]
         element = history.element(int(history.appends.value[twice]))
-        found.undecidable = f"{element!r} was appended to {key} twice: only elements of their own tell who wrote them"
+        found.undecidable = f"{element!r} was appended to {key} twice: only unique elements identify their writer"
         return found
     found.undecidable = undecidable(history)
     if found.undecidable:

@@ -59,7 +59,7 @@ def losses(history: Transactions, ignored: Collection[int] = ()) -> Losses:
     if is_unique:
         _count_duplicates(history, final, found)
     else:
-        found.undecided = "the same element was appended twice: nobody can tell which one is there"
+        found.undecided = "the same element was appended twice: the two writes cannot be distinguished"
     if final.of:
         found.lost = found.evidence["lost_appends"] = len(lost)
     if lost:

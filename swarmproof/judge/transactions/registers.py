@@ -130,7 +130,7 @@ def read_registers(events: Iterable[Event], initial: Any = None) -> Registers:
         except (TypeError, ValueError, IndexError, KeyError) as error:
             shown = repr(event.value)[:100]
             raise HistoryError(
-                f"transaction {number + 1} is no list of [what, key, value]: {shown} ({error})"
+                f"transaction {number + 1} is not a list of [what, key, value]: {shown} ({error})"
             ) from error
         for key, value in own.items():
             writes.extend((number, key, value))
@@ -160,7 +160,7 @@ def _find_writers(history: Registers, replaced: dict[tuple[int, int], int], foun
     for row, name in enumerate(zip(writes.key.tolist(), writes.value.tolist(), strict=True)):
         if name in rows or name in replaced:
             key, value = history.keys[name[0]], history.values[name[1]]
-            history.undecidable = f"{value!r} was written to {key} twice: only values of their own tell who wrote them"
+            history.undecidable = f"{value!r} was written to {key} twice: only unique values identify their writer"
             return
         rows[name] = row
     seen, good = [], []
@@ -179,7 +179,9 @@ def _find_writers(history: Registers, replaced: dict[tuple[int, int], int], foun
                 history.undecidable = reason
                 return
             found.add(
-                UNWRITTEN, (number,), f"{said}, which nobody wrote; if it was there at first, say so with --initial"
+                UNWRITTEN,
+                (number,),
+                f"{said}, which no client wrote; if it is the initial value, pass it with --initial",
             )
         elif writer == number:
             found.add(FUTURE_READ, (number,), f"{said}, which it wrote only afterwards")

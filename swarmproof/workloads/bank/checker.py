@@ -49,7 +49,7 @@ def check(
         lowest = min(read.value, key=read.value.__getitem__, default=None)
         if claimed == NO_DEBTS and lowest is not None and read.value[lowest] < 0:
             sentence = (
-                f"in {where} account {lowest} holds {read.value[lowest]}; if it may, say --claims '{CONSTANT_TOTAL}'"
+                f"in {where} account {lowest} holds {read.value[lowest]}; if allowed, use --claims '{CONSTANT_TOTAL}'"
             )
             return answers.wrong("negative balance", sentence, read)
     if not reads:

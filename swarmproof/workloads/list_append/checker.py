@@ -34,7 +34,7 @@ class ListAppendChecker(Checker):
     def check_run(self, events: RunEvents, asked: Asked) -> list[Check]:
         found = checks_of_appends(events.appends or read_transactions(()), asked)
         if all(check.name != DURABILITY for check in found):  # unlike a history file, a run must have final reads
-            found.append(Check(DURABILITY, UNKNOWN, "there was no final read: nobody looked for the appends"))
+            found.append(Check(DURABILITY, UNKNOWN, "there was no final read, so the appends were not verified"))
         return found
 
     def check_file(

@@ -35,10 +35,10 @@ def check(events: Sequence[Event], *, start_ns: int | None = None) -> Check:
     answers = Answers("lock", events, ("acquire", "release", "write", "read"), start_ns)
     grants = _grants(events)
     if not grants:
-        return answers.undecided("nobody got the lock")
+        return answers.undecided("no client acquired the lock")
     tokens = [grant.event for grant in grants]
     if all(event.value is None for event in tokens):
-        right = answers.right(f"it was held by one at a time, {plural(len(grants), 'time')}")
+        right = answers.right(f"it had one holder at a time, {plural(len(grants), 'time')}")
         return _held_twice(answers, grants, events) or right
     writes = [event for event in events if event.what == "write" and event.status == OK]
     if wrong := _wrong_token(answers, tokens, writes):
@@ -46,7 +46,7 @@ def check(events: Sequence[Event], *, start_ns: int | None = None) -> Check:
     if wrong := _held_twice(answers, grants, events):
         return wrong
     if not writes:
-        return answers.undecided("no write with a token was accepted, so nobody knows whether old ones are refused")
+        return answers.undecided("no write with a token was accepted, so fencing was not tested")
     reason = f"{plural(len(grants), 'token')} rose, and {plural(len(writes), 'write')} followed them"
     if any(grant.lease_end_ns == LARGEST for grant in grants):
         return answers.right(reason, "whether two clients held a lock at once (its lease is not known)")

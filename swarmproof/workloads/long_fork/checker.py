@@ -66,7 +66,9 @@ def _ranked(keys: Sequence[Any], states: dict[tuple[Any, ...], Event]) -> dict[t
         return {tuple(int(value is not None) for value in state): event for state, event in states.items()}
     for key, of_key in zip(keys, values, strict=True):
         if not all(type(value) is int and value > 0 for value in of_key):
-            raise HistoryError(f"{key} was written several times, and not with 1, 2, 3, ...: nobody knows its order")
+            raise HistoryError(
+                f"{key} was written several times, and not with 1, 2, 3, ...: its version order is unknown"
+            )
     return {tuple(value or 0 for value in state): event for state, event in states.items()}
 
 

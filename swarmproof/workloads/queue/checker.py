@@ -37,7 +37,7 @@ def check(events: Sequence[Event], *, in_order: bool = True, start_ns: int | Non
         if event.what in SENDS:
             message = element(event.value)
             if message in sent:
-                raise HistoryError(f"the message {event.value!r} was sent twice: each must be of its own")
+                raise HistoryError(f"the message {event.value!r} was sent twice: each must be unique")
             sent[message] = event
     received: dict[Any, Event] = {}
     disorder: Check | None = None
@@ -50,7 +50,7 @@ def check(events: Sequence[Event], *, in_order: bool = True, start_ns: int | Non
         if send is None:
             if reason := mixed(message, sent):
                 raise HistoryError(reason)
-            return answers.wrong("phantom message", f"{said}, which nobody had sent", receive)
+            return answers.wrong("phantom message", f"{said}, which no client had sent", receive)
         if send.status == FAIL:
             return answers.wrong("refused message", f"{said}, whose send had failed", send, receive)
         if receive.return_ns is not None and send.call_ns > receive.return_ns:
@@ -144,7 +144,7 @@ def _missing(events: Sequence[Event]) -> tuple[int, list[Event], int, str]:
     if not acknowledged:
         undecided = "no message was acknowledged"
     elif not _was_drained(events):
-        undecided = "the queue was not drained: nobody knows what is still in it"
+        undecided = "the queue was not drained: its remaining messages are unknown"
     elif missing and "drain" in unknown:
         undecided = f"a drain {taken}"
     elif 0 < len(missing) <= len(unknown):

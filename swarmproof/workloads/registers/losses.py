@@ -115,7 +115,7 @@ class _Register:
         by_value = {None: first, initial: first}
         for version in versions:
             if by_value.setdefault(version.value, version) is not version:
-                self.problem = f"{version.value!r} was written to {key} twice: nobody can tell which one is there"
+                self.problem = f"{version.value!r} was written to {key} twice: the two writes cannot be distinguished"
                 return
         for event, value, child in reads:
             seen = by_value.get(value)

@@ -47,7 +47,7 @@ def check(events: Sequence[Event], *, monotonic: bool = True, start_ns: int | No
             if add is None:
                 if reason := mixed(name, adds):
                     raise HistoryError(reason)
-                return answers.wrong("phantom element", f"{where} has {name!r}, which nobody added", read)
+                return answers.wrong("phantom element", f"{where} has {name!r}, which no client added", read)
             if add.status == FAIL:
                 return answers.wrong("refused element", f"{where} has {name!r}, whose add had failed", add, read)
             if add.call_ns > end_ns(read):

@@ -81,7 +81,7 @@ def test_an_acknowledged_append_that_the_end_lacks_is_lost(tmp_path: Path) -> No
 @pytest.mark.parametrize(
     ("end", "reason"),
     [
-        ([], "there was no final read: nobody looked for the appends"),
+        ([], "there was no final read, so the appends were not verified"),
         ([([read("b")], "final")], "there was no final read of a"),
     ],
 )

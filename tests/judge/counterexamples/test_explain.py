@@ -26,11 +26,11 @@ SENTENCES = [
     ),
     (
         [put("a", 0, 1 * S), get("zzz", 2 * S, 3 * S, node=3)],
-        'the read at n3 at 2.000 s of key k returned "zzz", which nobody wrote to that key',
+        'the read at n3 at 2.000 s of key k returned "zzz", which no client wrote to that key',
     ),
     (
         [put("a", 0, 1 * S, key="other"), get("a", 2 * S, 3 * S)],
-        'the read at 2.000 s of key k returned "a", which nobody wrote to that key; it was written to key other: '
+        'the read at 2.000 s of key k returned "a", which no client wrote to that key; it was written to key other: '
         "a reply of another key",
     ),
     (
@@ -70,11 +70,11 @@ SENTENCES = [
     (
         [get("a", 0, 1 * S), put("a", 2 * S, 3 * S)],
         'the read at 0.000 s of key k returned "a" before the put "a" by client 1 at 2.000 s had begun: '
-        "a value that nobody had written yet, left from an earlier run?",
+        "a value that had not been written yet, left from an earlier run?",
     ),
     (
         [get("a", 0, 1 * S), put("a", 2 * S, 3 * S, key="other")],
-        'the read at 0.000 s of key k returned "a", a value that nobody had written yet (to key other only at '
+        'the read at 0.000 s of key k returned "a", a value that had not been written yet (to key other only at '
         "2.000 s): left from an earlier run?",
     ),
     (  # written twice, so that only the general search can tell

@@ -112,7 +112,7 @@ def test_a_good_history_is_valid_and_known_by_its_operations(tmp_path: Path, lin
         (but(COUNTER, 2, value=4), "gave 4; it must be from 1 to 3"),
         (but(SET, 3, value=[8]), "7 was known before the read at 40 ns and is not in it; no later one has it"),
         (but(SET, 2, value=[]), "7 was known before the read at 12 ns and is not in it; a later one has it"),
-        (but(SET, 3, value=[7, 9]), "has 9, which nobody added"),
+        (but(SET, 3, value=[7, 9]), "has 9, which no client added"),
         (but(SET, 3, value=[7, 7]), "has 7 twice"),
         (but(SET, 1, status="fail"), "has 8, whose add had failed"),
         (but(SET, 1, call=60), "has 8, added only later"),
@@ -127,7 +127,7 @@ def test_a_good_history_is_valid_and_known_by_its_operations(tmp_path: Path, lin
         (but(LEASES, 1, value={"token": 3, "lease_s": 2e-8}), "token 3 was granted twice"),
         (but(FORK, 2, value=[["r", 0, None], ["r", 1, 1]]), "each shows a write that the other does not have yet"),
         (but(QUEUE, 4, value="a"), "1 acknowledged message was never received, 'b' first"),
-        (but(QUEUE, 4, value="c"), "received 'c' at 13 ns, which nobody had sent"),
+        (but(QUEUE, 4, value="c"), "received 'c' at 13 ns, which no client had sent"),
         (but(QUEUE, 1, status="fail"), "received 'b' at 13 ns, whose send had failed"),
         (
             but(but(but(QUEUE, 2, value="b"), 3, value="b"), 4, value="a"),
@@ -153,7 +153,7 @@ def test_its_bad_twin_is_convicted_with_a_sentence(tmp_path: Path, lines: list[L
             "a drain without an answer may have taken 2",
         ),
         (TOKENS[:2], "nobody knows whether old ones are refused"),
-        (but(LOCK[:1], 0, status="fail"), "nobody got the lock"),
+        (but(LOCK[:1], 0, status="fail"), "no client acquired the lock"),
     ],
 )
 def test_without_evidence_nothing_is_said(tmp_path: Path, lines: list[Line], reason: str) -> None:

@@ -361,7 +361,7 @@ def test_a_wrong_password_ends_the_run_before_its_load() -> None:
     with serving(Node()) as host:
         address = host.removeprefix("tcp://")
         said = turned_away(f"tcp://app:secret@{address}")
-        assert said == f"locust: error: {address} lets no user in: wrong password ***"
+        assert said == f"locust: error: {address} rejects connections: wrong password ***"
         assert turned_away(f"tcp://app:right@{address}") == ""
         assert turned_away(f"tcp://app:secret@{address}", worker=True) == "", "its master has looked"
     assert turned_away(f"tcp://app:secret@{address}") == "", "a node that is gone may come back"
@@ -371,7 +371,7 @@ def test_what_only_the_leader_can_tell_ends_the_run_before_its_load() -> None:
     with serving(Node(), Node()) as host:
         second = host.rpartition(",")[2]
         said = turned_away(host, Replicated)
-        assert said == f"locust: error: {second} lets no user in: table 42 is not ours"
+        assert said == f"locust: error: {second} rejects connections: table 42 is not ours"
 
 
 def test_what_postgresqls_library_says_is_told_without_the_address() -> None:

@@ -109,7 +109,7 @@ def test_a_message_may_come_twice(run: RunDirectory) -> None:
 def test_a_lock_whose_tokens_nobody_checks_is_unknown(run: RunDirectory, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(StructuresStore, "guarded_write", Store.guarded_write)
     found = loaded(run, "lock")
-    assert (found.verdict, found.reason.partition(", so ")[2]) == (UNKNOWN, "nobody knows whether old ones are refused")
+    assert (found.verdict, found.reason.partition(", so ")[2]) == (UNKNOWN, "fencing was not tested")
 
 
 def test_every_workload_is_known_by_the_name_of_its_model() -> None:
