@@ -71,6 +71,7 @@ MOVED = {
     "swarmproof.judge.search": "swarmproof.judge.order.search",
     "swarmproof.judge.thresholds": "swarmproof.judge.checks.thresholds",
     "swarmproof.judge.tombstones": "swarmproof.judge.order.tombstones",
+    "swarmproof.judge.transactions.lost_appends": "swarmproof.workloads.list_append.losses",
     "swarmproof.judge.zones": "swarmproof.judge.order.zones",
     "swarmproof.judging": "swarmproof.report.outcome",
     "swarmproof.leadership": "swarmproof.running.leadership",

@@ -18,11 +18,11 @@ from swarmproof.judge.loss_checks import unless_late
 from swarmproof.judge.loss_counts import NAME as DURABILITY
 from swarmproof.judge.run_events import RunEvents
 from swarmproof.judge.transactions import check as isolation
-from swarmproof.judge.transactions import lost_appends
 from swarmproof.judge.transactions.columns import STATUS_OK, Transactions, read_transactions
 from swarmproof.judge.transactions.isolation import judge_transactions
 from swarmproof.judge.verdict import UNKNOWN, Check
 from swarmproof.records.operations import OK
+from swarmproof.workloads.list_append import losses as lost_appends
 
 
 class ListAppendChecker(Checker):
