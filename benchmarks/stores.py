@@ -1,4 +1,4 @@
-"""What the stores of docs/stores.md lose in a failover, and what the setting costs that prevents it.
+"""What the stores of docs/guides/stores.md lose in a failover, and what the setting costs that prevents it.
 
     python -m benchmarks.stores [--cost] [--runs N] [SYSTEM ...]
 

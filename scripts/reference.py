@@ -1,4 +1,4 @@
-"""Writes docs/reference.md: every command, key of a plan, option of a scenario and exit code.
+"""Writes docs/reference/plans-and-cli.md: every command, key of a plan, option of a scenario and exit code.
 
     python -m scripts.reference          # after a key or an option has changed; a test compares the page with this
 
@@ -28,7 +28,7 @@ from swarmproof.plan.load_tables import LoadTable, StageTable
 from swarmproof.targets import tables as target_tables
 
 ROOT: Final = Path(__file__).resolve().parent.parent
-PAGE: Final = ROOT / "docs" / "reference.md"
+PAGE: Final = ROOT / "docs/reference/plans-and-cli.md"
 
 TABLES: Final[dict[str, tuple[str, type[BaseModel]]]] = {
     "The plan": ("What stands above the first table, and the tables that there are.", schema.Plan),

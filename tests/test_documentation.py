@@ -33,7 +33,7 @@ def test_every_plan_is_valid(path: Path) -> None:
 
 
 def test_the_line_protocol_in_the_tutorial_is_the_one_that_is_tested() -> None:
-    tutorial = "\n".join(_blocks(ROOT / "docs" / "your-own-protocol.md", "python"))
+    tutorial = "\n".join(_blocks(ROOT / "docs/guides/custom-protocols.md", "python"))
     tested = (ROOT / "tests" / "users" / "line_scenario.py").read_text(encoding="utf-8")
     codec = tested[tested.index("class LineCodec") : tested.index("class LineUser")].strip()
     assert codec in tutorial
@@ -85,7 +85,7 @@ def test_the_reference_has_every_kind_of_target_and_every_key() -> None:
 
 
 def test_the_page_of_faults_has_every_column_of_the_outages() -> None:
-    page = (ROOT / "docs" / "faults.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/reference/faults.md").read_text(encoding="utf-8")
     table = page[page.index("| column | |") :].partition("\n\n")[0]
     first_cells = " ".join(line.split(" | ")[0] for line in table.splitlines())
     assert sorted(re.findall(r"`(\w+)`", first_cells)) == sorted(COLUMNS)

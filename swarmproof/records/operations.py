@@ -385,7 +385,7 @@ class JsonLines(Iterable[Operation]):
 
 
 def read_jsonl(path: Path | str) -> JsonLines:
-    """The operations of a history as JSON lines (docs/history.md), also another tool's; read when they are iterated.
+    """The operations of a history as JSON lines (docs/reference/history.md), also another tool's; read lazily.
 
     Errors, while reading: HistoryError with file and line.
     """

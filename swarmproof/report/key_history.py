@@ -1,6 +1,6 @@
 """The counterexample's key as a picture: every operation on it around the contradiction, and its zones above them.
 
-A zone belongs to one written value and all that follows from it (docs/history.md): from the first answer that shows
+A zone belongs to one written value and all that follows from it: from the first answer that shows
 it in place to the last question that still needs it. Two *forward* zones that overlap, or a *backward* zone inside a
 forward one, cannot be put in any order. Zones are worked out here from the history alone, by the judge's own code.
 """

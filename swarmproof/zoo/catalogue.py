@@ -63,7 +63,7 @@ _TIMEOUTS = _raft(36, 20, rate="200/s", options={"keys": 10, "timeout": 1})
 _HOT_KEY = _raft(10, 500, options={"keys": 1, "timeout": 1})
 _TERM = _raft(6, 5, "term n1 @1s restart 0.5s")
 _ONE_KILL = _raft(8, 5, "kill leader @2s restart 0.7s", evidence={"recovery_within_s": 4})
-# A kill waits up to a second for writes that it may meet (docs/faults.md); here none come.
+# A kill waits up to a second for writes that it may meet (docs/reference/faults.md); here none come.
 _ONLY_READS = _raft(8, 2, "kill leader @3s restart 0.5s", rate="10/s", options={"mix": "get=1"})
 
 # --- healthy stores whose leader is killed: nobody may be accused ---------------------------------------------------

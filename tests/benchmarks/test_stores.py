@@ -1,4 +1,4 @@
-"""What the table of docs/stores.md is made of: verdicts are counted as they are, and neighbours compared."""
+"""What the table of docs/guides/stores.md is made of: verdicts are counted as they are, and neighbours compared."""
 
 from typing import Any
 
@@ -21,7 +21,7 @@ def verdict(durability: str, linearizability: str, lost: int = 0, stale: int = 0
 
 
 def is_about_failover(plan: Plan) -> bool:
-    """Power failures and transactions have tables of their own, in docs/faults.md and with PostgreSQL."""
+    """Power failures and transactions have tables of their own, in docs/reference/faults.md and with PostgreSQL."""
     kinds = {spec.kind for spec in plan.faults()}
     return "power" not in kinds and plan.load.options.get("workload") not in ("list-append", "bank", "long-fork")
 

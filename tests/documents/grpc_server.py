@@ -1,4 +1,4 @@
-"""The server of docs/grpc.md, without generated code: messages are bytes.
+"""The server of docs/guides/custom-protocols.md, without generated code: messages are bytes.
 
 python -m tests.documents.grpc_server 50051
 """

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The line server that docs/your-own-protocol.md speaks of: `7 hello` is answered by `7 HELLO`.
+"""The line server that docs/guides/custom-protocols.md speaks of: `7 hello` is answered by `7 HELLO`.
 
 ./line-server --port 7000
 """

@@ -52,7 +52,7 @@ SOONER = "; ".join(
 
 SCENES = {
     "tutorial": Scene(
-        "docs/tutorial-own-server.md",
+        "docs/start/tutorial.md",
         (
             Step(
                 "swarmproof run shout.toml",
@@ -83,7 +83,7 @@ SCENES = {
         ),
     ),
     "websocket messages": Scene(
-        "docs/websocket-messages.md",
+        "docs/guides/custom-protocols.md",
         (
             TICKER,
             Step(
@@ -94,7 +94,7 @@ SCENES = {
         ),
     ),
     "websocket-client": Scene(
-        "docs/websocket-client.md",
+        "docs/guides/custom-protocols.md",
         (
             TICKER,
             Step(
@@ -105,7 +105,7 @@ SCENES = {
         ),
     ),
     "grpc": Scene(
-        "docs/grpc.md",
+        "docs/guides/custom-protocols.md",
         (
             Step("", "python -m tests.documents.grpc_server 50051", stays="greeter listening"),
             Step(
@@ -116,7 +116,7 @@ SCENES = {
         ),
     ),
     "data": Scene(
-        "docs/data.md",
+        "docs/guides/data.md",
         (
             Step("", "python -u -m http.server 8080 --bind 127.0.0.1", stays="Serving HTTP"),
             Step(
@@ -127,7 +127,7 @@ SCENES = {
         ),
     ),
     "a store of one's own": Scene(
-        "docs/stores.md",
+        "docs/guides/stores.md",
         (
             Step("", "redis-server --port 6379 --save ''", stays="Ready to accept connections"),
             Step(
@@ -159,7 +159,7 @@ SCENES = {
         needs=("redis-server",),
     ),
     "quickstart": Scene(
-        "docs/quickstart.md",
+        "docs/start/quickstart.md",
         (
             Step("export PATH=$PWD/.venv/bin:$PATH"),
             Step("swarmproof --help", says=("run", "check", "new")),
@@ -189,7 +189,7 @@ SCENES = {
         ),
     ),
     "reports": Scene(
-        "docs/reading-a-report.md",
+        "docs/reference/reports.md",
         (
             Step("", "swarmproof run envelope -t 2s", ("verdict VALID",)),
             Step("swarmproof report runs/latest", says=("envelope echo", "report.html")),
@@ -211,7 +211,7 @@ SCENES = {
         ),
     ),
     "verdicts": Scene(
-        "docs/counterexamples.md",
+        "docs/reference/verdicts.md",
         (
             Step("swarmproof check lost-write.jsonl", code=1, quoted=True),
             Step("swarmproof check stale-read.jsonl", code=1, quoted=True),
@@ -219,7 +219,7 @@ SCENES = {
         ),
     ),
     "history": Scene(
-        "docs/history.md",
+        "docs/reference/history.md",
         (
             Step("", "swarmproof run raft-failover -t 2s -u 4", ("verdict THRESHOLD MISSED",), code=4),
             Step("swarmproof check runs/latest --json", says=('"verdict": "valid"',), code=4),
@@ -231,7 +231,7 @@ SCENES = {
         ),
     ),
     "transactions": Scene(
-        "docs/transactions.md",
+        "docs/guides/workloads.md",
         (
             Step("python -m swarmproof.servers.structures --port 9600", stays="listening"),
             Step(
@@ -244,7 +244,7 @@ SCENES = {
         ),
     ),
     "coordinated omission": Scene(
-        "docs/open-load.md",
+        "docs/guides/open-load.md",
         (
             Step("swarmproof zoo plan freeze > freeze.toml"),
             Step(
@@ -262,7 +262,7 @@ SCENES = {
         ),
     ),
     "faults": Scene(
-        "docs/faults.md",
+        "docs/reference/faults.md",
         (
             Step(
                 'swarmproof run raft-failover --fault "partition leader @10s for 4s" '
@@ -287,7 +287,7 @@ SCENES = {
         ),
     ),
     "servers": Scene(
-        "docs/servers.md",
+        "docs/reference/servers.md",
         (
             Step("python -m swarmproof.servers.envelope --port 9000", stays="envelope listening on"),
             Step(
@@ -324,7 +324,7 @@ SCENES = {
         needs=("curl", "openssl"),
     ),
     "fleets": Scene(
-        "docs/fleets.md",
+        "docs/guides/fleets.md",
         (
             ENVELOPE,
             Step(
@@ -341,7 +341,7 @@ SCENES = {
         ),
     ),
     "metrics": Scene(
-        "docs/metrics.md",
+        "docs/reference/metrics.md",
         (
             ENVELOPE,
             Step(
@@ -355,7 +355,7 @@ SCENES = {
         needs=("curl",),
     ),
     "zoo": Scene(
-        "docs/zoo.md",
+        "docs/project/checkers.md",
         (
             Step("swarmproof zoo", says=("split-brain",)),
             Step("swarmproof zoo plan split-brain", says=("[[target]]",)),
@@ -373,7 +373,7 @@ SCENES = {
         ),
     ),
     "reports of devices": Scene(
-        "docs/integration-tests.md",
+        "docs/reference/scenarios.md",
         (
             Step("", "python -m swarmproof.servers.f00d --port 9000", stays="f00d listening on"),
             Step(
@@ -389,7 +389,7 @@ SCENES = {
         ),
     ),
     "a protocol of one's own": Scene(
-        "docs/your-own-protocol.md",
+        "docs/guides/custom-protocols.md",
         (
             Step("swarmproof new protocol lines", says=("lines_codec.py",)),
             Step("", "ln -s tests/documents/line_server.py line-server"),
@@ -418,7 +418,7 @@ SCENES = {
         ),
     ),
     "scenarios": Scene(
-        "docs/scenarios.md",
+        "docs/reference/scenarios.md",
         (
             Step("", "ln -s tests/documents/my_server.sh my-server"),
             Step("", SOONER),
@@ -458,7 +458,7 @@ MEASURED = (
 SHORT_PLAN = '[[target]]\nkind = "envelope"\n[load]\nlocustfile = "envelope"\nusers = 4\nrun_time = "2s"\n'
 COMPARE = "swarmproof compare before/latest after/latest --fail-if 'p50 > +10%' --fail-if 'p99 > +10%'"
 SCENES["workflows"] = Scene(
-    "docs/ci.md",
+    "docs/guides/ci.md",
     (
         Step("", f"printf '%s' '{SHORT_PLAN}' > plan.toml"),
         Step("git worktree add base ${{ github.event.pull_request.base.sha }}", "mkdir base && cp plan.toml base"),
@@ -489,7 +489,7 @@ SCENES["workflows"] = Scene(
     ),
 )
 SCENES["locustfiles"] = Scene(
-    "docs/locustfiles.md",
+    "docs/guides/locustfiles.md",
     (
         Step('swarmproof new plan locustfile.py --command "python3 shop.py 8080"', quoted=True),
         Step("", """sed -i 's/"10s"/"2s"/; s/"30s"/"5s"/; s/500ms/5s/; s/"2s"$/"200ms"/' plan.toml"""),

@@ -1,4 +1,4 @@
-"""The workflows in docs/ci.md are YAML of the right shape, and a scene executes each of their commands."""
+"""The workflows in docs/guides/ci.md are YAML of the right shape, and a scene executes each of their commands."""
 
 from typing import Any
 
@@ -7,7 +7,9 @@ from tests.documents.commands import all_blocks, steps_of
 
 
 def test_every_command_of_the_workflows_is_where_a_runner_looks_for_it() -> None:
-    github, gitlab = [block for block in all_blocks() if block.document == "docs/ci.md" and block.info[:4] == "yaml"]
+    github, gitlab = [
+        block for block in all_blocks() if block.document == "docs/guides/ci.md" and block.info[:4] == "yaml"
+    ]
     assert _of_github(yaml_data(github.text)) == [shown.command for shown in steps_of(github)]
     assert _of_gitlab(yaml_data(gitlab.text)) == [shown.command for shown in steps_of(gitlab)]
 

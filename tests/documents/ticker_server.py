@@ -1,4 +1,4 @@
-"""The server of docs/websocket-messages.md: answers requests, and tells who subscribed of trades.
+"""The server of docs/guides/custom-protocols.md: answers requests, and tells who subscribed of trades.
 
 python -m tests.documents.ticker_server 9000
 """

@@ -1,4 +1,4 @@
-"""The pages under docs/protocols/ cannot rot: their bytes, limits and reasons are those of the code."""
+"""The pages under docs/reference/protocols/ cannot rot: their bytes, limits and reasons are those of the code."""
 
 import importlib
 import re
@@ -15,7 +15,7 @@ from swarmproof.protocols.rpc import Dispatcher, InvalidParams, encode_notificat
 from swarmproof.protocols.websocket import Ping, Text
 from tests.protocols.websockets_talking import new_client, opened_client, opened_server, talking
 
-PAGES = Path(__file__).parents[2] / "docs" / "protocols"
+PAGES = Path(__file__).parents[2] / "docs/reference/protocols"
 NAMES = ["frames.md", "envelope.md", "f00d.md", "websocket-rpc.md", "websocket.md"]
 HELLO = Envelope(1, MsgType.ECHO, 0x0102030405060708, 0x1112131415161718, b"hi")
 

@@ -13,7 +13,7 @@ from swarmproof.protocols.envelope import EnvelopeCodec, MsgType
 from swarmproof.protocols.errors import LocalProtocolError, RemoteProtocolError
 from swarmproof.protocols.kv import KvCodec, KvReply, KvRequest, KvStatus, Leader
 
-DOCUMENT = Path(__file__).parents[2] / "docs" / "protocols" / "kv.md"
+DOCUMENT = Path(__file__).parents[2] / "docs/reference/protocols" / "kv.md"
 N3 = Leader(3, "127.0.0.1:9003")
 
 PINNED_REQUESTS = [

@@ -38,7 +38,7 @@ from swarmproof.protocols.raft_messages import (
     verify,
 )
 
-# The layout of docs/protocols/raft.md. A change here breaks rolling upgrades.
+# The layout of docs/reference/protocols/raft.md. A change here breaks rolling upgrades.
 PINNED = [
     (VoteRequest(1, 2, 7, 9, 6, True, False), "98010102070906c3c2"),
     (VoteReply(2, 1, 7, True, True), "9602020107c3c3"),

@@ -31,7 +31,7 @@ from swarmproof.protocols.structures import (
 )
 from tests.protocols.streams import assert_decodes_however_it_is_cut, assert_survives, cut, cut_places, feed
 
-PAGE = (Path(__file__).parents[2] / "docs" / "protocols" / "structures.md").read_text("utf-8")
+PAGE = (Path(__file__).parents[2] / "docs/reference/protocols" / "structures.md").read_text("utf-8")
 
 STEPS = [["append", "x", "3,"], ["r", "x", None]]
 PINNED = [

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from swarmproof.protocols import tool_call as tc
 from swarmproof.protocols.errors import LocalProtocolError, RemoteProtocolError
 
-# Every text of docs/protocols/tool-call.md, and what it reads as.
+# Every text of docs/reference/protocols/tool-call.md, and what it reads as.
 CLIENT = [
     ('{"op":"hello","session_id":"s-1","token":"secret"}', tc.Hello("s-1", "secret")),
     (

@@ -1,4 +1,4 @@
-"""docs/servers.md shows a whole server; it must be one."""
+"""docs/reference/servers.md shows a whole server; it must be one."""
 
 import re
 import sys
@@ -9,7 +9,7 @@ from tests.servers.clients import RawClient
 
 
 def test_example_of_the_documentation_serves(tmp_path: Path) -> None:
-    text = (ROOT / "docs" / "servers.md").read_text()
+    text = (ROOT / "docs/reference/servers.md").read_text()
     match = re.search(r"```python\n(.*?)```", text, re.DOTALL)
     assert match is not None
     program = tmp_path / "lines.py"

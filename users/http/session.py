@@ -95,7 +95,7 @@ class FastHttpSession(SessionState):
         max_retries: int | None = None,
         **others: Any,
     ) -> Any:
-        """One request, as Locust's FastHttpSession has it; `expect` says what the response must be (docs/http.md).
+        """One request, as in FastHttpSession; `expect` says what the response must be (docs/guides/http.md).
 
         A request that fails is recorded and gives a response with `status_code` 0 and the `error`.
         """

@@ -1,6 +1,6 @@
 """What can be held against a history of transactions: every kind of anomaly, by the name that the literature has.
 
-The names stand in verdict.json, and in docs/transactions.md with a sentence each.
+The names stand in verdict.json, and in docs/guides/workloads.md with a sentence each.
 """
 
 from dataclasses import dataclass

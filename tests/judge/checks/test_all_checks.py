@@ -12,5 +12,5 @@ def test_every_check_is_run_and_documented() -> None:
     found = {module.NAME: module.check for module in modules if hasattr(module, "NAME")}
     assert set(found.values()) == set(judging.CHECKS)
     assert len(found) == len(judging.CHECKS)
-    manual = (ROOT / "docs" / "verdicts.md").read_text(encoding="utf-8")
+    manual = (ROOT / "docs/reference/verdicts.md").read_text(encoding="utf-8")
     assert [name for name in found if f"\n| {name} | " not in manual] == []

@@ -397,4 +397,4 @@ def test_a_length_that_lies_is_seen_before_it_is_believed() -> None:
 )
 def test_a_record_has_the_documented_bytes(kind: int, fields: tuple[object, ...], pinned: str) -> None:
     assert encode_record(kind, msgpack.packb(fields)).hex() == pinned
-    assert f"`{pinned}`" in (Path(__file__).parents[3] / "docs" / "raft-node.md").read_text()
+    assert f"`{pinned}`" in (Path(__file__).parents[3] / "docs/reference/raft-node.md").read_text()

@@ -1,7 +1,7 @@
 """How late a patched process's event loop is while users wait for their store: `python -m ...lateness WAY HOST`.
 
 Prints the longest time in ms that a greenlet which wakes every 5 ms was held up, and how many users had an answer. Each
-way is one of docs/stores.md; `blocks` is a library that gevent cannot see, for comparison.
+way is one of docs/guides/stores.md; `blocks` is a library that gevent cannot see, for comparison.
 """
 
 import sys

@@ -1,6 +1,6 @@
 """Seeded scripts, as source text so that a failure can be pasted into a locustfile.
 
-Where a combination is avoided, a comment names its row in the table of docs/http.md; test_documented.py covers those.
+Where a combination is avoided, a comment names its row in docs/guides/http.md; test_documented.py covers those.
 """
 
 from random import Random

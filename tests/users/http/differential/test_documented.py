@@ -1,4 +1,4 @@
-"""Each row of the table of differences in docs/http.md is shown by a script, on both classes."""
+"""Each row of the table of differences in docs/guides/http.md is shown by a script, on both classes."""
 
 import re
 import socket
@@ -154,7 +154,7 @@ ROWS = {
 
 
 def test_the_table_has_exactly_these_rows() -> None:
-    page = (HERE.parents[3] / "docs/http.md").read_text()
+    page = (HERE.parents[3] / "docs/guides/http.md").read_text()
     section = page.partition("## What differs from Locust's FastHttpUser")[2].partition("\n## ")[0]
     assert re.findall(r"^\| ([^|]+) \|", section, re.MULTILINE) == list(ROWS)
 
