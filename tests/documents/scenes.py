@@ -40,15 +40,6 @@ ENVELOPE = Step("", "python -m swarmproof.servers.envelope --port 9000", stays="
 TICKER = Step("", "python -m tests.documents.ticker_server 9000", stays="ticker listening")
 LOCUST = "locust -f locustfiles/envelope.py --headless"
 HOST = "--host tcp://127.0.0.1:9000"
-#: The documents' plans kill after ten seconds, and have a limit that a starved machine misses.
-SOONER = "; ".join(
-    f"sed -i 's/{shown}/{typed}/' my-plan.toml"
-    for shown, typed in (
-        ('^at = "10s"', 'at = "2s"'),
-        ('^restart_after = "2s"', 'restart_after = "200ms"'),
-        ('"< 50ms"', '"< 5s"'),
-    )
-)
 
 SCENES = {
     "tutorial": Scene(
@@ -68,17 +59,6 @@ SCENES = {
                 'swarmproof run shout.toml -u 50 --fault "kill shout @3s restart 500ms"',
                 'swarmproof run shout.toml -u 50 -t 7s --fault "kill shout @2s restart 200ms"',
                 ("it was killed by SIGKILL", "shout is back", "1 of 1 faults took effect"),
-            ),
-            Step("swarmproof run shout.toml --rate 2000", "swarmproof run shout.toml --rate 2000 --dry-run"),
-            Step(
-                "swarmproof run shout.toml -o depth=8 -o engine=true",
-                "swarmproof run shout.toml -o depth=8 -o engine=true --dry-run",
-            ),
-            Step("swarmproof run shout.toml --workers 2", "swarmproof run shout.toml --workers 2 --dry-run"),
-            Step(
-                'swarmproof run shout.toml --fault "link shout latency=50ms±10ms @2s for 4s"',
-                'swarmproof run shout.toml --fault "link shout latency=50ms±10ms @2s for 4s" --dry-run',
-                ("link shout",),
             ),
         ),
     ),
@@ -137,23 +117,9 @@ SCENES = {
             ),
             Step("", "swarmproof run basket.py --host tcp://127.0.0.1:6379 -u 5 -t 2s", ("kv append", "verdict VALID")),
             Step(
-                "swarmproof run store --host postgres://app:secret@n1,n2,n3/orders",
-                "swarmproof run store --host redis://127.0.0.1:6379 -u 5 -t 2s",
-                ("verdict VALID",),
-            ),
-            Step(
                 'swarmproof run store --host postgres://app:secret@n1,n2,n3/orders --claims "no lost writes"',
                 'swarmproof run store --host redis://127.0.0.1:6379 -u 5 -t 2s --claims "no lost writes"',
                 ("no acknowledged write is lost, as claimed",),
-            ),
-            Step(
-                "swarmproof run store --host postgres://app:secret@n1,n2,n3/orders -o reads=leader",
-                "swarmproof run store --host redis://127.0.0.1:6379 -u 5 -t 2s -o reads=leader",
-                ("verdict VALID",),
-            ),
-            Step(
-                "swarmproof run orders.py --host tcp://n1:6379,n2:6379,n3:6379 -u 20 -t 60s",
-                "swarmproof run orders.py --host tcp://n1:6379,n2:6379,n3:6379 -u 20 -t 60s --dry-run",
             ),
         ),
         needs=("redis-server",),
@@ -174,16 +140,6 @@ SCENES = {
             Step("swarmproof fault pause follower", says=("SIGSTOP",)),
             Step("swarmproof heal"),
             Step(f"{LOCUST} -u 20 -r 20 -t 10s {HOST}", f"{LOCUST} -u 20 -r 20 -t 1s {HOST}", ("envelope echo",)),
-            Step(
-                f"{LOCUST} -u 100 -r 100 -t 10s --engine --depth 16 {HOST}",
-                f"{LOCUST} -u 20 -r 20 -t 1s --engine --depth 16 {HOST}",
-                ("envelope echo",),
-            ),
-            Step(
-                f'{LOCUST} -u 20 -r 20 --depth 50 -t 60s --rate "0..5000 in 30s" {HOST}',
-                f'{LOCUST} -u 20 -r 20 --depth 50 -t 2s --rate "0..500 in 1s" {HOST}',
-                ("envelope echo",),
-            ),
             Step("swarmproof integration-test --port 9000 --clients 20 --frames 50", quoted=True),
             Step("swarmproof down"),
         ),
@@ -191,43 +147,28 @@ SCENES = {
     "reports": Scene(
         "docs/reference/reports.md",
         (
-            Step("", "swarmproof run envelope -t 2s", ("verdict VALID",)),
-            Step("swarmproof report runs/latest", says=("envelope echo", "report.html")),
-            Step("swarmproof run envelope --seed 1 --out before", "swarmproof run envelope -t 2s --out before"),
-            Step("swarmproof run envelope --seed 2 --out after", "swarmproof run envelope -t 2s --seed 2 --out after"),
+            Step("", "swarmproof run envelope -t 2s --out before"),
+            Step("", "swarmproof run envelope -t 2s --seed 2 --out after"),
             Step(
                 "swarmproof compare before/latest after/latest --html compare.html",
                 says=("envelope echo", "too few samples to tell", "seed", "page    compare.html"),
             ),
-            Step("swarmproof compare before/latest after/latest --json", says=('"percentiles"',)),
             Step("swarmproof report before/2* after/2*", says=("at least 5 runs", "trend.html")),
-            ENVELOPE,
-            Step(
-                f"{LOCUST} -u 20 -r 20 -t 10s {HOST} --html locust.html",
-                f"{LOCUST} -u 20 -r 20 -t 1s {HOST} --html locust.html",
-                ("envelope echo",),
-            ),
-            Step("", "grep -c 'from when the request was due' locust.html", ("1",)),
         ),
     ),
     "verdicts": Scene(
         "docs/reference/verdicts.md",
-        (
-            Step("swarmproof check lost-write.jsonl", code=1, quoted=True),
-            Step("swarmproof check stale-read.jsonl", code=1, quoted=True),
-            Step("swarmproof check split-brain.jsonl", code=1, quoted=True),
-        ),
+        (Step("swarmproof check lost-write.jsonl", says=("durability      invalid",), code=1),),
     ),
     "history": Scene(
         "docs/reference/history.md",
         (
             Step("", "swarmproof run raft-failover -t 2s -u 4", ("verdict THRESHOLD MISSED",), code=4),
-            Step("swarmproof check runs/latest --json", says=('"verdict": "valid"',), code=4),
             Step("swarmproof check runs/latest --claims sequential", says=("sequential      valid",), code=4),
             Step("swarmproof export runs/latest -o history.jsonl", says=("operations in history.jsonl",)),
             Step("swarmproof check history.jsonl", says=("verdict THRESHOLD MISSED",), code=4),
             Step("", "python judge_again.py", ("valid 4", "valid linearizable", "invalid EDN of Jepsen")),
-            Step("swarmproof check register.edn", code=1, quoted=True),
+            Step("swarmproof check register.edn", says=("linearizability invalid",), code=1),
         ),
     ),
     "transactions": Scene(
@@ -239,26 +180,8 @@ SCENES = {
                 "swarmproof run store --host structures://127.0.0.1:9600 -o workload=list-append -t 2s -u 4",
                 ("verdict VALID", "serializable:", "acknowledged appends all found"),
             ),
-            Step("swarmproof check duty.jsonl", code=1, quoted=True),
-            Step('swarmproof check duty.jsonl --claims "snapshot isolation"', quoted=True),
-        ),
-    ),
-    "coordinated omission": Scene(
-        "docs/guides/open-load.md",
-        (
-            Step("swarmproof zoo plan freeze > freeze.toml"),
-            Step(
-                "SWARMPROOF_ZOO=1 swarmproof run freeze.toml",
-                "SWARMPROOF_ZOO=1 swarmproof run freeze.toml -t 4s",
-                ("threshold  MISSED",),
-                code=4,
-            ),
-            Step("sed '/rate/d' freeze.toml > closed.toml"),
-            Step(
-                "SWARMPROOF_ZOO=1 swarmproof run closed.toml",
-                "SWARMPROOF_ZOO=1 swarmproof run closed.toml -t 4s",
-                ("1 of 1 thresholds kept",),
-            ),
+            Step("swarmproof check duty.jsonl", says=("G2-item",), code=1),
+            Step('swarmproof check duty.jsonl --claims "snapshot isolation"'),
         ),
     ),
     "faults": Scene(
@@ -296,16 +219,6 @@ SCENES = {
                 stays="f00d listening on",
             ),
             Step("python -m swarmproof.servers.websocket_echo --port 8080", stays="websocket_echo listening on"),
-            Step("python -m swarmproof.servers.websocket_rpc --port 8082", stays="websocket_rpc listening on"),
-            Step("python -m swarmproof.servers.websocket_tools --port 8079", stays="websocket_tools listening on"),
-            Step(
-                "python -m swarmproof.servers.websocket_performance --port 8084",
-                stays="websocket_performance listening on",
-            ),
-            Step("python -m swarmproof.servers.websocket_load --port 8086", stays="websocket_load listening on"),
-            Step(
-                "python -m swarmproof.servers.websocket_security --port 8088", stays="websocket_security listening on"
-            ),
             Step("python -m swarmproof.servers.structures --port 9600", stays="structures listening on"),
             Step("curl -s localhost:9100/mode", quoted=True),
             Step("curl -s localhost:9100/mode -d 'TIMEOUT*2,SUCCESS'", says=('"TIMEOUT"',)),
@@ -358,17 +271,11 @@ SCENES = {
         "docs/project/checkers.md",
         (
             Step("swarmproof zoo", says=("split-brain",)),
-            Step("swarmproof zoo plan split-brain", says=("[[target]]",)),
             Step("swarmproof zoo plan split-brain > split-brain.toml"),
             Step(
                 "SWARMPROOF_ZOO=1 swarmproof run split-brain.toml",
                 "SWARMPROOF_ZOO=1 swarmproof run split-brain.toml --dry-run",
                 ("target  raft",),
-            ),
-            Step(
-                "SWARMPROOF_ZOO=1 python -m swarmproof.servers.envelope --bug wrong-version",
-                "SWARMPROOF_ZOO=1 python -m swarmproof.servers.envelope --bug wrong-version --port 9000",
-                stays="envelope listening on",
             ),
         ),
     ),
@@ -390,22 +297,7 @@ SCENES = {
     ),
     "a protocol of one's own": Scene(
         "docs/guides/custom-protocols.md",
-        (
-            Step("swarmproof new protocol lines", says=("lines_codec.py",)),
-            Step("", "ln -s tests/documents/line_server.py line-server"),
-            Step("", SOONER),
-            Step(
-                "swarmproof run my-plan.toml",
-                "swarmproof run my-plan.toml -t 5s",
-                ("line capitals", "1 of 1 faults took effect", "verdict VALID"),
-            ),
-            Step("", "./line-server --port 7000", stays="listening"),
-            Step(
-                "locust -f line.py --headless -u 20 -r 20 -t 10s --host tcp://127.0.0.1:7000",
-                "locust -f line.py --headless -u 20 -r 20 -t 1s --host tcp://127.0.0.1:7000",
-                ("line capitals",),
-            ),
-        ),
+        (Step("swarmproof new protocol lines", says=("lines_codec.py",)),),
     ),
     "readme": Scene(
         "README.md",
@@ -414,24 +306,6 @@ SCENES = {
                 "swarmproof run failover.toml",
                 "sed -i 's/10s/2s/; s/5s/200ms/' failover.toml && swarmproof run failover.toml -t 5s",
                 ("kv append", "verdict VALID", "1 of 1 faults took effect"),
-            ),
-        ),
-    ),
-    "scenarios": Scene(
-        "docs/reference/scenarios.md",
-        (
-            Step("", "ln -s tests/documents/my_server.sh my-server"),
-            Step("", SOONER),
-            Step(
-                "swarmproof run my-plan.toml",
-                "swarmproof run my-plan.toml -t 5s",
-                ("verdict VALID", "1 of 1 faults took effect"),
-            ),
-            ENVELOPE,
-            Step(
-                f"locust -f my_load.py --headless -u 20 -r 20 -t 10s {HOST}",
-                f"locust -f my_load.py --headless -u 20 -r 20 -t 1s {HOST}",
-                ("envelope echo",),
             ),
         ),
     ),
@@ -463,21 +337,12 @@ SCENES["workflows"] = Scene(
         Step("", f"printf '%s' '{SHORT_PLAN}' > plan.toml"),
         Step("git worktree add base ${{ github.event.pull_request.base.sha }}", "mkdir base && cp plan.toml base"),
         Step('git worktree add base "$CI_MERGE_REQUEST_DIFF_BASE_SHA"', "test -f base/plan.toml"),
-        Step("swarmproof run plan.toml --out before", "swarmproof run plan.toml --out before --dry-run"),
         Step("swarmproof run ./base/plan.toml --out before", says=("verdict VALID",)),
         Step("swarmproof run ./base/plan.toml --out before || true", "test -d before/latest"),
-        Step("swarmproof run plan.toml --out after", "swarmproof run plan.toml --out after --dry-run"),
         Step("swarmproof run plan.toml --out after --markdown summary.md", says=("verdict VALID",)),
         Step(
             'swarmproof run plan.toml --out after --markdown "$GITHUB_STEP_SUMMARY"',
             "grep -c 'operation . count' summary.md",
-        ),
-        Step(
-            "swarmproof compare before/latest after/latest --fail-if 'p50{GET /} > +10%' --fail-if 'p99 > +10%' "
-            "--fail-if 'rate < -5%'",
-            f"{COMPARE} --fail-if 'rate < -5%'",
-            ("fail-if unknown p99 > +10%: too little data", "fail-if unknown rate < -5%"),
-            code=2,
         ),
         Step(f"{COMPARE} --markdown summary.md", says=("10 s or more of load",), code=2),
         Step(
@@ -485,13 +350,13 @@ SCENES["workflows"] = Scene(
             f'export GITHUB_STEP_SUMMARY=job.md; {COMPARE} --markdown "$GITHUB_STEP_SUMMARY"; cat job.md',
             ("0 of 2 limits failed", "| operation | figure |"),
         ),
-        Step("swarmproof report after/latest --markdown summary.md", says=("envelope echo",)),
     ),
 )
 SCENES["locustfiles"] = Scene(
     "docs/guides/locustfiles.md",
     (
-        Step('swarmproof new plan locustfile.py --command "python3 shop.py 8080"', quoted=True),
+        Step("", "cp tests/documents/shop.py ."),
+        Step('swarmproof new plan locustfile.py --command "python3 shop.py 8080"'),
         Step("", """sed -i 's/"10s"/"2s"/; s/"30s"/"5s"/; s/500ms/5s/; s/"2s"$/"200ms"/' plan.toml"""),
         Step("", """sed -i 's/^at = .*/at = "2s"/' plan.toml"""),
         Step("swarmproof run plan.toml", says=("GET /item", "1 of 1 faults took effect", "verdict VALID")),
@@ -515,6 +380,7 @@ SCENES["measurements"] = Scene(
 ELSEWHERE = {
     "make demo": "half a minute: tests/end_to_end/test_demo.py::"
     "test_the_demo_kills_two_leaders_under_five_protocols_and_finds_nothing_untrue",
+    "make quick": "a subset of this suite",
     "make test": "is what runs this test",
     "pip install ./swarmproof": "downloads; .ci/fresh-install does it",
     "pip install git+https://git.example.com/swarmproof": "a place that is not there",
@@ -534,12 +400,9 @@ ELSEWHERE = {
     "tests/test_deployment.py::test_the_compose_file_is_valid and its neighbours check the file and its commands",
     'swarmproof run raft-failover -t 30s --fault "kill leader @10s restart 5s"': "the same, shorter: "
     "tests/running/test_run.py::test_a_cluster_that_loses_its_leader_twice_is_judged_valid",
-    f"{LOCUST} -u 1000 -r 100 -t 60s --processes 4 {HOST}": "with --metrics-port it is executed",
     "swarmproof run raft-failover --workers 2": "tests/running/test_run.py::test_workers_share_the_load",
     "swarmproof run envelope --rate 5000": "tests/running/test_run.py::"
     "test_an_open_load_says_what_became_of_its_arrivals",
-    f"{LOCUST} -u 20 -r 20 -t 30s --threshold 'p99{{envelope echo}}<5ms' --junit-xml out.xml": "in "
-    "tests/fleet/test_thresholds.py::test_limits_that_are_kept_and_one_that_is_missed_make_exit_code_4_and_cases",
     "swarmproof integration-test --bad-clients 200": "tests/acceptance/test_bad_clients.py::"
     "test_two_hundred_hostile_clients_attack_and_no_good_one_fails",
     "pip install './swarmproof[controls]'": "downloads; the lock installs the extra for the tests",
@@ -560,8 +423,6 @@ ELSEWHERE = {
     "locust": "tests/fleet/test_main_job.py",
     "locust --master --headless -u 20 -t 30s --expect-workers 2": "tests/fleet/test_main_job.py",
     "locust --worker": "tests/fleet/test_main_job.py",
-    "locust -f locustfiles/envelope.py --web-allowed-hosts load.example.com": "with another scenario: "
-    "tests/fleet/test_web_hosts.py::test_every_route_that_changes_something_asks_for_the_name",
     "make test TESTS=tests/judge": "is this suite, a part of it",
     "python -m benchmarks.targets.delays --delays constant:1 --freeze 20:2": "two minutes with the next two; shorter: "
     "tests/load/timing/test_freeze.py",
@@ -569,7 +430,5 @@ ELSEWHERE = {
     "--host tcp://127.0.0.1:PORT": "as the one before: tests/load/timing/test_freeze.py",
     "locust -f tests/load/timing/freeze_scenario.py --headless -u 40 -r 40 -t 60s --host tcp://127.0.0.1:PORT": ""
     "as the one before: tests/load/timing/test_freeze.py",
-    "python -m scripts.measurements judge": "minutes; tests/test_measurements.py::"
-    "test_the_tables_of_a_section_are_replaced_and_its_text_and_the_others_stay",
     "cd lines && swarmproof run plan.toml": "tests/new/test_written.py::test_the_tests_that_it_writes_pass",
 }

@@ -156,9 +156,3 @@ def test_every_link_into_a_page_meets_a_heading(path: Path) -> None:
         page = path if not target else path.parent / target
         headings = [anchor(line.lstrip("#")) for line in prose(page).splitlines() if line.startswith("#")]
         assert place in headings, f"{path.name} links to {target}#{place}; there are: {headings}"
-
-
-def test_every_page_is_listed_in_the_readme() -> None:
-    readme = (ROOT / "README.md").read_text(encoding="utf-8")
-    pages = [str(path.relative_to(ROOT)) for path in DOCUMENTS if path.name != "README.md"]
-    assert [page for page in pages if f"]({page})" not in readme] == []

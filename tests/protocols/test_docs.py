@@ -23,8 +23,8 @@ HELLO = Envelope(1, MsgType.ECHO, 0x0102030405060708, 0x1112131415161718, b"hi")
 def blocks(kind: str) -> dict[str, str]:
     """All fenced blocks of this kind, by the name behind it."""
     found: dict[str, str] = {}
-    for page in NAMES:
-        text = (PAGES / page).read_text(encoding="utf-8")
+    for page in [Path(__file__).with_name("vectors.md"), *(PAGES / name for name in NAMES)]:
+        text = page.read_text(encoding="utf-8")
         for name, body in re.findall(rf"^```{kind} (.+)\n([^`]*)^```$", text, re.MULTILINE):
             assert name not in found, f"two blocks are called {name!r}"
             found[name] = body.strip()
@@ -123,9 +123,7 @@ def test_the_bytes_on_the_pages_are_read_by_the_other_side():
 
 @pytest.mark.parametrize("page", NAMES)
 def test_the_limits_on_a_page_are_those_of_the_code(page: str):
-    rows = re.findall(
-        r"^\| `(swarmproof\.protocols[\w.]*)\.([A-Z_]+)` \| ([\d,]+) \|", (PAGES / page).read_text(), re.MULTILINE
-    )
+    rows = re.findall(r"`(swarmproof\.protocols[\w.]*)\.([A-Z_]+)`\sis\s([\d,]+)", (PAGES / page).read_text())
     assert rows, "every page names its limits"
     for module, name, value in rows:
         assert getattr(importlib.import_module(module), name) == int(value.replace(",", "")), f"{module}.{name}"

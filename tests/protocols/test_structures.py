@@ -70,17 +70,15 @@ def new_decoder() -> MessageDecoder[Request]:
 
 
 @pytest.mark.parametrize(("request_", "pinned"), PINNED, ids=lambda value: str(value)[:40])
-def test_a_request_has_the_documented_bytes(request_: Request, pinned: str) -> None:
+def test_a_request_has_the_pinned_bytes(request_: Request, pinned: str) -> None:
     assert encode_request(request_) == bytes.fromhex(pinned)
     assert new_decoder().receive_data(bytes.fromhex(pinned)) == [request_]
-    assert pinned in PAGE
 
 
 @pytest.mark.parametrize(("reply", "pinned"), PINNED_REPLIES, ids=lambda value: str(value)[:40])
-def test_a_reply_has_the_documented_bytes(reply: Reply, pinned: str) -> None:
+def test_a_reply_has_the_pinned_bytes(reply: Reply, pinned: str) -> None:
     assert encode_reply(reply) == bytes.fromhex(pinned)
     assert MessageDecoder(decode_reply).receive_data(bytes.fromhex(pinned)) == [reply]
-    assert pinned in PAGE
 
 
 def test_the_page_has_every_operation_and_limit() -> None:

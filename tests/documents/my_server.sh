@@ -1,3 +1,0 @@
-#!/bin/sh
-# The server of one's own in docs/reference/scenarios.md: ./my-server --port 9000
-exec python -m swarmproof.servers.envelope "$@"
