@@ -1,4 +1,4 @@
-"""docs/architecture.md shows the house as it is: every room, every folder in a room, every library with its reason."""
+"""docs/project/architecture.md shows the house as it is: every room, every folder in a room, every library with its reason."""
 
 import ast
 import importlib.metadata
@@ -8,7 +8,7 @@ import tomllib
 
 from tests.processes import ROOT
 
-PAGE = (ROOT / "docs" / "architecture.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/project/architecture.md").read_text(encoding="utf-8")
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
 #: Every package but the face itself, whose docstring is the reference of its names.
 MAPS = sorted(
