@@ -60,14 +60,14 @@ class TargetTableBase(BaseModel):
 
     kind: str
     name: str | None = Field(None, pattern=r"^[A-Za-z0-9][A-Za-z0-9_.-]{0,62}$")
-    """What faults and logs call it; `kind` by default. Needed when two targets have one kind."""
+    """Its name in faults, references and logs; `kind` by default. Needed when two targets have one kind."""
     depends_on: list[str] | None = None
     """Targets that must be ready before it starts."""
     links: bool | Literal["peers", "clients"] = False
-    """Put a link proxy before the clients, between the nodes, or both (`true`); faults that need one bring it."""
+    """Proxy client traffic, peer traffic, or both (`true`). Automatic if a planned fault needs it."""
 
     clock: bool = False
-    """Give each of its processes a wall clock that faults can set, also live ones; faults of a plan bring it."""
+    """Allow clock skew faults. Automatic if a planned fault needs it."""
 
     def build(self, context: Context) -> Target:
         """The target, not started yet. Errors: TargetError."""
@@ -117,7 +117,7 @@ class DataTable(TargetTableBase):
     """What all targets have that keep data."""
 
     disk: bool | Literal["strict"] = False
-    """Put its data on disks that faults can reach, also live ones; faults of a plan that need one bring it."""
+    """Keep its data on a simulated disk. Automatic if a planned fault needs it."""
 
     @property
     def disk_names(self) -> Names | None:

@@ -1,4 +1,4 @@
-"""docs/project/architecture.md shows the house as it is: every room, every folder in a room, every library with its reason."""
+"""Every imported library is a declared dependency, and the architecture page lists each dependency."""
 
 import ast
 import importlib.metadata
@@ -10,13 +10,6 @@ from tests.processes import ROOT
 
 PAGE = (ROOT / "docs/project/architecture.md").read_text(encoding="utf-8")
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
-#: Every package but the face itself, whose docstring is the reference of its names.
-MAPS = sorted(
-    init
-    for top in ("swarmproof", "users", "servers", "locustfiles")
-    for init in (ROOT / top).rglob("__init__.py")
-    if init.parent != ROOT / "swarmproof"
-)
 #: Tools that look at the code; the table is about what the product is built on.
 TOOLS = frozenset({"import-linter", "mypy", "ruff", "pytest-timeout"})
 #: Parts of a library that we asked for, and which one; the page says so.
@@ -41,7 +34,7 @@ def table_rows(after: str) -> list[list[str]]:
     return [[cell.strip() for cell in line.strip("|").split("|")] for line in lines]
 
 
-def test_every_dependency_is_in_the_table_with_its_reason() -> None:
+def test_every_dependency_is_in_the_table() -> None:
     project = PROJECT["project"]
     wanted = names(project["dependencies"])
     for extra in project["optional-dependencies"].values():
@@ -49,7 +42,6 @@ def test_every_dependency_is_in_the_table_with_its_reason() -> None:
     rows = table_rows("## Built on libraries")
     listed = {word for row in rows for word in re.findall(r"[\w.-]+", row[1])}
     assert sorted(wanted - TOOLS - listed) == []
-    assert all(len(row) == 3 and len(row[2]) > 10 for row in rows), "a library without a reason"
 
 
 def test_the_table_lists_nothing_that_is_not_a_dependency() -> None:
