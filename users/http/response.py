@@ -3,6 +3,7 @@
 import codecs
 import json as jsonlib
 from collections.abc import Iterator
+from contextlib import suppress
 from datetime import timedelta
 from email.message import Message
 from functools import cached_property, lru_cache
@@ -30,6 +31,7 @@ _WITHOUT_CATCH = (
 
 _UTF_8 = frozenset({"utf-8", "UTF-8", "utf8", "UTF8"})
 _ASCII_SUPERSETS = frozenset({"ISO-8859-1", "iso-8859-1", "ascii", "us-ascii"})
+_NOT_ASCII = bytes(range(128, 256))
 _PRINTABLE = bytes(range(32, 127)) + b"\t\r\n"
 
 
@@ -41,8 +43,14 @@ def _charset(content_type: bytes) -> str | None:
 
 
 def _guess_charset(content: bytes) -> str | None:
-    if content and not content.translate(None, _PRINTABLE):
-        return "ascii"  # detection costs more than a whole request
+    """Detection costs more than a whole request, so ASCII and UTF-8 without control characters skip it."""
+    others = content.translate(None, _PRINTABLE)
+    if content and not others:
+        return "ascii"
+    if content and not others.translate(None, _NOT_ASCII) and not content.startswith(codecs.BOM_UTF8):
+        with suppress(UnicodeDecodeError):
+            content.decode()
+            return "utf-8"
     found: str | None = detect(content)["encoding"]
     return found
 

@@ -86,7 +86,8 @@ def test_json_honours_options_and_an_assigned_encoding() -> None:
 
 
 @pytest.mark.parametrize("charset", ["utf-8", "utf-8-sig", "utf-16"])
-def test_json_needs_no_declared_charset(charset: str) -> None:
+def test_json_and_text_need_no_declared_charset(charset: str) -> None:
+    assert response("var name = 'Zoë 東京';\n".encode(charset), "").text == "var name = 'Zoë 東京';\n"
     assert response('{"name": "José"}'.encode(charset), "").json() == {"name": "José"}
 
 
