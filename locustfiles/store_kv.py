@@ -1,4 +1,4 @@
-"""A store that people run, under the mix that finds bugs; the scheme of the host says which one.
+"""A key-value workload on a database; the URL scheme of the host selects the client.
 
 locust -f locustfiles/store_kv.py --headless -u 20 -r 20 -t 10s --host redis://127.0.0.1:6379,127.0.0.1:6380
 

@@ -91,7 +91,7 @@ def refuse_without_clocks(name: str, kind: str, program: str = "") -> None:
         except TargetError as error:
             why = str(error)
     if why:
-        raise TargetNotStarted(f"cannot start {name} with a clock that faults can set: {why}")
+        raise TargetNotStarted(f"cannot start {name} with clock skew: {why}")
 
 
 def why_out_of_reach(kind: str, program: str = "") -> str:
@@ -107,7 +107,7 @@ def why_out_of_reach(kind: str, program: str = "") -> str:
         if content.find(GO_MARK) >= 0:
             return WHY_NOT_GO.format(program)
         if content.find(LOADER_MARK, 0, LOADER_WITHIN_BYTES) < 0:
-            return f"{program} is linked statically, and loads no library that could tell it another time"
+            return f"{program} is linked statically, and loads no library, so its clock cannot be skewed"
     return ""
 
 

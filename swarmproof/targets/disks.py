@@ -41,7 +41,7 @@ def refuse_without_disks(name: str) -> None:
     """Errors: TargetNotStarted, with what has to be installed or allowed."""
     why = why_unavailable()
     if why:
-        raise TargetNotStarted(f"cannot start {name} on a disk that faults can reach: {why}")
+        raise TargetNotStarted(f"cannot start {name} with disk fault injection: {why}")
 
 
 def put_on_disks(members: "Sequence[Member]", names: Names | None, guard: Guard) -> None:
@@ -53,11 +53,11 @@ def put_on_disks(members: "Sequence[Member]", names: Names | None, guard: Guard)
         if names is None:
             continue
         if folder is None:
-            raise TargetNotStarted(f"cannot start {member.name}: nobody knows where its data is")
+            raise TargetNotStarted(f"cannot start {member.name}: its data folder is unknown")
         folder.mkdir(parents=True, exist_ok=True)
         why = _why_unfit(folder, member.process.directory)
         if why:
-            raise TargetNotStarted(f"cannot start {member.name} on a disk that faults can reach: {why}")
+            raise TargetNotStarted(f"cannot start {member.name} with disk fault injection: {why}")
         member.disk, member.disk_names = _mounted(member, Disk(folder, guard=guard, names=names)), names
         _watch(member, member.disk)
 

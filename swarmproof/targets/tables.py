@@ -134,7 +134,7 @@ class ClusterTable(DataTable):
     ports: list[Port] | None = None
     """The nodes' client ports, one for each; free ports by default."""
     arguments: list[PathText] = []
-    """More options for each node's command line."""
+    """Extra arguments for each node's command line."""
 
     @model_validator(mode="after")
     def _one_port_per_node(self) -> "ClusterTable":
@@ -160,10 +160,10 @@ class ClusterTable(DataTable):
 
 
 class StoreTable(ClusterTable):
-    """A store that people run, from the distribution's packages."""
+    """A cluster with a configuration of its own."""
 
     settings: dict[str, str | int | float | bool] = {}
-    """Settings of the store itself, as its own configuration names them."""
+    """Configuration parameters for each node, under the store's own names."""
 
     def build(self, context: Context, **options: Any) -> Target:
         return super().build(context, settings=self.settings, **options)

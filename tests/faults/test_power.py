@@ -212,7 +212,7 @@ def test_without_a_compiler_nothing_starts_and_the_package_is_named(tmp_path: Pa
     command = [sys.executable, "-m", "swarmproof", "run", "plan.toml", "--out", "runs"]
     done = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)
     assert done.returncode == EXIT_HARNESS
-    assert "error: cannot start raft on a disk that faults can reach" in done.stderr
+    assert "error: cannot start raft with disk" in done.stderr
     assert "install gcc" in done.stderr
     assert not list((tmp_path / "runs").glob("*/nodes/*"))
 

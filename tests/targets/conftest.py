@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof.runtime.guard import Guard
-from swarmproof.targets.base import Surroundings
+from swarmproof.targets.base import Context
 
 
 @pytest.fixture
@@ -16,5 +16,5 @@ def guard() -> Iterator[Guard]:
 
 
 @pytest.fixture
-def around(guard: Guard, tmp_path: Path) -> Surroundings:
-    return Surroundings(guard, tmp_path / "nodes")
+def around(guard: Guard, tmp_path: Path) -> Context:
+    return Context(guard, tmp_path / "nodes")

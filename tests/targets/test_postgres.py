@@ -121,7 +121,7 @@ def test_with_synchronous_replicas_nobody_is_promoted_who_may_lack_a_write(make:
     first.process.kill()
     wait_until(lambda: said, "a word about it")
     assert said == [
-        "n1 does not answer, and nobody is promoted: n3 may have acknowledged writes that n2 never got",
+        "n1 does not answer, and no replica is promoted: n3 may have acknowledged writes that n2 never got",
     ]
     assert second.ask("select pg_is_in_recovery()") is True
     third.start()
@@ -245,7 +245,7 @@ def test_a_node_that_is_rewound_when_all_are_stopped_is_not_started_again(
     ("settings", "sentence"),
     [
         ({"synchronous_comit": "on"}, 'unrecognized configuration parameter "synchronous_comit"'),
-        ({"port": 5432}, "its setting 'port' is managed"),
+        ({"port": 5432}, "its setting 'port' is managed by swarmproof; remove it"),
     ],
 )
 def test_a_setting_that_cannot_be_is_one_sentence(make: Make, settings: dict[str, str], sentence: str) -> None:
@@ -260,7 +260,7 @@ def test_a_replica_that_is_waited_for_and_does_not_exist_is_told(make: Make, mon
     with pytest.raises(TargetError) as refusal:
         make(1, synchronous_standby_names="ANY 1 (n2)").start()
     assert str(refusal.value) == (
-        "n1 does not make the table of the load: n1 does not answer `create role swarmproof login in role pg_monitor`: "
+        "n1 cannot create the workload's table: n1 does not answer `create role swarmproof login in role pg_monitor`: "
         "no answer within 1 s; synchronous_standby_names is 'ANY 1 (n2)', and the nodes are n1"
     )
 

@@ -99,8 +99,8 @@ def _ask(port: int, sentinels: str = "") -> RedisStore:
 @pytest.mark.parametrize(
     ("settings", "words"),
     [
-        ({"appendonyl": "yes"}, r"^cannot start redis: it does not take 'appendonyl yes': (Bad directive|Module Conf)"),
-        ({"maxmemory-policy": "all"}, r"^cannot start redis: it does not take 'maxmemory-policy all': argument"),
+        ({"appendonyl": "yes"}, r"^cannot start redis: invalid setting 'appendonyl yes': (Bad directive|Module Conf)"),
+        ({"maxmemory-policy": "all"}, r"^cannot start redis: invalid setting 'maxmemory-policy all': argument"),
     ],
 )
 def test_a_setting_that_redis_does_not_take_is_told_in_its_words(

@@ -117,7 +117,7 @@ class GaleraTarget(StoreTarget):
         try:
             prepare_store(store, Node(1, LOOPBACK, first.port, FIRST_WRITE_WITHIN_S, ROLE))
         except Exception as error:
-            raise TargetNotReady(f"{first.name} does not make the table of the load: {error}") from error
+            raise TargetNotReady(f"{first.name} cannot create the workload's table: {error}") from error
 
     def _introduce_in_files(self) -> None:
         """Each node finds the view that it shall come back to (Galera: "saved primary component state")."""

@@ -140,7 +140,7 @@ class NatsMember(ClusterMember):
 
     def _configuration_error(self) -> str:
         found = BAD_SETTING.search("\n".join(self.process.last_lines()))
-        return f"cannot start nats: it does not take its settings: {found[1]}" if found else ""
+        return f"cannot start nats: invalid settings: {found[1]}" if found else ""
 
 
 class NatsTarget(StoreTarget):

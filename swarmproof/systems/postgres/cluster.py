@@ -149,5 +149,5 @@ class PostgresCluster(StoreTarget):
             names = ", ".join(member.name for member in self.members)
             hint = f"; synchronous_standby_names is {waited_for!r}, and the nodes are {names}" if waited_for else ""
             raise TargetNotReady(
-                f"{leader.name} does not make the table of the load: {words_of(error)}{hint}"
+                f"{leader.name} cannot create the workload's table: {words_of(error)}{hint}"
             ) from error

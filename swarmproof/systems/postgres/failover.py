@@ -187,7 +187,7 @@ class Failover:
         if silent and replicas[0].ask("show synchronous_standby_names"):
             names = " and ".join(member.name for member in silent)
             raise TargetError(
-                f"{old.name} does not answer, and nobody is promoted: {names} may have acknowledged writes that "
+                f"{old.name} does not answer, and no replica is promoted: {names} may have acknowledged writes that "
                 f"{replicas[0].name} never got"
             )
         best = self._chosen(replicas)

@@ -6,7 +6,7 @@ from swarmproof.targets.tables import ClusterTable, OneThreeOrFive
 
 
 class PySyncObjTable(ClusterTable):
-    """A store on PySyncObj, which is known to lose writes: the judge must convict it."""
+    """A store on PySyncObj, which is known to lose writes: a positive control for the checker."""
 
     kind: Literal["pysyncobj"]
     nodes: OneThreeOrFive = 3

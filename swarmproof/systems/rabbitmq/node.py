@@ -155,4 +155,4 @@ class RabbitMqMember(ClusterMember):
 
     def _configuration_error(self) -> str:
         said = BAD_SETTING.findall("\n".join(self.process.last_lines(LINES_OF_A_CRASH)))
-        return f"cannot start rabbitmq: it does not take its settings: {said[-1]}" if said else ""
+        return f"cannot start rabbitmq: invalid settings: {said[-1]}" if said else ""

@@ -104,7 +104,7 @@ class RedisMember(ClusterMember):
 
     def _configuration_error(self) -> str:
         found = BAD_SETTING.search("\n".join(self.process.last_lines()))
-        return f"cannot start redis: it does not take {found[1]!r}: {found[2]}" if found else ""
+        return f"cannot start redis: invalid setting {found[1]!r}: {found[2]}" if found else ""
 
 
 # Also against kills: with `everysec` Redis postpones writing its log while a slow sync is in progress.

@@ -26,7 +26,7 @@ class ServerTable(TargetTableBase):
     port: Port | None = None
     """Where it listens; a free port by default."""
     arguments: list[PathText] = Field([])
-    """More options for the server's command line."""
+    """Extra arguments for the server's command line."""
 
     def build(self, context: Context) -> Target:
         return ServerTarget(
