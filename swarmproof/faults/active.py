@@ -20,7 +20,7 @@ from swarmproof.runtime.errors import TargetError
 from swarmproof.runtime.memory import OUT_OF_MEMORY, join, start_or_run
 from swarmproof.targets.base import Member
 from swarmproof.targets.cluster import ClusterMember, ClusterTarget
-from swarmproof.targets.leader_watch import RaftWatch
+from swarmproof.targets.leader_watch import ClusterWatch
 
 LOOK_AGAIN_S = 0.005
 # A healed cluster whose old leader still leads after this much has not elected another one, and will not.
@@ -207,7 +207,7 @@ class ActiveFault:
         if said or acknowledged:
             self._say("; ".join([*said, *acknowledged]))
 
-    def _observe_leader(self, cluster: ClusterTarget, watch: RaftWatch) -> list[str]:
+    def _observe_leader(self, cluster: ClusterTarget, watch: ClusterWatch) -> list[str]:
         record, found = self.record, None
         while found is None and not self._outage_is_over() and not self._settled(cluster):
             found = watch.wait_for_leader(0.1, after_ns=record.requested_ns, min_term=record.before["term"] + 1)
@@ -337,7 +337,7 @@ class ActiveFault:
             time.monotonic() < deadline and not self._abandoned
         ):  # it is back when it follows (or leads) again, not when its process runs
             status = cluster.watch.status(member.node_id, began_ns)
-            if status is not None and status.leader is not None:
+            if status is not None and status.leader_known:
                 return
             time.sleep(LOOK_AGAIN_S)
         problems.append(f"{member.name} runs, but knows no leader within {BACK_WITHIN_S:g} s")

@@ -127,7 +127,7 @@ def wait_until_back(cluster: ClusterTarget | None, member: Member, injection: In
     deadline = time.monotonic() + BACK_WITHIN_S
     while time.monotonic() < deadline and not injection.is_abandoned():
         status = cluster.watch.status(member.node_id, began_ns)
-        if status is not None and status.leader is not None:
+        if status is not None and status.leader_known:
             return
         time.sleep(LOOK_AGAIN_S)
 

@@ -7,10 +7,10 @@ from collections.abc import Callable, Sequence
 
 from swarmproof.faults.schedule import FaultSpec
 from swarmproof.faults.selection import cluster_for
-from swarmproof.protocols.kv import KvStatus
 from swarmproof.records.periods import show_s
 from swarmproof.targets.base import Target
 from swarmproof.targets.cluster import ClusterTarget
+from swarmproof.targets.kv_client import NodeStatus
 
 # The load reports what it has done once a second; requests in flight come and go between two looks.
 LOOK_AGAIN_S = 0.01
@@ -63,7 +63,7 @@ def in_flight(cluster: ClusterTarget) -> int:
     """Writes in the leader's log that are not committed yet: what its clients wait for."""
     leader = cluster.leader()
     status = cluster.watch.status(leader.node) if leader is not None and cluster.watch is not None else None
-    return max(status.last_log_index - status.commit_index, 0) if status is not None else 0
+    return status.in_flight if status is not None else 0
 
 
 def await_commits(cluster: ClusterTarget, give_up: Callable[[], bool], within_s: float = LOAD_WITHIN_S) -> str:
@@ -75,16 +75,16 @@ def await_commits(cluster: ClusterTarget, give_up: Callable[[], bool], within_s:
     if watch is None or not cluster.has_leader:
         return ""
     began = time.monotonic()
-    first: KvStatus | None = None
+    first: NodeStatus | None = None
     with watch.urgently():
         began_ns = time.monotonic_ns()
         while time.monotonic() - began < within_s and not give_up():
             leader = cluster.leader()
             status = watch.status(leader.node, began_ns) if leader is not None else None
-            if status is not None and not status.commit_index:  # this system does not report it
+            if status is not None and not status.position:  # this system does not report it
                 return ""
-            if status is not None and first is not None and status.id == first.id:
-                if status.commit_index > first.commit_index:
+            if status is not None and first is not None and status.term == first.term:
+                if status.position > first.position:
                     waited_s = time.monotonic() - began
                     return f"waited {show_s(waited_s)} for writes to be committed" if waited_s > AT_ONCE_S else ""
             elif status is not None:
