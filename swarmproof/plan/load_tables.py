@@ -60,7 +60,7 @@ class LoadTable(BaseModel):
         if self.stage and self.rate is not None:
             raise ValueError("give rate or [[load.stage]], not both")
         if self.schedule() is None and (self.arrivals != "constant" or self.max_lateness is not None):
-            raise ValueError("arrivals and max_lateness are of an open load; give it a rate")
+            raise ValueError("arrivals and max_lateness apply to open-loop load; give it a rate")
         return self
 
     def schedule(self) -> str | None:

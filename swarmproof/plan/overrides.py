@@ -62,7 +62,7 @@ def override(plan: Plan, given: Overrides) -> Plan:
     if given.faults:
         changes["fault"] = [*plan.fault, *(_fault(text) for text in given.faults)]
     if changes["load"].arrivals != "constant" and changes["load"].schedule() is None:
-        raise PlanError("arrivals are of an open load; give it a rate with --rate")
+        raise PlanError("arrivals apply to open-loop load; give it a rate with --rate")
     changed = plan.model_copy(update=changes)
     try:
         changed.check_references()

@@ -50,16 +50,16 @@ def _never_reached(plan: Plan, schedule: Sequence[ScheduledFault]) -> list[str]:
         if dues and not late:
             continue
         first_s = min(late) if late else _first_s(spec)
-        some = f"{len(late)} of its {len(dues)} strikes are" if len(late) < len(dues) else "it is first"
+        some = f"{len(late)} of its {len(dues)} injections are" if len(late) < len(dues) else "it is first"
         # What was planned and not done leaves a verdict open; what is only repeated until the end was never promised.
-        so = "the verdict will be unknown" if late else "it does not strike"
+        so = "the verdict will be unknown" if late else "it is never injected"
         found.append(
             f"{spec.describe()}: {some} due at {show_s(first_s)}, and the run ends at {show_s(run_time_s)}: {so}"
         )
     if not any(fault.due_s < run_time_s for fault in schedule):
         limits = [read_limit(left, right) for left, right in plan.thresholds.items()]
         found += [
-            f"the threshold {limit.left} cannot be measured, and will count as missed: no fault strikes in this run"
+            f"the threshold {limit.left} cannot be measured, and will count as missed: no fault is injected in this run"
             for limit in limits
             if limit.metric == RECOVERY or limit.phase
         ]

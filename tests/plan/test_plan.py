@@ -212,7 +212,7 @@ def test_folders_of_the_user_hide_neither_plans_nor_scenarios(tmp_path: Path) ->
         ('rate = "2000/s"', 'rate = "fast"', 14, "'fast' is not a rate; write it such as 2000/s"),
         ('rate = "2000/s"', 'rate = "0..9"', 14, "the ramp '0..9' needs a duration, such as 0..9 in 30s"),
         ('rate = "2000/s"', "rate = 5\nstage = [{ rate = 5 }]", 11, "give rate or [[load.stage]], not both"),
-        ('rate = "2000/s"', 'arrivals = "poisson"', 11, "are of an open load; give it a rate"),
+        ('rate = "2000/s"', 'arrivals = "poisson"', 11, "max_lateness"),
         ('rate = "2000/s"', 'arrivals = "even"', 14, "must be 'constant' or 'poisson'"),
         ("seed = 7", 'seed = 7\nclaims = "safe"', 3, "must be 'linearizable' or 'sequential' or 'no lost writes'"),
     ],

@@ -134,7 +134,7 @@ function ribbon(parts, f, top) {
       if (end - begin < 0.5) return;
       const kind = change.name === null ? "nobody" : `term${names.indexOf(change.name) % 5}`;
       const rect = shape("rect", { class: `term ${kind}`, x: begin, y, width: end - begin, height: 21 });
-      rect.append(shape("title", {}, change.name === null ? "nobody leads" : `${change.name} leads term ${change.term}`));
+      rect.append(shape("title", {}, change.name === null ? "no leader" : `${change.name} leads term ${change.term}`));
       parts.push(rect);
       const label = change.name === null ? "" : end - begin > 84 ? `${change.name}, term ${change.term}` : end - begin > 26 ? change.name : "";
       if (label) parts.push(shape("text", { class: "led", x: (begin + end) / 2, y: y + 15, "text-anchor": "middle" }, label));
@@ -314,7 +314,7 @@ function tables() {
     [...data.faults].reverse().map((fault) => [`${fault.at.toFixed(1)}\u00a0s`, fault.kind, fault.target,
       fault.pending ? "under way" : fault.took_effect ? fault.seen : `did not take effect: ${fault.error || fault.seen}`,
       seconds(fault.figures.detection_s, fault.bounds.detection_s), seconds(fault.figures.new_leader_s), seconds(fault.figures.first_ack_s),
-      seconds(fault.figures.back_to_baseline_s, fault.bounds.back_to_baseline_s), seconds(fault.figures.healed_s) || (fault.took_effect ? "not yet" : "")]), "no fault has struck yet");
+      seconds(fault.figures.back_to_baseline_s, fault.bounds.back_to_baseline_s), seconds(fault.figures.healed_s) || (fault.took_effect ? "not yet" : "")]), "no fault injected yet");
   table("failures", ["Count", "Where", "Reason"], data.failures.map(([number, operation, text]) => [grouped(number), operation, text]),
     "nothing has failed");
   const apart = data.standing.checks.filter(([, says]) => says === "not applicable").map(([name]) => name);
@@ -368,7 +368,7 @@ function buttons() {
 
 const MEANS = {
   kill: "SIGKILL: the process is gone at once; it is started again when healed.",
-  pause: "SIGSTOP: the process stands still with its connections open, and goes on when healed.",
+  pause: "SIGSTOP: the process is paused with its connections open, and resumes when healed.",
   partition: "It is cut off from the other nodes, in both directions, until healed.",
   heal: "Everything that is broken is put right: started again, continued, connected.",
 };
@@ -415,7 +415,7 @@ async function act(action, label) {
     const said = await answer.json();
     setText($("said"), said.said || said.error || "no answer");
   } catch {
-    setText($("said"), "The answer was lost: whether it was done stands in the table of faults.");
+    setText($("said"), "The answer was lost: the faults table shows whether the fault was injected.");
   }
 }
 

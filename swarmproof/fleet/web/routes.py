@@ -213,8 +213,8 @@ def _answering(view: Callable[..., Response]) -> Callable[..., Response]:
         except ControlError as error:
             return _sentence(str(error), 409)
         except Exception as error:
-            logger.exception("the page /swarmproof met a mistake of its own")
-            return _sentence(f"this page met a mistake of its own ({type(error).__name__}); the log has it", 500)
+            logger.exception("internal error in the page /swarmproof")
+            return _sentence(f"internal error ({type(error).__name__}); see the log", 500)
 
     return answer
 

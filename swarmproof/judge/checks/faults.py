@@ -67,7 +67,7 @@ def check(case: Case) -> Check:
         "faults": details,
     }
     unseen = sum(fault.took_effect and not fault.was_checked for fault in faults)
-    words = f"; nobody looked at the effect of {unseen} of them, a command without a check" if unseen else ""
+    words = f"; {unseen} not verified (a command without a check)" if unseen else ""
     skipped += (f"the effect of {plural(unseen, 'command fault')} without a check",) if unseen else ()
     verdict, reason = VALID, f"{effective} of {len(faults)} faults took effect{words}"
     if gaps:
