@@ -19,8 +19,9 @@ from swarmproof.outages.impact import Impact, impacts_of
 from swarmproof.outages.phases import Moments
 from swarmproof.outages.recovery import HISTORY, SECONDS, bound_of
 from swarmproof.outages.whole_seconds import BACK_FACTOR, DELAYED_US, WholeSeconds
-from swarmproof.records.events import TRANSACTION, read_events
+from swarmproof.records.events import read_events
 from swarmproof.records.faults import FaultRecord, append_fault, read_faults
+from swarmproof.records.history import is_write
 from swarmproof.records.latency import LatencyStore
 from swarmproof.records.operations import CONDITION_FAILED, FAIL, INFO, OK, Operation, read_operations
 from swarmproof.records.plain_text import write_csv
@@ -99,12 +100,15 @@ def _exact(run: RunDirectory, operations: Sequence[Operation]) -> Exact:
         for event in read_events(run):
             if not event.final:
                 types.add(event.model)
-                steps = event.value if event.what == TRANSACTION else [[event.what]]
-                is_write = any(step[0] not in ("r", "read") for step in steps)
-                yield event.call_ns, event.return_ns or 0, event.status == OK, is_write
+                yield (
+                    event.call_ns,
+                    event.return_ns or 0,
+                    event.status == OK,
+                    is_write(event.model, event.what, event.value),
+                )
 
-    call, ret, is_ok, is_write = np.fromiter(rows(), np.dtype((np.int64, 4))).T
-    return Exact(types, call, ret, is_ok > 0, is_write > 0)
+    call, ret, is_ok, writes = np.fromiter(rows(), np.dtype((np.int64, 4))).T
+    return Exact(types, call, ret, is_ok > 0, writes > 0)
 
 
 def _add_users_figures(impact: Impact, exact: Exact) -> None:
