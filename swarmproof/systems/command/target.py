@@ -269,7 +269,7 @@ def _folder(name: str, data: str | None, cwd: Path | None) -> Path | None:
         return None
     folder = (cwd or Path()) / data
     if not is_dead(folder) and not folder.is_dir():
-        raise TargetNotStarted(f"cannot start {name}: its data = {data!r} is not a folder ({folder.absolute()}); create it")
+        raise TargetNotStarted(f"cannot start {name}: data = {data!r} is not a folder ({folder.absolute()}); create it")
     return folder
 
 
