@@ -16,9 +16,10 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any, Final, NoReturn
 
-from swarmproof.fleet.planned_locust import BUILT_IN, OWN, Settings, install, load_without_working_directory
+from swarmproof.fleet.planned_locust import BUILT_IN, OWN, Settings, install
 from swarmproof.launcher.last_words import last_words, why_not_loaded
 from swarmproof.launcher.locust_arguments import TRANSLATED, Answer, ArgumentMistake, Question, sort_arguments
+from swarmproof.locust_adapter.startup import load_without_working_directory
 from swarmproof.redaction import remember_secret
 from swarmproof.runtime.errors import TargetError
 from swarmproof.runtime.own_python import own_environment, own_program

@@ -24,6 +24,9 @@ METHODS = {
     for name in dir(owner)
     if callable(getattr(owner, name)) and not name.startswith("__")
 }
+HANDED_TO_US = re.compile("environment|runner|master|worker|stats|event|hook|web_ui")
+#: Attributes of other classes whose names Locust also uses.
+NAMESAKES = {"self.client._open", "self._response", "client.connection._sock"}
 
 
 def accesses(tree: ast.AST) -> Iterator[tuple[str, str, bool]]:
@@ -50,10 +53,10 @@ def violations(source: str) -> set[str]:
     every = list(accesses(tree))
     own = {name for owner, name, assigned in every if owner == "self" and assigned}
     for owner, name, assigned in every:
-        is_patch = assigned and (owner.split(".")[0] in imported or name in METHODS)
+        is_patch = assigned and (owner.split(".")[0] in imported or (name in METHODS and HANDED_TO_US.search(owner)))
         if owner not in ("self", "super()") and (is_patch or (name in PRIVATE and name not in own)):
             found.add(f"{owner}.{name}")
-    return found
+    return found - NAMESAKES
 
 
 def _is_locusts(base: str, imported: set[str]) -> bool:

@@ -60,7 +60,8 @@ def restore(monkeypatch: pytest.MonkeyPatch) -> Restore:
 
 
 @pytest.fixture
-def environment() -> Iterator[Any]:
+def environment(monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
+    monkeypatch.setattr(sys, "argv", ["locust"])
     environment = Environment()
     runner = environment.create_local_runner()
     yield environment
