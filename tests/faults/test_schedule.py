@@ -30,7 +30,7 @@ def test_a_fault_reads_like_a_sentence(text: str, spec: FaultSpec) -> None:
     [
         ("", "is not a fault"),
         ("kill", "is not a fault"),
-        ("explode leader @1s", "there is no fault 'explode'; there are: kill, term, pause"),
+        ("explode leader @1s", "there is no fault 'explode'.*kill.*pause.*term"),
         ("kill leader", "has no time"),
         ("kill @10s", "names no target"),
         ("kill leader @soon", "is not a duration"),
