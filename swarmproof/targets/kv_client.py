@@ -63,7 +63,7 @@ class NodeStatus(NamedTuple):
     #: Writes that it has accepted but not committed.
     in_flight: int = 0
 
-    if not TYPE_CHECKING:  # fields of KvStatus, which was released in its place
+    if not TYPE_CHECKING:  # type: ignore[misc]  # fields of KvStatus, which was released in its place
         id, members = 0, ()
         leader = property(lambda self: Leader(0, "") if self.leader_known else None)
         last_log_index = property(lambda self: self.position + self.in_flight)

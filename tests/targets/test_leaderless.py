@@ -14,7 +14,7 @@ fault = [{ kind = "kill", target = "n1", at = "1s", for = "0.5s" }]
 """
 
 
-@pytest.mark.parametrize(("shared", "exit_code"), [("true", 0), ("false", 1)])
+@pytest.mark.parametrize(("shared", "exit_code"), [("true", 0), pytest.param("false", 1, marks=pytest.mark.soak)])
 def test_verdict(shared: str, exit_code: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     package = tmp_path / "flat-1.dist-info"
     package.mkdir()
@@ -23,5 +23,4 @@ def test_verdict(shared: str, exit_code: int, tmp_path: Path, monkeypatch: pytes
     monkeypatch.setattr(leftovers, "ROOT", f"{leftovers.ROOT}{os.pathsep}{tmp_path}")
     (tmp_path / "plan.toml").write_text(PLAN % shared)
     done = leftovers.swarmproof("run", "plan.toml", directory=tmp_path)
-    print(done.stdout, done.stderr)
-    assert done.returncode == exit_code
+    assert done.returncode == exit_code, done.stdout + done.stderr
