@@ -165,7 +165,7 @@ def measure_throughput(kind: str, seconds: float, nodes_dir: Path) -> dict[str, 
     """All workloads on a fresh cluster."""
     from swarmproof.running.building import build_targets
     from swarmproof.runtime.guard import Guard
-    from swarmproof.targets.base import Surroundings
+    from swarmproof.targets.base import Context
     from swarmproof.targets.cluster import ClusterTarget
     from swarmproof.targets.tables import TABLES
 
@@ -173,7 +173,7 @@ def measure_throughput(kind: str, seconds: float, nodes_dir: Path) -> dict[str, 
     workloads = [*WORKLOADS, *([GUARDED] if kind == "etcd" else [])]
     found: dict[str, Measured] = {}
     with Guard() as guard:
-        (cluster,) = build_targets([table], Surroundings(guard, nodes_dir))
+        (cluster,) = build_targets([table], Context(guard, nodes_dir))
         assert isinstance(cluster, ClusterTarget)
         cluster.start()
         try:

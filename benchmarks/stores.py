@@ -33,7 +33,7 @@ from swarmproof.stores.address import parse_store_host
 from swarmproof.stores.asyncio_store import LoneAsyncioStore, is_asyncio
 from swarmproof.stores.schemes import store_class
 from swarmproof.stores.store import Node, Store
-from swarmproof.targets.base import Surroundings, Target
+from swarmproof.targets.base import Context, Target
 from swarmproof.targets.cluster import ClusterTarget
 
 # Few enough that the store is measured and not the load generator.
@@ -145,7 +145,7 @@ def both_running(pair: Pair, folder: Path) -> Iterator[list[tuple[Setting, Plan,
         sides: list[tuple[Setting, Plan, Target]] = []
         for setting in (pair.usual, pair.safe):
             _, plan, _ = load_plan(setting.plan)
-            own = build_targets(plan.target, Surroundings(guard, folder / setting.plan))
+            own = build_targets(plan.target, Context(guard, folder / setting.plan))
             targets.extend(own)
             sides.append((setting, plan, own[0]))
         start_all(targets, say)

@@ -78,7 +78,7 @@ def main() -> None:
 
 
 def _command_line() -> None:
-    from swarmproof.plan.text import with_home
+    from swarmproof.targets.tables import with_home
 
     app(args=[with_home(word) for word in sys.argv[1:]])
 

@@ -4,11 +4,10 @@ import json
 import sys
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
-from typing import cast
 
 from swarmproof.exit_codes import EXIT_HARNESS, EXIT_INVALID
 from swarmproof.judge import Verdict, judge
-from swarmproof.judge.claims import AnyClaim, why_uncheckable
+from swarmproof.judge.claims import why_uncheckable
 from swarmproof.judge.exports import write_export
 from swarmproof.judge.files import judge_file
 from swarmproof.judge.judging import write_verdict
@@ -121,7 +120,7 @@ def check_path(
     unwritten: list[str] = []
     if path.is_dir():
         run = RunDirectory.open(path)
-        verdict = judge(run, write=False, claims=cast(AnyClaim | None, claims))
+        verdict = judge(run, write=False, claims=claims)
         if why := why_uncheckable(claims, [one.workload for one in verdict.claimed]):
             raise RunDirectoryError(f"{path}: {why}")
         unwritten = written_or_why(run, lambda: write_verdict(run, verdict), VERDICT_JSON)
