@@ -78,7 +78,10 @@ def write_outages(run: RunDirectory) -> dict[str, dict[str, float]]:
     impacts = impacts_of(faults, latency, facts, exact)
     clients = Clients(facts, latency.operations())
     for impact in impacts:
-        if names := set(clients.affected_by(impact.fault).operations):
+        if clients.misses(impact.fault):
+            impact.outages = {}
+            impact.fault.figures.pop("first_ack_s", None)
+        elif names := set(clients.affected_by(impact.fault).operations):
             impact.outages = {name: outage for name, outage in impact.outages.items() if name in names}
         _add_users_figures(impact, exact)
         append_fault(run, impact.fault)
