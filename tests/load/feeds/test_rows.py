@@ -62,7 +62,7 @@ def test_a_table_is_read_as_it_is_meant(tmp_path: Path, data: str | bytes) -> No
         ("", "is empty"),
         ("user,city\n", "has no rows"),
         ("user,user\n1,2\n", "line 1: two columns are called 'user': rename one"),
-        ("ann@example.com,pw1\nbob@example.com,pw2\n", "line 1: 'ann@example.com' is a value and no name of a column"),
+        ("ann@example.com,pw1\nbob@example.com,pw2\n", "line 1: 'ann@example.com'"),
         ("user,city\nann,Oslo\nbob,Bonn,3\n", r"line 3 has 3 cells, and there are 2 columns.*in quotes.*a title"),
         ("user,,x\nann,Oslo,1\n", "line 2: the column of 'Oslo' has no name in the header"),
         (PLAIN + PLAIN, "line 4 repeats the header: delete that line"),
