@@ -67,8 +67,9 @@ def _judge_file(path: Path, model: str | None, initial: str | None, claims: str 
 
 def _judge_history(path: Path, found: Format, model: str | None, initial: str | None, claims: str | None) -> Verdict:
     line = first_of_own(path) if found is OWN else {}
-    if model is None and isinstance(line.get("model"), str):
-        model = line["model"]  # also if it is not installed: another checker could find it valid
+    # An export's workload is never guessed, even if it is not installed: another checker could find it valid.
+    if model is None and isinstance(named := line.get("model"), str) and (named in ESTABLISHED_BY or header_of(path)):
+        model = named
     if found is OWN and model in (None, KEYS) and line.get("op", OPS[0]) in OPS:  # whoever reads it says what is wrong
         _refuse_uncheckable(path, claims, [KEYS])
         return judge_operations(registers.HeldAtFirst(path, None if initial in NIL else initial), claims)

@@ -75,9 +75,8 @@ def test_a_missing_workload_is_never_valid(install: Install, tmp_path: Path, ref
     path = exported(run)
     for verdict in (judge(run), judge_file(path)):
         assert verdict.verdict == verdict.check("journal").verdict == UNKNOWN
-    path.write_text(path.read_text().partition("\n")[2])
     with pytest.raises(HistoryError, match="journal"):
-        judge_file(path)
+        judge_file(path, initial="0")
 
 
 @pytest.mark.parametrize(

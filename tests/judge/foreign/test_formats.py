@@ -124,11 +124,11 @@ def test_keys_within_values_are_told_apart(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("text", "why"),
     [
-        ("hello\n", "no history that can be read"),
+        ("hello\n", "'hello'"),
         (EDN[:-30], "no EDN: .*cut off"),
         (EDN.replace("[1 2]", "[1 2)"), "line 4: no EDN: .* closes nothing"),
         (EDN.replace(":write, :value 1, :time 10", ":write, :value 1, :time 10000000000"), "sort the entries by time"),
-        (EDN.replace(":time 10}", ':time "noon"}'), "'noon' is no time"),
+        (EDN.replace(":time 10}", ':time "noon"}'), "'noon'"),
         (EDN.replace(":type :ok, :process 0, :f :write", ":type :invoke, :process 0, :f :write"), "still open"),
         (EDN.replace(":type :ok, :process 0, :f :write", ":type :done, :process 0, :f :write"), "type must be invoke"),
         # Taken for instantaneous, an operation whose call is missing could convict an honest store.

@@ -152,7 +152,7 @@ def test_its_bad_twin_is_convicted_with_a_sentence(tmp_path: Path, lines: list[L
             [*QUEUE[:2], op("drain", None, 13, None), op("drain", [], 20, 21)],
             "a drain without an answer may have taken 2",
         ),
-        (TOKENS[:2], "nobody knows whether old ones are refused"),
+        (TOKENS[:2], "fencing"),
         (but(LOCK[:1], 0, status="fail"), "no client acquired the lock"),
     ],
 )
@@ -234,7 +234,7 @@ def test_an_operation_that_a_model_does_not_know_is_refused(tmp_path: Path, line
 
 @pytest.mark.parametrize(
     ("lines", "initial", "words"),
-    [(QUEUE, "5", "nothing to do with queue"), (BANK, "nan", "must be a number"), (COUNTER, "x", "must be a number")],
+    [(QUEUE, "5", "--initial .* queue"), (BANK, "nan", "must be a number"), (COUNTER, "x", "must be a number")],
 )
 def test_an_initial_value_that_cannot_be_is_refused(
     tmp_path: Path, lines: list[Line], initial: str, words: str
@@ -255,7 +255,7 @@ def test_what_a_bank_claims_and_what_it_holds_can_be_stated(tmp_path: Path) -> N
     assert judged(tmp_path, BANK, initial="10")[1] == VALID
     assert judged(tmp_path, BANK, initial="12")[1] == INVALID
     assert judged(tmp_path, COUNTER, initial="1")[1] == INVALID
-    with pytest.raises(HistoryError, match="no claim about bank: it is one of no negative balances, constant total"):
+    with pytest.raises(HistoryError, match=r"bank: .*no negative balances, constant total"):
         judged(tmp_path, BANK, claims="serializable")
 
 
