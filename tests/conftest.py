@@ -88,3 +88,8 @@ def pytest_terminal_summary(terminalreporter: Any, config: pytest.Config) -> Non
     if block:
         terminalreporter.write_line("")
         terminalreporter.write_line(block)
+
+
+def pytest_make_parametrize_id(val: object, argname: str) -> str | None:
+    """All workers must collect the same ids, but bytes can contain a gzip timestamp or a random WebSocket mask."""
+    return argname if isinstance(val, bytes) else None
