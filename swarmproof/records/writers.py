@@ -14,6 +14,7 @@ from swarmproof.protocols.host import Host
 from swarmproof.records.history import history_of, is_write, steps_of
 from swarmproof.records.operations import OK, OURS, HistoryError
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.records.workloads import KEYS
 
 FOLDER: Final = "writers"
 #: The name in run.json of a run's only store, unless it is the plan's cluster.
@@ -58,6 +59,11 @@ class Written:
     def count(self) -> int:
         """How many keys, sets, queues, ... there are."""
         return sum(map(len, self.names.values()))
+
+    @property
+    def has_only_built_in_keys(self) -> bool:
+        """These can be read at every node of their cluster, whichever nodes the users knew."""
+        return self.writer is not None and self.writer.built_in and set(self.names) == {KEYS}
 
     def overlap(self, other: "Written") -> set[str]:
         """The workloads in which both used the same name, or both used none."""

@@ -7,7 +7,6 @@ from swarmproof.launcher.locust_process import LocustFleet
 from swarmproof.records.existing_clusters import UNSUPPORTED, read_clusters
 from swarmproof.records.periods import show_s
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.records.workloads import KEYS
 from swarmproof.records.writers import Written, store_names, written_in
 from swarmproof.report.printer import Printer
 from swarmproof.running.final_reads import describe
@@ -32,7 +31,7 @@ def read_back(
     homes = [_cluster_of(store, supervisor.clusters) for store in stores]
     for store, cluster in zip(stores, homes, strict=True):
         store.settled = cluster is not None
-        if cluster and store.writer and _any_node_can_serve(store):
+        if cluster and store.writer and store.has_only_built_in_keys:
             store.writer = store.writer._replace(host=with_all_nodes(store.writer.host, cluster))
     hosts = [store.writer.host for store in stores if store.writer]
     must_clean = any(one.is_pending for one in read_clusters(run))  # the process of the final reads does that, too
@@ -88,11 +87,6 @@ def _cluster_of(store: Written, clusters: Sequence[ClusterTarget]) -> ClusterTar
     return next((one for one in clusters if store.writer and all(members_at(store.writer.host, [one]))), None)
 
 
-def _any_node_can_serve(store: Written) -> bool:
-    """Keys of a built-in client can be read at every node of their cluster, whichever nodes the users knew."""
-    return store.writer is not None and store.writer.built_in and set(store.names) == {KEYS}
-
-
 def _add_cluster_state(
     found: dict[str, Any], store: Written, nodes: Sequence[str], cluster: ClusterTarget, late: Sequence[str]
 ) -> None:
@@ -101,7 +95,7 @@ def _add_cluster_state(
         found.pop("node_names", None)  # it would tell the judge that the history's numbers are not the cluster's
     for member in cluster.members:
         if member.name in found.get("unread", ()):
-            if _any_node_can_serve(store):  # so a refusal is missing evidence
+            if store.has_only_built_in_keys:  # every node serves these, so a refusal is missing evidence
                 found["nodes"].setdefault(member.name, 0)
             if member.process.state is State.EXITED:
                 found["unread"][member.name] = "is not running"

@@ -111,6 +111,8 @@ class KvClient(BaseClient):
     repeats_writes: ClassVar[bool] = True
     #: Does a read of an absent key name the delete that it saw? Where not, keys with many deletes are hard to judge.
     names_tombstones: ClassVar[bool] = True
+    #: How many final reads may be in flight at one node.
+    final_read_lanes = 1
     #: Does a cas that failed tell what it saw?
     tells_what_cas_saw: ClassVar[bool] = True
     #: Set in the client that does the final reads, which are no part of the load's statistics.

@@ -32,6 +32,7 @@ UNCHANGED_S: Final = 5.0
 # or for so long if it shows the latest write.
 REORDERED_S: Final = 2.0
 LOOK_AGAIN_S: Final = 0.1
+_KEYS_PER_LANE: Final = 100
 
 _R = TypeVar("_R", bound="Reader")
 
@@ -48,7 +49,7 @@ def read_with(readers: Sequence["Reader"], keys: Sequence[str], reading: Reading
     asked, is_replicated = wait_for_nodes(readers, reading)
     if reading.written.reached:
         _catch_up(asked, keys, reading, is_replicated)
-    at_each(asked, Reader.read_all)
+    at_each(asked, lambda reader: reader.read_all())
     record_result(readers, asked, len(keys), reading)
     return {
         "nodes": {reader.name: reader.answered for reader in asked},
@@ -170,6 +171,16 @@ class _KeyReader(Reader):
         super().__init__(node, number, keys, client)
         self._log = log
 
+    def read_all(self) -> None:
+        """Many keys are divided among lanes, if these share one connection."""
+        count = min(self._client.final_read_lanes, 1 + len(self._keys) // _KEYS_PER_LANE)
+        keys, self._keys = self._keys, self._keys[::count]
+        others = [_KeyReader(self._client, self._node, self.number, keys[n::count], self._log) for n in range(1, count)]
+        for lane in others:
+            lane.is_up = self.is_up
+        at_each([self, *others], Reader.read_all)
+        self.answered += sum(lane.answered for lane in others)
+
     def ask(self, key: str) -> KvReply | None:
         reply: KvReply | None = self._client.read_at(self._node, key)
         self.refuses = reply is not None and reply.result == NOT_LEADER
@@ -220,7 +231,10 @@ def _catch_up(asked: Sequence[Reader], keys: Sequence[str], reading: Reading, is
     """Poll until the nodes agree and lack nothing that may still arrive. Those behind at the deadline are late."""
     readers = [one for one in asked if one.is_up and one.number not in reading.late]
     is_replicated = is_replicated and not reading.catch_up_s
-    if not readers or (is_replicated and len(readers) == 1):
+    is_exact = (
+        reading.written.settled and reading.written.has_only_built_in_keys
+    )  # nothing stands in front of the nodes
+    if not readers or (is_replicated and (is_exact or len(readers) == 1)):
         return
     deadline = catch_up_deadline(reading)
     shown: dict[Reader, dict[str, Any]] = {reader: {} for reader in readers}

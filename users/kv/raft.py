@@ -54,6 +54,7 @@ class RaftKvClient(KvClient, Client):
     """`put`, `get`, `append`, `cas`, `delete`. Each gives the reply of the cluster, or None (see the failure table)."""
 
     cluster_class: ClassVar[type[Cluster]] = Cluster
+    final_read_lanes = 32
 
     def _cluster_at(self, target: Host) -> Cluster:
         return self.cluster_class(target.addresses, self._connection_to)
