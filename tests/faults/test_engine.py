@@ -142,7 +142,7 @@ def test_a_scheduled_victim_that_is_still_down_is_waited_for(sleeper: CommandTar
 def test_an_unknown_fault_or_target_is_a_sentence(
     kind: str, target: str, sleeper: CommandTarget, harness: MakeHarness
 ) -> None:
-    with pytest.raises((FaultMistake, NoSuchTarget), match="there is no"):
+    with pytest.raises((FaultMistake, NoSuchTarget), match=f"{kind}|{target}"):
         harness(sleeper).engine.inject(kind, target)
 
 
