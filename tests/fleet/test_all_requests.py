@@ -62,7 +62,7 @@ def test_what_is_no_time_is_counted_and_in_no_percentile(hear: Any, took: Any) -
     assert store.histogram("GET /a").total == 0
 
 
-@pytest.mark.parametrize("start_s", [0.0, 5e12, -3.0, time.perf_counter()])
+@pytest.mark.parametrize("start_s", [0.0, 5e12, -3.0, pytest.param(time.perf_counter(), id="perf_counter")])
 def test_a_start_of_another_clock_does_not_move_a_request_to_another_year(hear: Any, start_s: float) -> None:
     hear(request_type="GET", name="/a", response_time=5, start_time=start_s)
     (second,) = recorded().seconds()
