@@ -19,11 +19,6 @@ def live(exchange: Any) -> None:
     exchange.run()
 
 
-def batch_size(self: Any, fd: int, count: int) -> int:
-    """Any requests may share a batch now."""
-    return count
-
-
 def forget_forms(self: Any, fd: int) -> None:
     self._forms[fd] = {}
 

@@ -128,7 +128,6 @@ ATTRIBUTES: Final[dict[str, dict[str, Renamed]]] = {
 
 #: Removed methods, and the function of `adapters` that stands in for each.
 METHODS: Final[dict[str, dict[str, Renamed]]] = {
-    "load.engine.fast_path": {"FastPath": {"together": "batch_size"}},
     "users.http.urls": {"Base": {"below": "place_below"}},
     "users.websocket.rpc_engine": {"WebSocketRpcFastPath": {"forget": "forget_forms"}},
 }

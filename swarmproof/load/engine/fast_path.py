@@ -21,6 +21,9 @@ class FastPath:
 
     __slots__ = ("_call_ns", "_due", "_id_mask", "_id_step", "_ids", "_intended_ns", "_sizes", "spare_bytes")
 
+    #: Whether only some replies can be predicted, so that `together` must split batches.
+    mixes = False
+
     def __init__(self, columns: Columns) -> None:
         self._due = columns.due
         self._ids = columns.ids
@@ -33,6 +36,10 @@ class FastPath:
 
     def opened(self, fd: int, connection: Any) -> None:
         """A connection of this kind begins: write down what is its own."""
+
+    def together(self, fd: int, count: int) -> int:
+        """How many of the next `count` requests can form one batch."""
+        return count
 
     def make(self, fd: int, count: int) -> tuple[bytes, bytes]:
         """`count` new requests: what to send, and what is due; that is empty if the replies cannot be predicted."""
@@ -59,7 +66,10 @@ class FastPath:
         return 0, start
 
     def renew(self, fd: int, return_ns: int) -> bytes:
-        """The batch is answered: record it, make as many new requests. What to send now, when `call_ns` is set."""
+        """The batch is answered: record it, make as many new requests. What to send now, when `call_ns` is set.
+
+        Empty if the connection must make the next requests itself (`answered_unforetold`).
+        """
         return self._renew(fd, self.notes(fd, self._sizes[fd]), return_ns)
 
     def _renew(self, fd: int, notes: Any, return_ns: int) -> bytes:

@@ -292,7 +292,12 @@ class Engine:
                     else:
                         now_ns, size = monotonic_ns(), len(data)
                         if 0 < size < limit and (data == due or path.decode(fd, data, 0, None, 0) == (sizes[fd], size)):
-                            outgoing.append((fd, path.renew(fd, now_ns)))
+                            if out := path.renew(fd, now_ns):
+                                outgoing.append((fd, out))
+                            else:
+                                self._send_all(outgoing)
+                                connection: Any = wires[fd][1]
+                                connection.answered_unforetold(now_ns)
                             if now_ns >= deadline_ns:
                                 return True
                             continue

@@ -62,6 +62,13 @@ class StreamConnection(EngineConnection):
 
     # -- what a protocol defines ---------------------------------------------------------------------------------
 
+    def take_unforetold(self, data: bytes, start: int, now_ns: int) -> int:
+        """Check and record the unpredicted reply at `start`, to a batch of one. May run the scenario's code.
+
+        Returns its length, or 0 if it is incomplete or wrong.
+        """
+        return 0
+
     def whole(self, matched_bytes: int) -> int:
         """How many replies of the oldest batch are whole when so many bytes of it have arrived."""
         return matched_bytes // self.unit_bytes
@@ -150,6 +157,15 @@ class StreamConnection(EngineConnection):
         # batch was meant to go.
         self._answered_call_ns = columns.intended_ns[fd]
 
+    def answered_unforetold(self, return_ns: int) -> None:
+        """The fast path has recorded the batch, and cannot predict the replies to the next one."""
+        self._leave_fast_path()
+        columns, fd = self._columns, self._fd
+        self._answered_call_ns = columns.call_ns[fd]
+        size = columns.sizes[fd]
+        self._take_next()
+        self.go([(return_ns, None)] * size)
+
     # -- a stream that comes in other portions than it went --------------------------------------------------------
 
     def receive(self, data: bytes) -> bytes:
@@ -182,7 +198,16 @@ class StreamConnection(EngineConnection):
                 if columns.sizes[fd] and (not self._matched or self._matched == self.start_of(self._answered)):
                     correct, start = self._fast_path.decode(fd, data, start, self._notes, self._answered)
                 if not correct:
-                    return self._receive_otherwise(data[start:], freed, now_ns)
+                    taken = self.take_unforetold(data, start, now_ns) if not due and columns.sizes[fd] == 1 else 0
+                    if not self.is_open:  # closed by the scenario's own check
+                        break
+                    if not taken:
+                        return self._receive_otherwise(data[start:], freed, now_ns)
+                    start += taken
+                    freed += 1
+                    self._answered_call_ns = columns.call_ns[fd]
+                    self._take_next()
+                    continue
                 whole = self._answered + correct
                 self._matched = self.start_of(whole) if due else 0
             freed += self._settle_first(whole, now_ns)
@@ -296,6 +321,8 @@ class StreamConnection(EngineConnection):
             end = start + 1
             while end < len(ready) and ready[end][0] == intended_ns:
                 end += 1
+            if path.mixes:
+                end = start + path.together(fd, end - start)
             out, due = path.make(fd, end - start)
             batch = Batch(due, end - start, intended_ns, monotonic_ns(), path.notes(fd, end - start))
             if self._columns.sizes[fd]:

@@ -1,0 +1,43 @@
+"""The engine learns a server's responses, and still notices one that differs."""
+
+from typing import Any
+
+import gevent
+import pytest
+
+from swarmproof.load.recording.statistics import statistics_of
+from swarmproof.users.http import FastHttpUser
+from swarmproof.users.http.exchange import HttpFastPath
+from tests.load.in_process import in_process
+from tests.users.http.servers import Scripted, ok
+
+
+@pytest.mark.parametrize("depth", [1, 4])
+def test_repeated_responses_are_predicted_and_each_is_counted_once(depth: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    class Visitor(FastHttpUser):
+        engine_mix = {"/often": 5, "/rarely": 1}  # noqa: RUF012
+
+    learned, learn = set(), HttpFastPath.learn
+
+    def note(self: Any, place: int, *more: Any) -> None:
+        learned.add(place)
+        learn(self, place, *more)
+
+    monkeypatch.setattr(HttpFastPath, "learn", note)
+    answers = [*[ok(b"a")] * 200, ok(b"a").replace(b"200", b"500"), *[ok(b"bb")] * 200, b""]
+    with (
+        Scripted(*answers) as server,
+        in_process(Visitor, server.url, engine=True, depth=depth, timeout=60.0) as (user, heard),
+    ):
+        running = gevent.spawn(user.run)
+        try:
+            with gevent.Timeout(30):
+                while len(server.heads) < 401 + depth:
+                    gevent.sleep(0.01)
+        finally:
+            running.kill()
+        statistics_of(user.environment).flush()
+        entries = user.environment.stats.entries.values()
+    assert learned == {0, 1}
+    assert sum(entry.num_requests for entry in entries if entry.method == "GET") == 400
+    assert sum(heard.bad.values()) == 1
