@@ -27,14 +27,14 @@ def run_locust(folder: Path, *options: str) -> subprocess.CompletedProcess[str]:
 def test_reasons_are_told_with_their_counts(tmp_path: Path) -> None:
     done = run_locust(tmp_path, "--only-summary", "--threshold", "p99<60s")
     assert re.search(r"^failed +[\d ]+ × clock tick: payload mismatch$", done.stdout, re.MULTILINE), done.stdout
-    assert "threshold  kept" in done.stdout
+    assert "threshold  passed" in done.stdout
 
 
 def test_json_alone_is_on_standard_output(tmp_path: Path) -> None:
     done = run_locust(tmp_path, "--json", "--threshold", "p99<60s")
     (row,) = json.loads(done.stdout)
     assert row["name"] == "tick"
-    for told in ("operation ", "payload mismatch", "records runs/", "threshold  kept"):
+    for told in ("operation ", "payload mismatch", "records runs/", "threshold  passed"):
         assert told in done.stderr, "nothing is lost for it"
 
 
