@@ -16,7 +16,7 @@ from swarmproof.report.trend_of_runs import RunRow, Trend
 _WIDTH: Final = 900
 _HEIGHT: Final = 230
 _LEFT: Final = 62
-_RIGHT: Final = 14
+_RIGHT: Final = 24
 _TOP: Final = 14
 _BOTTOM: Final = 26
 _NINES: Final = ((1, "0"), (2, "p50"), (10, "p90"), (100, "p99"), (1_000, "p99.9"), (10_000, "p99.99"))

@@ -43,7 +43,7 @@ def test_limits_that_are_all_kept_leave_exit_code_0(tmp_path: Path) -> None:
     limits = ("--threshold", "p99.99{tick}<5s; rate over 1s > 1")
     code, output = run_locust(tmp_path, *LOAD, "-t", "3s", *limits)
     assert code == 0, output
-    assert output.count("threshold  kept") == 2
+    assert output.count("threshold  passed") == 2
 
 
 def test_a_limit_on_what_was_not_measured_is_missed(tmp_path: Path) -> None:

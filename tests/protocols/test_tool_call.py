@@ -156,6 +156,7 @@ def test_call_too_large_is_our_mistake() -> None:
 
 @given(st.text() | st.recursive(st.none() | st.integers() | st.text(), st.lists).map(json.dumps))
 @settings(max_examples=100)
+@pytest.mark.slow
 def test_garbage_raises_nothing_but_remote_errors(text: str) -> None:
     for decode in (tc.decode_client_message, tc.decode_server_message):
         try:

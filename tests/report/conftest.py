@@ -1,5 +1,3 @@
-from pathlib import Path
-
 import pytest
 
 from swarmproof.records.run_directory import RunDirectory
@@ -28,6 +26,6 @@ def without_effect(tmp_path_factory: pytest.TempPathFactory) -> RunDirectory:
     return made.without_effect_run(tmp_path_factory.mktemp("noeffect"))
 
 
-@pytest.fixture
-def half_there(tmp_path: Path) -> list[RunDirectory]:
-    return made.half_there_runs(tmp_path)
+@pytest.fixture(scope="session")
+def half_there(tmp_path_factory: pytest.TempPathFactory) -> list[RunDirectory]:
+    return made.half_there_runs(tmp_path_factory.mktemp("partial"))
