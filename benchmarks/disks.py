@@ -23,7 +23,7 @@ from swarmproof.plan.schema import parse_plan
 from swarmproof.protocols.kv import OK, PUT, KvRequest
 from swarmproof.running.building import build_targets
 from swarmproof.runtime.guard import Guard
-from swarmproof.targets.base import Surroundings
+from swarmproof.targets.base import Context
 from swarmproof.targets.cluster import ClusterTarget
 
 CLIENTS = 4
@@ -68,7 +68,7 @@ def load(clients: Sequence[Write], seconds: float) -> Slice:
     return Slice(statistics.median(times) * 1e6, len(times) / seconds)
 
 
-def store_clients(table: str, around: Surroundings, *, on_ours: bool, end: ExitStack) -> list[Write]:
+def store_clients(table: str, around: Context, *, on_ours: bool, end: ExitStack) -> list[Write]:
     """Clients of a store of one node, which is stopped in the end. Errors: TargetError."""
     text = f'[[target]]\n{table}\nnodes = 1\ndisk = {str(on_ours).lower()}\n[load]\nlocustfile = "store_kv"\n'
     (target, *_) = build_targets(parse_plan(text, "benchmark").target, around)
@@ -88,7 +88,7 @@ def store_clients(table: str, around: Surroundings, *, on_ours: bool, end: ExitS
     return [client(number) for number in range(CLIENTS)]
 
 
-def file_clients(folder: Path, around: Surroundings, *, on_ours: bool, end: ExitStack) -> list[Write]:
+def file_clients(folder: Path, around: Context, *, on_ours: bool, end: ExitStack) -> list[Write]:
     """One program that appends to a file."""
     folder.mkdir()
     if on_ours:
@@ -110,7 +110,7 @@ def measure(name: str, rounds: int, seconds: float, folder: Path) -> list[tuple[
     with Guard() as guard, ExitStack() as end:
         sides = []
         for on_ours in (False, True):
-            around = Surroundings(guard, folder / f"{name}-{on_ours}")
+            around = Context(guard, folder / f"{name}-{on_ours}")
             if name == FILE:
                 sides.append(file_clients(around.nodes_dir, around, on_ours=on_ours, end=end))
             else:

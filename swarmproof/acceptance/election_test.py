@@ -16,7 +16,7 @@ from swarmproof.runtime.errors import TargetError
 from swarmproof.runtime.guard import Guard
 from swarmproof.runtime.ports import is_free
 from swarmproof.systems.raft.target import RaftTarget
-from swarmproof.targets.base import LOOPBACK, Surroundings
+from swarmproof.targets.base import LOOPBACK, Context
 from swarmproof.targets.kv_client import KvConnection, KvUnavailable
 from swarmproof.targets.leader_watch import Leadership
 
@@ -67,7 +67,7 @@ def election_test(
         if directory is None:
             directory = Path(tempfile.mkdtemp(prefix="swarmproof-"))
             guard.protect(directory)
-        cluster = RaftTarget(NODES, Surroundings(guard, directory), ports=ports or _ports())
+        cluster = RaftTarget(NODES, Context(guard, directory), ports=ports or _ports())
         try:
             _run(cluster, _Script(write))
         except (_StepFailed, TargetError, KvUnavailable) as error:

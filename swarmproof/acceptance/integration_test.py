@@ -24,7 +24,7 @@ from swarmproof.protocols.host import name_problem
 from swarmproof.runtime.errors import TargetError
 from swarmproof.runtime.guard import Guard
 from swarmproof.systems.reference.target import ServerTarget
-from swarmproof.targets.base import LOOPBACK, Surroundings, accepts
+from swarmproof.targets.base import LOOPBACK, Context, accepts
 
 MAX_CLIENTS = 1000  # one thread each
 SERVER_MAX_CLIENTS = 100  # what the reference server accepts unless told otherwise
@@ -110,7 +110,7 @@ def integration_test(
         if bad_clients:
             arguments = ["--max-clients", str(clients + 2 * bad_clients + CHURN_ROOM)]
             arguments += ["--idle-timeout", f"{idle_s:g}", "--write-timeout", str(OWN_WRITE_TIMEOUT_S)]
-        server = ServerTarget("envelope", Surroundings(guard, directory), arguments=arguments)
+        server = ServerTarget("envelope", Context(guard, directory), arguments=arguments)
         try:
             server.start()
             own_port = server.members[0].port
