@@ -49,6 +49,7 @@ class ActiveFault:
         say: Callable[[str], None],
     ) -> None:
         self.record = record
+        record.is_deadly = fault.is_deadly
         self.choice = injection.choice
         self.effect_seen = threading.Event()  # or given up
         self.done = threading.Event()

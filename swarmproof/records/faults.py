@@ -16,6 +16,7 @@ class FaultRecord:
     ``was_checked`` is false for a command of the user's that took effect as far as anybody knows: nobody looked.
     ``figures`` holds seconds by name: ``detection_s``, ``new_leader_s``, ``first_ack_s``, ``recovery_s`` ...
     ``not_recovered`` lists the request names that were not seen to work again, once the run is over.
+    ``is_deadly`` is true for a kind that ends a node, which may lose recent writes; older runs do not record it.
     """
 
     id: int
@@ -36,6 +37,7 @@ class FaultRecord:
     how: str = ""
     was_checked: bool = True
     not_recovered: list[str] = field(default_factory=list)
+    is_deadly: bool = False
 
 
 def append_fault(run: RunDirectory, record: FaultRecord) -> None:
@@ -68,7 +70,7 @@ def _record_in(line: str) -> FaultRecord | None:
     texts = (record.kind, record.target, record.chosen, record.why, record.observed, record.error, record.how)
     times = (record.id, record.requested_ns, record.effect_ns, record.healed_ns)
     tables = (record.before, record.after, record.figures)
-    flags = (record.took_effect, record.was_checked)
+    flags = (record.took_effect, record.was_checked, record.is_deadly)
     numbers = (record.elapsed_s, *(record.figures.values() if isinstance(record.figures, dict) else ()))
     fit = (
         all(isinstance(text, str) for text in texts)

@@ -27,7 +27,7 @@ LOAD_BEFORE_S = 2
 #: What is missing is told for so many faults; the evidence has all.
 GAPS_SHOWN = 3
 
-#: Faults that take a node of a cluster away, and with it what it had not replicated; by their names in faults.jsonl.
+#: The kinds that end a node, for stored runs whose fault records lack `is_deadly`.
 DEADLY = frozenset({"kill", "term", "kill-compacting", "rolling-kill", "kill-election", "power"})
 
 
@@ -116,7 +116,7 @@ def _judge(case: Case, fault: FaultRecord) -> tuple[str, dict[str, Any]]:
     detail["succeeded_before"] = succeeded
     if not succeeded:
         return f"met no load: nothing succeeded in the {LOAD_BEFORE_S} s before it", detail
-    if fault.kind in DEADLY and _hits_recorded_users(case, fault):
+    if (fault.is_deadly or fault.kind in DEADLY) and _hits_recorded_users(case, fault):
         # Only in a cluster can the supervisor wait for a commit before it kills.
         is_direct = is_on_cluster(fault) and not case.clients.is_elsewhere(fault)
         within_ms = AT_RISK_MS if is_direct else LOAD_BEFORE_S * 1000

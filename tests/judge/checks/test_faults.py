@@ -14,14 +14,15 @@ KILL_S = 4.0
 
 
 def test_every_deadly_kind_is_one_of_the_engine_and_no_kill_is_forgotten() -> None:
-    assert {name for name, kind in CATALOGUE.items() if kind.is_deadly} == DEADLY
-    assert {name for name in CATALOGUE if "kill" in name} <= DEADLY
+    assert {name for name, kind in CATALOGUE.items() if kind.is_deadly} >= DEADLY
+    assert all(kind.is_deadly for name, kind in CATALOGUE.items() if "kill" in name)
 
 
-@pytest.mark.parametrize("kind", sorted(DEADLY))
+@pytest.mark.parametrize("kind", [*sorted(DEADLY), "plugin-crash"])
 def test_any_kind_of_kill_must_meet_writes(kind: str, tmp_path: Path) -> None:
     kill = fault(1, KILL_S, START_NS)
     kill.kind = kind
+    kill.is_deadly = kind not in DEADLY
     history = simulate(3, start_ns=START_NS, seconds=8.0)
     assert judge(write_run(tmp_path, history, faults=[kill], start_ns=START_NS)).verdict == VALID
     quiet = [
