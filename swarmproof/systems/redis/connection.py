@@ -118,5 +118,5 @@ def replication_of(client: Any) -> dict[str, Any]:
     """INFO replication, or at least its `role`."""
     found = info(client, "replication") or hello(client)
     if "role" not in found:
-        raise PermissionError("cannot tell a master from a replica: the user needs the command INFO or HELLO")
+        raise PermissionError("cannot distinguish a master from a replica: the user needs the command INFO or HELLO")
     return found
