@@ -25,9 +25,7 @@ from swarmproof.users.store.base import StoreBaseUser
 from swarmproof.users.store.client import StoreClient
 from swarmproof.users.store.workloads import workload_methods
 
-# Each is for one store: `Store.load_options`.
-_OPTIONS = ("wait_replicas", "sentinels", "sync_reads", "isolation", "updates", "quorum_queues")
-options.offer(*_OPTIONS)
+options.offer(*options.store_options())
 
 
 class StoreKv(StoreBaseUser):
@@ -63,8 +61,8 @@ class StoreKv(StoreBaseUser):
     def target(cls, environment: Any) -> Host:
         target = super().target(environment)
         known = () if target.scheme in RaftKvUser.schemes else store_class(target.scheme).load_options
-        for name in _OPTIONS:
-            if name not in known and options.value(environment.parsed_options, name):
+        for name, option in options.store_options().items():
+            if name not in known and options.value(environment.parsed_options, name) != option.default:
                 raise LocalProtocolError(
                     f"--{name.replace('_', '-')} does not apply to {target.scheme}://; leave it out"
                 )

@@ -6,6 +6,7 @@ web form converts what was typed to the type of the default.
 """
 
 import argparse
+import functools
 from collections.abc import Callable
 from typing import Any, Final
 
@@ -14,6 +15,9 @@ from swarmproof.load.connections.opening import CONNECT_DEADLINE_S
 from swarmproof.own_options import add_own_options, own_option
 from swarmproof.records.durations import parse_duration_s
 from swarmproof.records.rates import parse_stages
+from swarmproof.registry import PluginError
+from swarmproof.stores.options import StoreOption
+from swarmproof.stores.systems import SYSTEMS
 
 # Above this the pending map, not the wire, is what is measured; a server's own limits are far below.
 MAX_DEPTH: Final = 10_000
@@ -241,37 +245,6 @@ OPTIONS: Final[dict[str, dict[str, Any]]] = {
         "help": "password that replaces *** in the host; use SWARMPROOF_STORE_PASSWORD to keep it out of the "
         "process list",
     },
-    "wait_replicas": {
-        "type": whole(0, 64),
-        "default": 0,
-        "help": "Redis: replicas that must acknowledge each write (WAIT); 0: the primary alone",
-    },
-    "sentinels": {
-        "default": "",
-        "help": "Redis: Sentinel addresses for finding the primary, such as 10.0.0.1:26379,10.0.0.2:26379; by "
-        "default the nodes are queried",
-    },
-    "isolation": {
-        "choices": ["", "read uncommitted", "read committed", "repeatable read", "serializable"],
-        "default": "",
-        "help": "SQL: transaction isolation level (default: the server's)",
-    },
-    "sync_reads": {
-        "action": "store_true",
-        "default": False,
-        "help": "ZooKeeper: before each read the server catches up with the leader (sync)",
-    },
-    "updates": {
-        "choices": ["", "read-write", "locked"],
-        "default": "",
-        "help": "MariaDB, MySQL: how to append to a value: read-write (read, then write back) or locked (the "
-        "same with a row lock); by default in one statement",
-    },
-    "quorum_queues": {
-        "action": "store_true",
-        "default": False,
-        "help": "RabbitMQ: declare quorum queues (x-queue-type) instead of classic ones",
-    },
     "stale_reads": {
         "type": whole(0, 100),
         "default": 0,
@@ -282,10 +255,36 @@ OPTIONS: Final[dict[str, dict[str, Any]]] = {
 _offered: dict[str, dict[str, Any]] = {}
 
 
+@functools.cache
+def store_options() -> dict[str, StoreOption]:
+    """The options that the registered systems add, by name. Errors: PluginError if a name has two definitions."""
+    found: dict[str, StoreOption] = {}
+    for kind, system in SYSTEMS.usable().items():
+        for option in system.options:
+            if option.name in OPTIONS or found.setdefault(option.name, option) != option:
+                raise PluginError(f"the option {option.name} of the system {kind} is already defined elsewhere")
+    return found
+
+
+def _settings(name: str) -> dict[str, Any]:
+    """The parser's arguments for an option. The systems are loaded only for one of theirs."""
+    if name in OPTIONS:
+        return OPTIONS[name]
+    option = store_options()[name]
+    settings: dict[str, Any] = {"default": option.default, "help": option.help.replace("%", "%%")}
+    if isinstance(option.default, bool):
+        settings["action"] = "store_true"
+    elif isinstance(option.default, int):
+        settings["type"] = whole(0, option.maximum)
+    elif option.choices:
+        settings["choices"] = list(option.choices)
+    return settings
+
+
 def offer(*names: str) -> None:
-    """Make these options (of OPTIONS) part of the command line and the web form."""
+    """Make these options (of OPTIONS or of a system) part of the command line and the web form."""
     for name in names:
-        _offered[name] = OPTIONS[name]
+        _offered[name] = _settings(name)
 
 
 def offer_host(name: str, default: str, what: str) -> None:
@@ -298,14 +297,15 @@ def value(parsed_options: Any, name: str) -> Any:
 
     Raises OptionMistake: a number typed into the web form has not been through the parser's checks.
     """
-    default = OPTIONS[name]["default"]
+    settings = _settings(name)
+    default = settings["default"]
     given = own_option(parsed_options, name, default)
-    check = OPTIONS[name].get("type")
+    check = settings.get("type")
     try:
         checked = given if check is None else check(str(given))
     except argparse.ArgumentTypeError as error:
         raise OptionMistake(f"--{name.replace('_', '-')}: {error}") from None
-    choices = OPTIONS[name].get("choices")
+    choices = settings.get("choices")
     if choices is not None and checked not in choices:
         raise OptionMistake(f"--{name.replace('_', '-')}: {checked!r} is not one of {', '.join(choices)}")
     return checked

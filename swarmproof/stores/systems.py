@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from swarmproof.registry import Registry
+from swarmproof.stores.options import StoreOption
 
 # Capabilities, which faults require. Plugins may define more.
 #: One node leads, and each node reports its role.
@@ -79,6 +80,8 @@ class System:
     protocol: str = "kv"
     #: Whether `swarmproof up` without arguments starts it.
     starts_by_default: bool = False
+    #: The load options that it adds. Systems may share one.
+    options: tuple[StoreOption, ...] = ()
 
 
 SYSTEMS: Final = Registry("swarmproof.systems", System)

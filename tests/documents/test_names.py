@@ -13,6 +13,7 @@ import typer.main
 
 from swarmproof.cli import app
 from swarmproof.plan.schema import built_in_plans
+from swarmproof.stores.systems import SYSTEMS
 from tests.documents.commands import DOCUMENTS, all_commands
 from tests.processes import ROOT
 
@@ -46,6 +47,7 @@ def known_options() -> frozenset[str]:
             gather(child)
 
     gather(typer.main.get_command(app))
+    found.update(f"--{option.name.replace('_', '-')}" for system in SYSTEMS.values() for option in system.options)
     for room in ("servers", "users", "swarmproof", "swarmproof/load", "benchmarks", "locustfiles", "tests"):
         for source in (ROOT / room).rglob("*.py"):
             text = source.read_text(encoding="utf-8")

@@ -2,6 +2,7 @@
 
 from pathlib import Path
 
+from swarmproof.stores.options import ISOLATION, StoreOption
 from swarmproof.stores.systems import REPLICATED, Scheme, System
 
 # As in the URLs of SQLAlchemy. Other suffixes, such as +srv, change what a URL means.
@@ -16,4 +17,14 @@ GALERA = System(
     ),
     references={"url": "mysql://swarmproof@{host}:{port}/swarmproof", "user": "swarmproof", "database": "swarmproof"},
     plans=Path(__file__).with_name("plans"),
+    options=(
+        ISOLATION,
+        StoreOption(
+            "updates",
+            "",
+            "MariaDB, MySQL: how to append to a value: read-write (read, then write back) or locked (the "
+            "same with a row lock); by default in one statement",
+            choices=("", "read-write", "locked"),
+        ),
+    ),
 )

@@ -2,6 +2,7 @@
 
 from pathlib import Path
 
+from swarmproof.stores.options import ISOLATION
 from swarmproof.stores.systems import REPLICATED, Scheme, System
 
 _ASYNCPG_SSL = {
@@ -28,4 +29,5 @@ POSTGRES = System(
     ),
     references={"user": "swarmproof", "database": "postgres"},
     plans=Path(__file__).with_name("plans"),
+    options=(ISOLATION,),
 )

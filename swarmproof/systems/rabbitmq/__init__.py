@@ -2,6 +2,7 @@
 
 from pathlib import Path
 
+from swarmproof.stores.options import StoreOption
 from swarmproof.stores.systems import PEER_LINKS, REPLICATED, Scheme, System
 
 RABBITMQ = System(
@@ -21,5 +22,8 @@ RABBITMQ = System(
     ),
     references={"url": "amqp://{host}:{port}"},
     plans=Path(__file__).with_name("plans"),
+    options=(
+        StoreOption("quorum_queues", False, "RabbitMQ: declare quorum queues (x-queue-type) instead of classic ones"),
+    ),
     protocol="queue",
 )

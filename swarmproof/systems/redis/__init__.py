@@ -2,7 +2,18 @@
 
 from pathlib import Path
 
+from swarmproof.stores.options import StoreOption
 from swarmproof.stores.systems import REPLICATED, Scheme, System
+
+_WAIT_REPLICAS = StoreOption(
+    "wait_replicas", 0, "Redis: replicas that must acknowledge each write (WAIT); 0: the primary alone", maximum=64
+)
+_SENTINELS = StoreOption(
+    "sentinels",
+    "",
+    "Redis: Sentinel addresses for finding the primary, such as 10.0.0.1:26379,10.0.0.2:26379; by "
+    "default the nodes are queried",
+)
 
 REDIS = System(
     f"{__name__}.target:RedisTarget",
@@ -21,6 +32,7 @@ REDIS = System(
     ),
     references={"url": "redis://{host}:{port}"},
     plans=Path(__file__).with_name("plans"),
+    options=(_WAIT_REPLICAS, _SENTINELS),
 )
 REDIS_CLUSTER = System(
     f"{__name__}.cluster_target:RedisClusterTarget",
@@ -38,4 +50,5 @@ REDIS_CLUSTER = System(
     ),
     references={"url": "redis://{host}:{port}"},
     plans=Path(__file__).with_name("plans"),
+    options=(_WAIT_REPLICAS,),
 )

@@ -2,6 +2,7 @@
 
 from pathlib import Path
 
+from swarmproof.stores.options import StoreOption
 from swarmproof.stores.systems import REPLICATED, Scheme, System
 
 ZOOKEEPER = System(
@@ -20,4 +21,7 @@ ZOOKEEPER = System(
         ),
     ),
     plans=Path(__file__).with_name("plans"),
+    options=(
+        StoreOption("sync_reads", False, "ZooKeeper: before each read the server catches up with the leader (sync)"),
+    ),
 )
