@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof import targets
+from swarmproof import systems
 from swarmproof.plan.schema import parse_plan
 from swarmproof.stores.advice import (
     LOST_UPDATE,
@@ -155,7 +155,7 @@ REQUIRES: Mapping[str, Callable[[], object]] = {
 
 def target_classes() -> set[type[Target]]:
     modules = [
-        importlib.import_module(one.name) for one in pkgutil.walk_packages(targets.__path__, "swarmproof.targets.")
+        importlib.import_module(one.name) for one in pkgutil.walk_packages(systems.__path__, "swarmproof.systems.")
     ]
     classes = [one for module in modules for one in vars(module).values() if isinstance(one, type)]
     return {one for one in classes if issubclass(one, Target)}
