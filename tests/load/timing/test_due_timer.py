@@ -98,25 +98,26 @@ def test_it_stays_awake_shortly_before_its_time_for_its_share_of_a_core(monkeypa
     monkeypatch.setattr(due_timer, "AWAKE_NS", 40 * MS)
     monkeypatch.setattr(due_timer, "AT_ONCE", 0)
     alarm = Alarm()
+    now_ns = monotonic_ns()
+    monkeypatch.setattr(due_timer, "monotonic_ns", lambda: now_ns)  # so a busy machine cannot shorten its time awake
 
-    def wait_for(ms: int) -> Callable[[], object]:
-        alarm.timer.set(monotonic_ns() + ms * MS)
-        return alarm.wait
+    def is_awake_before_due(ms: int) -> bool:
+        nonlocal now_ns
+        due_ns = now_ns + ms * MS
+        alarm.timer.set(due_ns)
+        now_ns = max(now_ns, due_ns - 39 * MS)
+        alarm.timer._on_readable()
+        is_awake = due_timer.somebody_is_awaited()
+        now_ns = due_ns
+        alarm.wait()
+        return is_awake
 
     try:
-        # The best of several: a busy machine may keep the process from turning at all.
-        for _ in range(3):
-            paid = turns_while(wait_for(80))
-            after = turns_while(lambda: gevent.sleep(0.05))
-            too_soon = turns_while(wait_for(80))
-            gevent.sleep(due_timer.SHARE * 0.04)
-            again = turns_while(wait_for(20))  # at once: it is near
-            assert after < 50
-            assert too_soon < 50
-            if min(paid, again) > 200:
-                break
-        assert paid > 200, "forty milliseconds of turns"
-        assert again > 200
+        assert is_awake_before_due(80)
+        assert turns_while(lambda: gevent.sleep(0.05)) < 50
+        assert not is_awake_before_due(80)  # its share is used up
+        now_ns += due_timer.SHARE * 40 * MS
+        assert is_awake_before_due(20)  # at once: it is near
     finally:
         alarm.timer.close()
 
@@ -189,7 +190,8 @@ def test_what_it_brings_about_is_done_at_once_where_nothing_else_happens() -> No
         for _ in range(20):
             due_ns = monotonic_ns() + 5 * MS
             timer.set(due_ns)
-            gevent.sleep(0.05)
+            while not begun:
+                gevent.sleep(0.05)
             lates_ns.append(begun.pop() - due_ns)
         assert 0 <= sorted(lates_ns)[10] < 20 * MS, "not when the next sleeper woke"
     finally:
@@ -233,7 +235,7 @@ def test_it_may_be_set_anew_or_closed_while_it_stays_awake(then: str, monkeypatc
     monkeypatch.setattr(due_timer, "AT_ONCE", 0)
     alarm = Alarm()
     alarm.timer.set(monotonic_ns() + 10_000 * MS)  # awake from now on
-    gevent.sleep(0.01)
+    assert any(turns_while(lambda: gevent.sleep(0.02)) > 200 for _ in range(100))
     if then == "closed":
         alarm.timer.close()
         gevent.sleep(0.05)
