@@ -19,6 +19,7 @@ class _Cluster:
     """Says what it is told to say."""
 
     name = "raft"
+    has_leader = True
     found: Leadership | None = None
 
     def leader(self) -> Leadership | None:
