@@ -262,5 +262,5 @@ class TestTransfer:
             node.core.transfer_leadership(1)
         alone = DrivenCore(members=1)
         alone.tick()
-        with pytest.raises(ValueError, match="nobody"):
+        with pytest.raises(ValueError, match="single-node"):
             alone.core.transfer_leadership()

@@ -42,7 +42,7 @@ class Structures(StructuresStore, StoreUser):
 @pytest.fixture
 def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[RunDirectory]:
     monkeypatch.setattr("swarmproof.workloads.lock.tasks.LATE_WITHIN_S", 0.5)
-    monkeypatch.setattr(workloads.lock, "LATE_ONE_IN", 10)
+    monkeypatch.setattr("swarmproof.workloads.lock.tasks.LATE_ONE_IN", 10)
     monkeypatch.setattr(draining, "EMPTY_FOR_S", 0.1)
     run = RunDirectory.create(tmp_path, "run")
     recorder.keep_events(run, "users")
