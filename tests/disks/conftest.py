@@ -1,5 +1,6 @@
 """A disk for each test, on a machine that can have one; none is left afterwards."""
 
+import tempfile
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Literal
@@ -37,3 +38,11 @@ def new_disk(guard: Guard, tmp_path: Path) -> Iterator[Callable[..., Disk]]:
 @pytest.fixture
 def disk(new_disk: Callable[..., Disk]) -> Disk:
     return new_disk()
+
+
+@pytest.fixture
+def tmp_path():
+    """A folder that other users can enter. Every pytest process that starts closes the parent of its own."""
+    with tempfile.TemporaryDirectory() as name:
+        Path(name).chmod(0o755)
+        yield Path(name)

@@ -140,8 +140,6 @@ def test_a_disk_needs_no_root(tmp_path: Path, guard: Guard) -> None:
     place.chmod(0o777)
     os.mknod(device, stat.S_IFCHR, DEVICE.stat().st_rdev)
     device.chmod(0o666)
-    for folder in (tmp_path, *tmp_path.parents[:2]):
-        folder.chmod(0o755)
     said = tmp_path / "said"
     with said.open("wb") as output:  # no socket: nobody gives orders, and it ends at once
         command = [str(device), str(program), str(place), "journal", "30", str(os.getpid())]

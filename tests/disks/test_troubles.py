@@ -133,8 +133,6 @@ def test_files_belong_to_who_made_them(disk: Disk, guard: Guard, tmp_path: Path)
     secret = disk.mount_point / "secret"
     secret.write_text("x")
     secret.chmod(0o600)
-    for folder in (tmp_path, *tmp_path.parents[:2]):
-        folder.chmod(0o755)
     script = f"cd {disk.mount_point} && touch file && mkdir folder && ln -s x link && ! cat secret"
     assert guard.spawn(["sh", "-c", script], output=subprocess.DEVNULL, user="nobody").wait(30) == 0
     owners = {path.name: path.lstat().st_uid for path in disk.mount_point.iterdir()}

@@ -41,7 +41,7 @@ SENTENCES = [
     (
         [put("a", 0, 1 * S), failed_cas("a", "b", "a", 2 * S, 3 * S, client=4), get("b", 4 * S, 5 * S)],
         'the read at 4.000 s of key k returned "b", which only the cas by client 4 at 2.000 s was to write, and that '
-        "was told that it had failed: replies crossed, or a refused write became visible",
+        "was reported as failed: replies crossed, or a refused write became visible",
     ),
     (
         [put("a", 0, 1 * S), failed_cas("a", "b", "a", 2 * S, 3 * S, node=2), get("a", 4 * S, 5 * S)],
