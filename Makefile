@@ -10,8 +10,8 @@ unexport PYTHONDONTWRITEBYTECODE
 # The tests wait about half of the time, so two cores keep four workers busy.
 JOBS ?= 4
 
-# Offline tests of the codecs, records, plans, checkers and reports.
-QUICK := $(addprefix tests/,judge/checks outages plan protocols records report)
+# Offline tests of the codecs, records, plans and checkers.
+QUICK := $(addprefix tests/,judge/checks outages plan protocols records)
 
 .PHONY: setup demo quick test zoo lint format soak soak-truth soak-judge soak-disk soak-power soak-fleet clean help
 

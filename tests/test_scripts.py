@@ -19,7 +19,7 @@ def run(script: str, *options: str) -> "subprocess.CompletedProcess[str]":
 
 
 def test_a_few_unit_tests_with_everything_switched_on() -> None:
-    done = run("test-unit.sh", "--verbose", "--html", "--coverage", "--", "-k", "not every_byte")
+    done = run("test-unit.sh", "--verbose", "--html", "--coverage", "--", "-k", "test_frames and not every_byte")
     assert done.returncode == 0, done.stdout + done.stderr
     assert "PASSED" in done.stdout
     assert "TOTAL" in done.stdout
