@@ -118,8 +118,8 @@ def test_a_replica_is_not_written_to(pair: Pair, user: str, read_only: int) -> N
 
 
 def test_open_connections_stop_writing_at_a_switchover(pair: Pair, monkeypatch: pytest.MonkeyPatch) -> None:
-    for module in ("mysql_roles", "mysql_transactions"):
-        monkeypatch.setattr(f"swarmproof.stores.{module}.ROLE_VALID_S", 60)
+    for module in ("roles", "transactions"):
+        monkeypatch.setattr(f"swarmproof.systems.mysql.{module}.ROLE_VALID_S", 60)
     url = f"mysql://127.0.0.1:{pair.primary}/shop"
     keeper = Housekeeper.at(url, MARK)
     keeper.register()
