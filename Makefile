@@ -7,8 +7,8 @@ STAMP  := $(VENV)/.installed
 # Without cached bytecode, every process that a test starts would compile the package again.
 unexport PYTHONDONTWRITEBYTECODE
 
-# The tests wait about half of the time, so two cores keep four workers busy.
-JOBS ?= 4
+# Three workers keep two cores busy; a fourth starves tests that depend on timing.
+JOBS ?= 3
 
 # Offline tests of the codecs, records, plans and checkers.
 QUICK := $(addprefix tests/,judge/checks outages plan protocols records)
@@ -18,7 +18,7 @@ QUICK := $(addprefix tests/,judge/checks outages plan protocols records)
 help:
 	@echo "make demo   run the main job: all protocols under load, the Raft leader killed twice, percentiles and a verdict"
 	@echo "make quick  run the fast offline tests"
-	@echo "make test   run all tests except those marked stores or soak, in JOBS=4 processes; TESTS=tests/judge selects some"
+	@echo "make test   run all tests except those marked stores or soak, in JOBS=3 processes; TESTS=tests/judge selects some"
 	@echo "make zoo    plant every known bug, 20 seeds each with healthy twins, and see whether the judge notices (hours; SEEDS=2 is short)"
 	@echo "make lint   ruff, mypy --strict, import layers"
 	@echo "make soak   play SEEDS=20000 simulated Raft clusters and check every invariant after every step, then run all tests marked soak"

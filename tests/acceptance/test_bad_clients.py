@@ -18,7 +18,7 @@ from tests.processes import ROOT, ServerProcess
 
 def test_two_hundred_hostile_clients_attack_and_no_good_one_fails() -> None:
     lines: list[str] = []
-    assert integration_test(None, bad_clients=200, say=lines.append), "\n".join(lines)
+    assert integration_test(None, bad_clients=200, idle_timeout_s=8, say=lines.append), "\n".join(lines)
     assert lines[-1] == "good: 20/20 pass, bad: 200/200 handled, server healthy"
     assert "20 clients, 1000 frames, 0 failures" in lines
     for kind in KINDS:  # each was really tried
