@@ -13,12 +13,13 @@ JOBS ?= 3
 # Offline tests of the codecs, records, plans and checkers.
 QUICK := $(addprefix tests/,judge/checks outages plan protocols records)
 
-.PHONY: setup demo quick test zoo lint format soak soak-truth soak-judge soak-disk soak-power soak-fleet clean help
+.PHONY: setup demo quick test test-extended zoo lint format soak soak-truth soak-judge soak-disk soak-power soak-fleet clean help
 
 help:
 	@echo "make demo   run the main job: all protocols under load, the Raft leader killed twice, percentiles and a verdict"
 	@echo "make quick  run the fast offline tests"
-	@echo "make test   run all tests except those marked stores or soak, in JOBS=3 processes; TESTS=tests/judge selects some"
+	@echo "make test   run all tests except those marked extended, stores or soak, in JOBS=3 processes; TESTS=tests/judge selects some"
+	@echo "make test-extended   run the tests marked extended: further end-to-end cases"
 	@echo "make zoo    plant every known bug, 20 seeds each with healthy twins, and see whether the judge notices (hours; SEEDS=2 is short)"
 	@echo "make lint   ruff, mypy --strict, import layers"
 	@echo "make soak   play SEEDS=20000 simulated Raft clusters and check every invariant after every step, then run all tests marked soak"
@@ -48,10 +49,13 @@ demo: setup
 	@$(BIN)/swarmproof run demo
 
 quick: setup
-	@$(BIN)/python -m pytest -q -n 2 -m 'not slow and not stores and not soak' --hypothesis-profile=quick $(QUICK)
+	@$(BIN)/python -m pytest -q -n 2 -m 'not slow and not extended and not stores and not soak' --hypothesis-profile=quick $(QUICK)
 
 test: setup
-	@$(BIN)/python -m pytest $(or $(TESTS),-q -n $(JOBS) -m 'not stores and not soak' --durations=20)
+	@$(BIN)/python -m pytest $(or $(TESTS),-q -n $(JOBS) -m 'not extended and not stores and not soak' --durations=20)
+
+test-extended: setup
+	@$(BIN)/python -m pytest -q -n $(JOBS) -m 'extended and not stores and not soak' --durations=20
 
 zoo: setup
 	@$(BIN)/swarmproof zoo run --seeds $(or $(SEEDS),20)
