@@ -18,6 +18,7 @@ def run(script: str, *options: str) -> "subprocess.CompletedProcess[str]":
     return subprocess.run(command, capture_output=True, text=True, timeout=110, check=False, env=env)
 
 
+@pytest.mark.extended
 def test_a_few_unit_tests_with_everything_switched_on() -> None:
     done = run("test-unit.sh", "--verbose", "--html", "--coverage", "--", "-k", "test_frames and not every_byte")
     assert done.returncode == 0, done.stdout + done.stderr

@@ -16,6 +16,7 @@ from tests.dishonest.envelope_server import FLIP, EnvelopeServer
 from tests.processes import ROOT, ServerProcess
 
 
+@pytest.mark.extended
 def test_two_hundred_hostile_clients_attack_and_no_good_one_fails() -> None:
     lines: list[str] = []
     assert integration_test(None, bad_clients=200, idle_timeout_s=8, say=lines.append), "\n".join(lines)

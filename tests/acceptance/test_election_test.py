@@ -49,6 +49,7 @@ def test_the_script_passes_line_by_line() -> None:
     assert all(is_free(port) for port in ports)
 
 
+@pytest.mark.extended
 def test_the_command_exits_with_0_and_leaves_nothing(tmp_path: Path) -> None:
     done = swarmproof("election-test", "--ports", ",".join(map(str, free_ports(3))), directory=tmp_path)
     assert (done.returncode, done.stderr) == (0, "")

@@ -72,6 +72,7 @@ def test_it():
 """
 
 
+@pytest.mark.extended
 def test_a_monkey_patched_pytest_shows_the_reason_and_the_whole_path(tmp_path) -> None:
     (tmp_path / "test_user.py").write_text(USERS_TEST)
     environment = {name: value for name, value in os.environ.items() if not name.startswith(("CI", "LOCUST", "PYTEST"))}
@@ -85,7 +86,7 @@ def test_a_monkey_patched_pytest_shows_the_reason_and_the_whole_path(tmp_path) -
     assert any(reason in line and report in line for line in done.stdout.splitlines() if line.startswith("E"))
 
 
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
+@pytest.mark.parametrize("number", [pytest.param(signal.SIGINT, marks=pytest.mark.extended), signal.SIGKILL])
 def test_nothing_outlives_the_caller(tmp_path, number) -> None:
     mark = secrets.token_hex(8)
     script = (

@@ -84,6 +84,7 @@ def test_a_directory_without_permission_is_a_sentence(tmp_path: Path) -> None:
     assert done.stderr.startswith("error: cannot create a run directory under file/runs")
 
 
+@pytest.mark.extended
 def test_a_dry_run_prints_the_same_schedule_for_the_same_seed(tmp_path: Path) -> None:
     def schedule(seed: int) -> str:
         arguments = ["run", "raft-failover", "--dry-run", "--seed", str(seed), "--fault", "pause n2 @10s for 3s"]
@@ -121,6 +122,7 @@ def test_a_history_of_json_lines_is_judged(tmp_path: Path) -> None:
     assert "broken.jsonl" in mistake.stderr
 
 
+@pytest.mark.extended
 def test_a_history_of_others_is_judged_as_the_options_say(tmp_path: Path) -> None:
     history = tmp_path / "history.edn"
     history.write_text("{:type :invoke :f :read :value nil}\n{:type :ok :f :read :value 3}\n")
@@ -139,6 +141,7 @@ def test_a_history_of_others_is_judged_as_the_options_say(tmp_path: Path) -> Non
         assert mistake in " ".join(refused.stderr.split())
 
 
+@pytest.mark.extended
 def test_the_integration_test_is_a_command(tmp_path: Path) -> None:
     done = swarmproof("integration-test", "--clients", "2", "--frames", "3", "--codec", "msgpack", directory=tmp_path)
     assert (done.returncode, done.stderr) == (0, "")
@@ -174,6 +177,7 @@ def test_the_version_is_told_with_those_of_what_makes_the_load(tmp_path: Path) -
     assert re.fullmatch(r"swarmproof \d\S* \(python \S+, locust \S+, gevent \S+\)\n", done.stdout)
 
 
+@pytest.mark.extended
 def test_a_machine_on_which_no_thread_can_start_is_a_failure_of_the_harness_and_no_verdict(tmp_path: Path) -> None:
     """As with too little memory: Python itself would end with 1, which means invalid."""
     program = (

@@ -22,6 +22,7 @@ from tests.leftovers import MARK, await_nothing_left
 from tests.processes import ROOT, wait_until
 
 SHOWN = all_commands()
+BASIC_SCENES = ("readme", "history", "servers")
 AT_ONCE = 2
 STEP_DEADLINE_S = 90.0
 STOP_DEADLINE_S = 20.0
@@ -135,7 +136,9 @@ def performances(
         yield {name: pool.submit(perform, name, stage / re.sub(r"\W", "-", name)) for name in able}
 
 
-@pytest.mark.parametrize("name", SCENES)
+@pytest.mark.parametrize(
+    "name", [name if name in BASIC_SCENES else pytest.param(name, marks=pytest.mark.extended) for name in SCENES]
+)
 def test_the_commands_of_a_scene_do_what_the_document_says(name: str, performances: dict[str, "Future[None]"]) -> None:
     for program in SCENES[name].needs:
         require(program)

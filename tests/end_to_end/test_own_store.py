@@ -49,6 +49,7 @@ def test_an_honest_store_is_valid(tmp_path: Path) -> None:
     assert facts["final_reads"] == {"store": {"keys": len(keys), "nodes": {"n1": len(keys), "n2": len(keys)}}}
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("options", "sentence"),
     [
@@ -70,6 +71,7 @@ def test_one_that_loses_acknowledged_writes_is_invalid(tmp_path: Path) -> None:
     assert "verdict INVALID" in output
 
 
+@pytest.mark.extended
 def test_writes_that_raise_after_they_were_applied_are_unknown(tmp_path: Path) -> None:
     with serving(Node(raises=20)) as host:
         code, output = run(host, tmp_path)

@@ -11,6 +11,8 @@ from swarmproof.records.run_directory import RunDirectory
 from tests.components import require_postgres
 from tests.end_to_end.shorter import run_shorter
 
+pytestmark = pytest.mark.extended
+
 SHORTER = {
     'run_time = "40s"': 'run_time = "10s"',
     'at = "6s"': 'at = "2s"',

@@ -47,6 +47,7 @@ run_time = "4s"
 """
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("how", [signal.SIGKILL, pytest.param(signal.SIGSTOP, marks=pytest.mark.soak)])
 def test_a_run_whose_disk_went_away_proves_nothing(tmp_path: Path, how: signal.Signals) -> None:
     require_disks()

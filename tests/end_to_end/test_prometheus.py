@@ -141,6 +141,7 @@ def test_promtool_finds_fault_with_metrics_that_have_one() -> None:
         check_metrics("# TYPE things_total counter\nthings_total 1\n")
 
 
+@pytest.mark.extended
 def test_prometheus_scrapes_what_users_and_device_counted(tmp_path: Path) -> None:
     require("prometheus")
     scenario = tmp_path / "counted.py"
@@ -201,6 +202,7 @@ def test_the_scenario_writes_the_performance_report_of_the_happy_path(tmp_path: 
     assert report["warnings"] == []
 
 
+@pytest.mark.extended
 def test_a_fleet_reports_the_round_trips_of_all_workers(tmp_path: Path) -> None:
     path = tmp_path / "performance-report.json"
     with ServerProcess("f00d") as device:

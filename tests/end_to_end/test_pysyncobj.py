@@ -10,6 +10,8 @@ import pytest
 from swarmproof.records.run_directory import RunDirectory
 from tests.leftovers import swarmproof
 
+pytestmark = pytest.mark.extended
+
 PLAN = """
 seed = {seed}
 [[target]]

@@ -19,6 +19,7 @@ SHORTER = {'run_time = "30s"': 'run_time = "10s"', 'at = "5s"': 'at = "1s"', 'fo
 VERDICTS = {"redis-sentinel": "invalid", "redis-sentinel-wait": "valid"}
 
 
+@pytest.mark.extended
 @pytest.mark.timeout(300)
 def test_a_failover_loses_writes_unless_a_replica_has_to_have_them(tmp_path: Path) -> None:
     require("redis-server")

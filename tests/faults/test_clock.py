@@ -72,6 +72,7 @@ def test_a_clock_jumps_and_is_right_again(
     target.stop()
 
 
+@pytest.mark.extended
 def test_a_clock_drifts(around: Surroundings, harness: Callable[..., Harness]) -> None:
     target = CommandTarget(IN_PYTHON, around, name="teller", ready=r"log:\d")
     target.start()

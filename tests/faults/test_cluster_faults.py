@@ -135,6 +135,7 @@ def test_a_leader_that_is_cut_off_before_it_is_killed_takes_along_what_it_had_se
     assert f"{record.chosen} was started again after" in record.observed
 
 
+@pytest.mark.extended
 def test_a_cut_of_links_over_which_nothing_was_sent_is_no_effect(laboratory: Laboratory) -> None:
     victim = laboratory.cluster.members[0]
     victim.process.pause()
@@ -313,6 +314,7 @@ def test_every_kind_says_what_it_does() -> None:
         assert fault.heal_word in ("restart", "for")
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("kind", "program"),
     [

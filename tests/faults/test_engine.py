@@ -169,6 +169,7 @@ def test_a_killed_leader_gives_the_figures_of_the_outage(
     assert (probe.key, probe.op, probe.status) == (PROBE_KEY, "put", "ok")
 
 
+@pytest.mark.extended
 def test_the_leader_is_not_killed_while_the_last_victim_is_away(cluster: RaftTarget, harness: MakeHarness) -> None:
     seen = harness(cluster)
     specs = [FaultSpec("kill", "leader", at_s=0.0, heal_after_s=heal_s) for heal_s in (1.5, AT_ONCE)]

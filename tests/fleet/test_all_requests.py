@@ -96,7 +96,7 @@ def test_our_clients_still_count_in_batches(hear: Any) -> None:
     environment.runner.quit()
 
 
-@pytest.mark.parametrize("processes", [(), ("--processes", "2")])
+@pytest.mark.parametrize("processes", [(), pytest.param(("--processes", "2"), marks=pytest.mark.extended)])
 def test_stock_users_beside_ours_are_in_rows_and_thresholds(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, processes: tuple[str, ...]
 ) -> None:
@@ -117,7 +117,9 @@ def test_stock_users_beside_ours_are_in_rows_and_thresholds(
     assert check.evidence["replies_checked"] == store.outcomes("envelope echo")[0]
 
 
-@pytest.mark.parametrize("code", [0, 1, 3])
+@pytest.mark.parametrize(
+    "code", [pytest.param(0, marks=pytest.mark.extended), 1, pytest.param(3, marks=pytest.mark.extended)]
+)
 def test_a_locustfile_that_has_never_heard_of_us_runs_from_a_plan_to_a_verdict(code: int, tmp_path: Path) -> None:
     """What it says of its own test, by Locust's exit code, is a threshold."""
     text = (

@@ -82,6 +82,7 @@ def test_what_is_done_shortly_before_the_loop_looks_is_work(busy_poll: BusyPoll)
     assert spent_s - idle_s >= 0.9 * burnt_s
 
 
+@pytest.mark.extended
 def test_waiting_is_no_work_and_work_is(busy_poll: BusyPoll) -> None:
     probe = HealthProbe(busy_poll.idle_ns)
     busy_poll.start()
@@ -122,6 +123,7 @@ def test_locust_neither_warns_nor_tells_of_the_cpu_that_it_takes() -> None:
     assert environment.runner.current_cpu_usage == 95.0
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(("workers", "is_on"), [(0, True), (2, True), (2, False)])
 def test_a_generator_that_busy_polls_is_not_at_its_limit(tmp_path: Path, workers: int, is_on: bool) -> None:
     """Workers learn it from the master. What it costs is told nowhere."""
@@ -136,6 +138,7 @@ def test_a_generator_that_busy_polls_is_not_at_its_limit(tmp_path: Path, workers
     assert len([number for number in polled_ns["test_stop"] if number]) == (max(1, workers) if is_on else 0)
 
 
+@pytest.mark.extended
 def test_it_ends_with_the_test(tmp_path: Path) -> None:
     test = ["-u", "4", "-r", "4", "-t", "2s", "--busy-poll"]
     polled_ns = polled_in_a_run(tmp_path, "--autostart", *test, "--autoquit", "5", "--web-port", str(free_port()))

@@ -84,7 +84,7 @@ def test_requests_without_an_event_are_accounted_for(server: Server, tmp_path: P
     assert sum(path.startswith("/hang") for path in server.log) == len(store.unanswered()) + 1
 
 
-@pytest.mark.parametrize("options", [("--stop-timeout", "600"), WORKER])
+@pytest.mark.parametrize("options", [("--stop-timeout", "600"), pytest.param(WORKER, marks=pytest.mark.extended)])
 def test_a_task_that_quits_ends_the_run_and_loses_nothing(
     server: Server, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, options: tuple[str, ...]
 ) -> None:
@@ -99,6 +99,7 @@ def test_a_task_that_quits_ends_the_run_and_loses_nothing(
     assert check.evidence["failed_asserts"] == result.log.count("Uncaught exception in event handler") >= 4
 
 
+@pytest.mark.extended
 def test_idle_time_after_the_last_user_is_not_part_of_the_load(
     server: Server, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -108,6 +109,7 @@ def test_idle_time_after_the_last_user_is_not_part_of_the_load(
     assert store.span().end_s <= store.seconds()[-1] + 1
 
 
+@pytest.mark.extended
 def test_workers_with_wrong_wall_clocks_issue_their_share(server: Server, tmp_path: Path) -> None:
     port = str(free_port())
     with ExitStack() as workers:

@@ -8,6 +8,8 @@ import sys
 from pathlib import Path
 from xml.etree import ElementTree
 
+import pytest
+
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.violations import read_violations
 from tests.locustfiles.runs import free_port
@@ -24,6 +26,7 @@ def run_locust(folder: Path, *options: str) -> subprocess.CompletedProcess[str]:
     )
 
 
+@pytest.mark.extended
 def test_reasons_are_told_with_their_counts(tmp_path: Path) -> None:
     done = run_locust(tmp_path, "--only-summary", "--threshold", "p99<60s")
     assert re.search(r"^failed +[\d ]+ × clock tick: payload mismatch$", done.stdout, re.MULTILINE), done.stdout
@@ -38,6 +41,7 @@ def test_json_alone_is_on_standard_output(tmp_path: Path) -> None:
         assert told in done.stderr, "nothing is lost for it"
 
 
+@pytest.mark.extended
 def test_the_failures_of_all_workers_are_one_row_in_console_and_junit(tmp_path: Path) -> None:
     port = str(free_port())
     fleet = ("--processes", "2", "--master-bind-port", port, "--master-port", port)

@@ -89,6 +89,7 @@ def fleet(tmp_path: Path) -> Iterator[Fleet]:
         yield Fleet(tmp_path, stack)
 
 
+@pytest.mark.extended
 def test_a_worker_that_joins_late_takes_its_part_of_the_users(fleet: Fleet) -> None:
     master = fleet.master("-t", "120s")
     first = fleet.worker()
@@ -108,7 +109,9 @@ def test_a_worker_that_joins_late_takes_its_part_of_the_users(fleet: Fleet) -> N
     assert fleet.load["lost_workers"] == []
 
 
-@pytest.mark.parametrize("shared_disk", [True, False], ids=["one-machine", "no-shared-disk"])
+@pytest.mark.parametrize(
+    "shared_disk", [True, pytest.param(False, marks=pytest.mark.extended)], ids=["one-machine", "no-shared-disk"]
+)
 def test_a_killed_workers_records_are_salvaged_and_the_others_take_its_users(fleet: Fleet, shared_disk: bool) -> None:
     environment = {} if shared_disk else {"CLOCKWORK_NO_SHARED_DISK": "1"}
     master = fleet.master("-t", "120s", workers=2)
@@ -136,6 +139,7 @@ def test_a_killed_workers_records_are_salvaged_and_the_others_take_its_users(fle
     assert generator.evidence["lost_workers"] == 1
 
 
+@pytest.mark.extended
 def test_a_worker_that_dies_just_before_the_end_is_lost_too(fleet: Fleet) -> None:
     """Its master has not missed a heartbeat of it by then."""
     master = fleet.master("-t", "120s", workers=2)
@@ -149,6 +153,7 @@ def test_a_worker_that_dies_just_before_the_end_is_lost_too(fleet: Fleet) -> Non
     assert len(fleet.load["lost_workers"]) == 1
 
 
+@pytest.mark.extended
 def test_a_worker_that_hangs_is_missed_and_welcome_when_it_goes_on(fleet: Fleet) -> None:
     master = fleet.master("-t", "120s", workers=2)
     first, second = fleet.worker(), fleet.worker()
@@ -169,6 +174,7 @@ def test_a_worker_that_hangs_is_missed_and_welcome_when_it_goes_on(fleet: Fleet)
     assert judge(fleet.run, write=False).check("generator").evidence["lost_workers"] == 0
 
 
+@pytest.mark.extended
 def test_a_worker_that_hangs_to_the_end_does_not_hold_up_the_run(fleet: Fleet) -> None:
     master = fleet.master("-t", "10s", workers=2)
     first, second = fleet.worker(), fleet.worker()
@@ -215,6 +221,7 @@ def recorders(run: RunDirectory) -> list[int]:
     return [int(path.stem.rpartition("-")[2]) for path in run.latency_dir.glob("*.msgpack") if path.stat().st_size]
 
 
+@pytest.mark.extended
 def test_with_processes_a_killed_worker_is_reported_and_its_records_are_kept(tmp_path: Path) -> None:
     with processes(tmp_path, "-t", "15s") as (master, run):
         first = wait_until(lambda: len(recorders(run)) == 2 and recorders(run)[0], "both to record", 60)
@@ -226,6 +233,7 @@ def test_with_processes_a_killed_worker_is_reported_and_its_records_are_kept(tmp
     assert len({one.process for one in read_operations(run)}) == 2
 
 
+@pytest.mark.extended
 def test_with_processes_nobody_outlives_a_killed_master(tmp_path: Path) -> None:
     with processes(tmp_path, "-t", "120s") as (master, run):
         wait_until(lambda: len(recorders(run)) == 2, "both to record", 60)

@@ -93,6 +93,7 @@ def test_a_standalone_run_leaves_everything_in_a_run_directory(tmp_path: Path) -
     assert "swarmproof check" in output
 
 
+@pytest.mark.extended
 def test_run_dir_is_used_as_given_and_the_supervisor_is_not_talked_over(tmp_path: Path) -> None:
     code, output = run_locust(tmp_path, "--headless", "-u", "1", "-t", "1s", "--run-dir", str(tmp_path / "mine"))
     assert code == 0, output
@@ -100,6 +101,7 @@ def test_run_dir_is_used_as_given_and_the_supervisor_is_not_talked_over(tmp_path
     assert "swarmproof check" not in output
 
 
+@pytest.mark.extended
 def test_a_run_directory_that_cannot_be_made_ends_the_run_with_one_sentence_and_exit_3(tmp_path: Path) -> None:
     (tmp_path / "runs").write_text("a file where the folder should be")
     code, output = run_locust(tmp_path, "--headless", "-u", "1", "-t", "1s")
@@ -116,7 +118,9 @@ def test_a_failed_check_makes_locusts_exit_code_non_zero(tmp_path: Path) -> None
     assert "reply   payload mismatch: " in output
 
 
-@pytest.mark.parametrize("shared_disk", [True, False], ids=["one-machine", "no-shared-disk"])
+@pytest.mark.parametrize(
+    "shared_disk", [pytest.param(True, marks=pytest.mark.extended), False], ids=["one-machine", "no-shared-disk"]
+)
 def test_master_and_workers_leave_one_complete_run_directory(tmp_path: Path, shared_disk: bool) -> None:
     port = str(free_port())
     master_folder, worker_folder = tmp_path / "master", tmp_path / "workers"
@@ -142,6 +146,7 @@ def test_master_and_workers_leave_one_complete_run_directory(tmp_path: Path, sha
     assert list(worker_folder.iterdir()) == []  # nothing is left in a worker's temporary folder
 
 
+@pytest.mark.extended
 def test_a_killed_worker_is_named_lost_and_what_it_sent_is_in_the_history(tmp_path: Path) -> None:
     port = str(free_port())
     worker = ("--worker", "--master-port", port)
@@ -172,6 +177,7 @@ def test_a_killed_worker_is_named_lost_and_what_it_sent_is_in_the_history(tmp_pa
     assert "is lost" in output
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
 def test_a_run_that_is_interrupted_is_complete_up_to_there(tmp_path: Path, number: signal.Signals) -> None:
     with locust(tmp_path, "--headless", "-u", "2", "-r", "2", "-t", "60s") as process:

@@ -92,6 +92,7 @@ def test_workers_add_up() -> None:
     assert (facts["lanes"], facts["rate"], facts["holds"]) == (20.0, 200.0, True)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("options", [("--processes", "2"), ("--engine", "--depth", "2")], ids=["workers", "engine"])
 def test_a_closed_load_prints_it(tmp_path: Path, options: tuple[str, ...]) -> None:
     with ServerProcess("envelope") as server:
@@ -106,6 +107,7 @@ def test_a_closed_load_prints_it(tmp_path: Path, options: tuple[str, ...]) -> No
     assert any(re.search(r"cross-check.* \S+ expected", line) for line in generator_lines(load))
 
 
+@pytest.mark.extended
 def test_an_open_load_has_none(tmp_path: Path) -> None:
     with ServerProcess("envelope") as server:
         host = f"tcp://127.0.0.1:{server.port}"

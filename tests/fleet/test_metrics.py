@@ -169,6 +169,7 @@ def test_a_real_prometheus_scrapes_the_totals_of_the_whole_fleet(tmp_path: Path)
         master.wait(60)
 
 
+@pytest.mark.extended
 def test_a_worker_that_hangs_is_counted_as_lost(tmp_path: Path) -> None:
     port = free_port()
     with fleet(tmp_path, "--headless", "-u", "2", "-t", "60s", "--metrics-port", str(port)) as (master, run):
@@ -189,7 +190,7 @@ def test_a_worker_that_hangs_is_counted_as_lost(tmp_path: Path) -> None:
         master.wait(60)
 
 
-@pytest.mark.parametrize("base", ["", "/load"])
+@pytest.mark.parametrize("base", [pytest.param("", marks=pytest.mark.extended), "/load"])
 def test_the_web_ui_has_the_metrics_at_its_own_path(tmp_path: Path, base: str) -> None:
     port = free_port()
     options = ["--web-host", "127.0.0.1", "--web-port", str(port), *(["--web-base-path", base] if base else [])]
@@ -231,6 +232,7 @@ def test_a_login_also_guards_the_metrics(tmp_path: Path) -> None:
         locust.close()
 
 
+@pytest.mark.extended
 def test_a_port_that_is_taken_is_one_sentence_and_the_run_goes_on(tmp_path: Path) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = str(taken.getsockname()[1])

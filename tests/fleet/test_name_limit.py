@@ -67,6 +67,7 @@ def result(tmp_path_factory: pytest.TempPathFactory) -> LocustRun:
         return run_locust(str(folder / "shop.py"), folder, "-H", address, *options, users=WORKERS, seconds=60)
 
 
+@pytest.mark.extended
 def test_rows_are_limited_and_totals_exact(result: LocustRun) -> None:
     store = LatencyStore.load(result.run)
     assert len(store.operations()) == len(result.table) == 2 * LIMIT + 2, result.log

@@ -122,6 +122,7 @@ def folder(tmp_path: Path) -> Path:
     return tmp_path
 
 
+@pytest.mark.extended
 def test_a_worker_host_that_is_cut_off_and_healed_loses_nothing(folder: Path) -> None:
     names = [*(f"raft{node}" for node in NODES), "servers", "master", *CLOCKS_S]
     with Network(*names) as network:

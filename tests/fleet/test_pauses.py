@@ -39,6 +39,7 @@ def test_what_was_there_before_the_load_is_no_work_for_the_collector() -> None:
     assert len(gc.get_objects()) < 1_000 < gc.get_freeze_count()
 
 
+@pytest.mark.extended
 def test_what_an_earlier_test_left_is_collected_before_the_next() -> None:
     class Kept:
         pass

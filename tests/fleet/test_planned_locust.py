@@ -47,6 +47,7 @@ def run(directory: Path, *arguments: str, **variables: str) -> tuple[str, dict[s
     return done.stdout, facts
 
 
+@pytest.mark.extended
 def test_a_built_in_scenario_is_what_its_plan_says(tmp_path: Path) -> None:
     (tmp_path / "locust.conf").write_text(LOCUST_CONF)
     (tmp_path / ".locust.conf").write_text("exclude-tags = everything\n")

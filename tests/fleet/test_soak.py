@@ -35,6 +35,7 @@ def test_what_grows_while_it_starts_is_flat_afterwards() -> None:
     assert all(one.is_flat for one in judge(starting + samples()[6:], 30.0))
 
 
+@pytest.mark.extended
 def test_a_fleet_is_flat_for_twenty_seconds() -> None:
     command = [sys.executable, "-m", "benchmarks.soak_fleet", "--duration", "20s", "--users", "10"]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=200, check=False)

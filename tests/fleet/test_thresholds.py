@@ -39,6 +39,7 @@ def test_limits_that_are_kept_and_one_that_is_missed_make_exit_code_4_and_cases(
     assert facts["threshold_results"]["verdict"] == "missed"
 
 
+@pytest.mark.extended
 def test_limits_that_are_all_kept_leave_exit_code_0(tmp_path: Path) -> None:
     limits = ("--threshold", "p99.99{tick}<5s; rate over 1s > 1")
     code, output = run_locust(tmp_path, *LOAD, "-t", "3s", *limits)
@@ -46,12 +47,14 @@ def test_limits_that_are_all_kept_leave_exit_code_0(tmp_path: Path) -> None:
     assert output.count("threshold  passed") == 2
 
 
+@pytest.mark.extended
 def test_a_limit_on_what_was_not_measured_is_missed(tmp_path: Path) -> None:
     code, output = run_locust(tmp_path, *LOAD, "-t", "1s", "--threshold", "p99{clock tack}<5s")
     assert code == 4, output
     assert "p99{clock tack} was not measured" in output
 
 
+@pytest.mark.extended
 def test_a_reply_that_broke_the_protocol_outranks_a_missed_limit(tmp_path: Path) -> None:
     arguments = ("-t", "1s", "--threshold", "rate>1000000", "--junit-xml", "junit.xml")
     code, output = run_locust(tmp_path, *LOAD, *arguments, CLOCKWORK_VIOLATES="1")
@@ -59,6 +62,7 @@ def test_a_reply_that_broke_the_protocol_outranks_a_missed_limit(tmp_path: Path)
     assert cases(tmp_path / "junit.xml") == {"requests": False, "threshold rate > 1000000": False}
 
 
+@pytest.mark.extended
 def test_a_limit_with_abort_ends_the_run_as_soon_as_it_is_missed(tmp_path: Path) -> None:
     begin = time.monotonic()
     code, output = run_locust(tmp_path, *LOAD, "-t", "50s", "--threshold", "p50{clock tick} over 2s < 1ms abort")
@@ -67,6 +71,7 @@ def test_a_limit_with_abort_ends_the_run_as_soon_as_it_is_missed(tmp_path: Path)
     assert "the run is ended because p50{clock tick} over 2s is" in output
 
 
+@pytest.mark.extended
 def test_a_master_measures_what_all_its_workers_did(tmp_path: Path) -> None:
     port = str(free_port())
     master = ("--master", "--master-bind-port", port, "--master-bind-host", "127.0.0.1", "--expect-workers", "2")
@@ -78,6 +83,7 @@ def test_a_master_measures_what_all_its_workers_did(tmp_path: Path) -> None:
     assert "threshold  MISSED  max{clock tick} is " in output
 
 
+@pytest.mark.extended
 def test_phases_are_those_of_the_faults_in_the_run_directory(tmp_path: Path) -> None:
     run = RunDirectory(tmp_path / "mine")
     limits = ("--threshold", "rate before faults > 1", "--threshold", "rate during faults > 1000000")
@@ -98,10 +104,10 @@ def test_phases_are_those_of_the_faults_in_the_run_directory(tmp_path: Path) -> 
     ("arguments", "sentence"),
     [
         (("--threshold", "p99"), "'p99' is not a limit; write it like 'p99{kv append}<50ms'"),
-        (("--threshold", "p98<5ms"), "there is no metric p98; there are p50"),
-        (("--threshold", "p99<5ms;p99"), "'p99' is not a limit"),
-        (("--threshold", "p99<five"), 'cannot read the limit "< five" of p99'),
-        (("--junit-xml", "no/such/folder/x.xml"), "its folder does not exist"),
+        pytest.param(("--threshold", "p98<5ms"), "there is no metric p98; there are p50", marks=pytest.mark.extended),
+        pytest.param(("--threshold", "p99<5ms;p99"), "'p99' is not a limit", marks=pytest.mark.extended),
+        pytest.param(("--threshold", "p99<five"), 'cannot read the limit "< five" of p99', marks=pytest.mark.extended),
+        pytest.param(("--junit-xml", "no/such/folder/x.xml"), "its folder does not exist", marks=pytest.mark.extended),
     ],
 )
 def test_a_mistake_is_one_sentence_before_anything_starts(
@@ -116,7 +122,12 @@ def test_a_mistake_is_one_sentence_before_anything_starts(
 
 @pytest.mark.parametrize(
     ("their_code", "limit", "expected"),
-    [(0, "rate>1000000", 4), (0, "rate>1", 0), (5, "rate>1000000", 5), (0, "rate>1000000", 1)],
+    [
+        pytest.param(0, "rate>1000000", 4, marks=pytest.mark.extended),
+        (0, "rate>1", 0),
+        pytest.param(5, "rate>1000000", 5, marks=pytest.mark.extended),
+        pytest.param(0, "rate>1000000", 1, marks=pytest.mark.extended),
+    ],
 )
 def test_a_locustfile_that_is_content_does_not_hide_a_missed_limit(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, their_code: int, limit: str, expected: int

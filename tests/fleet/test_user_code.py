@@ -30,16 +30,16 @@ def run(directory: Path, monkeypatch: pytest.MonkeyPatch, raises: str, *options:
 @pytest.mark.parametrize(
     ("place", "options"),
     [
-        ("task", ("--processes", "2")),
+        pytest.param("task", ("--processes", "2"), marks=pytest.mark.extended),
         ("check", ("--engine",)),
-        ("encode", ("--engine",)),
+        pytest.param("encode", ("--engine",), marks=pytest.mark.extended),
         ("encode", ()),
-        ("receive_data", ()),
-        ("receive_data", ("--engine",)),
-        ("__init__", ()),
-        ("on_start", ()),
-        ("on_stop", ()),
-        ("assert in encode", ()),  # it says nothing of the server
+        pytest.param("receive_data", (), marks=pytest.mark.extended),
+        pytest.param("receive_data", ("--engine",), marks=pytest.mark.extended),
+        pytest.param("__init__", (), marks=pytest.mark.extended),
+        pytest.param("on_start", (), marks=pytest.mark.extended),
+        pytest.param("on_stop", (), marks=pytest.mark.extended),
+        pytest.param("assert in encode", (), marks=pytest.mark.extended),  # it says nothing of the server
     ],
 )
 def test_an_exception_of_the_users_code_makes_the_run_unknown_and_is_named(
@@ -57,7 +57,14 @@ def test_an_exception_of_the_users_code_makes_the_run_unknown_and_is_named(
     assert result.exit_code == 1, "plain Locust says so as well"
 
 
-@pytest.mark.parametrize(("place", "options"), [("task", ()), ("check", ()), ("check", ("--engine",))])
+@pytest.mark.parametrize(
+    ("place", "options"),
+    [
+        ("task", ()),
+        pytest.param("check", (), marks=pytest.mark.extended),
+        pytest.param("check", ("--engine",), marks=pytest.mark.extended),
+    ],
+)
 def test_an_assert_that_fails_is_the_users_own_check_of_the_server(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, place: str, options: tuple[str, ...]
 ) -> None:

@@ -26,6 +26,7 @@ def test_its_plan_ends_with_a_verdict_from_another_folder_too(written: Path) -> 
     assert done.returncode == (2 if starved else 0), done.stdout + done.stderr
 
 
+@pytest.mark.extended
 def test_its_scenario_runs_under_plain_locust_in_engine_mode(written: Path) -> None:
     server = Process([sys.executable, str(written / f"{written.name}_server.py"), "--port", "0"])
     try:
@@ -43,14 +44,14 @@ def test_its_scenario_runs_under_plain_locust_in_engine_mode(written: Path) -> N
     ("name", "sentence"),
     [
         ("Lines", "cannot be the name of a protocol"),
-        ("7up", "cannot be the name of a protocol"),
-        ("a-b", "cannot be the name of a protocol"),
-        ("../up", "cannot be the name of a protocol"),
-        ("", "cannot be the name of a protocol"),
-        ("x" * 41, "at most 40 characters"),
-        ("class", "is taken"),
-        ("socket", "is taken"),
-        ("users", "is taken"),
+        pytest.param("7up", "cannot be the name of a protocol", marks=pytest.mark.extended),
+        pytest.param("a-b", "cannot be the name of a protocol", marks=pytest.mark.extended),
+        pytest.param("../up", "cannot be the name of a protocol", marks=pytest.mark.extended),
+        pytest.param("", "cannot be the name of a protocol", marks=pytest.mark.extended),
+        pytest.param("x" * 41, "at most 40 characters", marks=pytest.mark.extended),
+        pytest.param("class", "is taken", marks=pytest.mark.extended),
+        pytest.param("socket", "is taken", marks=pytest.mark.extended),
+        pytest.param("users", "is taken", marks=pytest.mark.extended),
     ],
 )
 def test_a_bad_name_is_one_sentence(name: str, sentence: str, tmp_path: Path) -> None:

@@ -149,6 +149,7 @@ def test_the_line_to_repeat_a_run_quotes_what_a_shell_would_split(valid: RunDire
     assert reproduction(contents) == "locust -f a.py"
 
 
+@pytest.mark.extended
 @pytest.mark.slow
 @pytest.mark.skipif(BROWSER is None, reason="no Chromium on this machine")
 def test_a_browser_draws_the_charts(valid: RunDirectory, tmp_path: Path) -> None:

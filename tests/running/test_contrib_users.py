@@ -58,6 +58,7 @@ class Talker(SocketIOUser):
 """
 
 
+@pytest.mark.extended
 def test_http_and_socketio_users_run_as_they_are(tmp_path: Path) -> None:
     (tmp_path / "server.py").write_text(SERVER)
     server = Process([sys.executable, str(tmp_path / "server.py")])
@@ -73,6 +74,7 @@ def test_http_and_socketio_users_run_as_they_are(tmp_path: Path) -> None:
     assert store.histogram("WSC double").total > failed == 0
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("line", "says"),
     [

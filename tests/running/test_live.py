@@ -106,6 +106,7 @@ def test_quiet_shows_nothing() -> None:
     assert out.getvalue() == ""
 
 
+@pytest.mark.extended
 def test_on_a_terminal_the_panel_is_seen_and_gone_at_the_end(tmp_path: Path) -> None:
     pid, screen = pty.fork()
     if pid == 0:

@@ -4,6 +4,8 @@ import csv
 import shlex
 from pathlib import Path
 
+import pytest
+
 from swarmproof.fleet.script_output import MARK, MAX_BYTES, ScriptOutput
 from swarmproof.records.latency import LatencyStore
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON
@@ -60,6 +62,7 @@ class Buyer(User):
 OTHER = "from locust import User\n\n\nclass Other(User):\n    tasks = [lambda user: 1 / 0]\n"
 
 
+@pytest.mark.extended
 def test_a_job_with_several_files_a_configuration_and_a_worker(tmp_path: Path) -> None:
     (tmp_path / "load").mkdir()
     (tmp_path / "load" / "shop.py").write_text(SHOP)
@@ -97,6 +100,7 @@ def test_a_wrong_answer_during_the_warm_up_still_fails_the_run(tmp_path: Path) -
     assert [row["Request Count"] for row in rows] == [warm, warm]  # also the last second
 
 
+@pytest.mark.extended
 def test_workers_get_a_scripts_options_that_have_the_names_of_ours(tmp_path: Path) -> None:
     script = SHOP.replace('"--rate")', '"--rate", required=True)\n    parser.add_argument("--max-names")')
     (tmp_path / "shop.py").write_text(script)

@@ -38,6 +38,7 @@ def test_options_of_somebody_elses_locustfile_are_shown_and_ours_are_not(tmp_pat
     assert "--run-dir" not in shown
 
 
+@pytest.mark.extended
 def test_there_is_help_without_a_locustfile_and_with_a_broken_one(tmp_path: Path) -> None:
     assert help_of(LOCUST, "--help", folder=tmp_path).stderr == ""
     assert help_of(LOCUST, "-f", "missing", "--help", folder=tmp_path).stderr == ""

@@ -13,6 +13,7 @@ from tests.leftovers import swarmproof
 from tests.users.store import small_store
 
 
+@pytest.mark.extended
 def test_the_users_store_is_read_and_an_instance_without_load_is_named(tmp_path: Path) -> None:
     command = f'kind = "command"\ncommand = ["{sys.executable}", "{small_store.__file__}", "{{port}}"]'
     (tmp_path / "plan.toml").write_text(
@@ -52,6 +53,7 @@ class Second(First):
 """
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(("keyspace", "expected"), [("second", "valid"), ("first", "unknown")])
 def test_each_cluster_is_read_and_shared_keys_decide_nothing(tmp_path: Path, keyspace: str, expected: str) -> None:
     (tmp_path / "two.py").write_text(TWO_CLUSTERS % keyspace)

@@ -79,6 +79,7 @@ def test_a_fault_that_is_never_due_makes_the_verdict_unknown(tmp_path: Path) -> 
     assert "verdict UNKNOWN" in done.stdout
 
 
+@pytest.mark.extended
 def test_a_threshold_that_is_missed_is_exit_code_4(tmp_path: Path) -> None:
     done = swarmproof("run", "envelope", "-t", "3s", "-u", "2", "--threshold", "rate>9999999", directory=tmp_path)
     assert done.returncode == 4, done.stdout + done.stderr
@@ -94,6 +95,7 @@ def test_a_threshold_that_aborts_ends_the_run_early_with_exit_code_4(tmp_path: P
     assert f'name="threshold {limit.replace("over 2s > ", "over 2s &gt; ")}"' in run.file("junit.xml").read_text()
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("workers", ["0", "2"])
 def test_an_open_load_says_what_became_of_its_arrivals(tmp_path: Path, workers: str) -> None:
     options = ("-t", "5s", "--rate", "0..200 in 2s then 200", "--arrivals", "poisson", "--workers", workers)
@@ -113,6 +115,7 @@ def test_quiet_prints_the_result_only(tmp_path: Path) -> None:
     assert "ready at" not in done.stdout
 
 
+@pytest.mark.extended
 def test_workers_share_the_load(tmp_path: Path) -> None:
     done = swarmproof("run", "envelope", "-t", "4s", "--workers", "2", directory=tmp_path)
     assert done.returncode == 0, done.stdout + done.stderr
@@ -133,6 +136,7 @@ def test_ctrl_c_ends_the_load_early_and_still_gives_a_verdict(tmp_path: Path) ->
     command.close()
 
 
+@pytest.mark.extended
 def test_down_ends_a_run_like_ctrl_c(tmp_path: Path) -> None:
     command = start(tmp_path, "envelope", "-t", "300s")
     assert swarmproof("down", directory=tmp_path).returncode == 0
@@ -141,7 +145,10 @@ def test_down_ends_a_run_like_ctrl_c(tmp_path: Path) -> None:
     command.close()
 
 
-@pytest.mark.parametrize(("number", "code"), [(signal.SIGTERM, 143), (signal.SIGKILL, -signal.SIGKILL)])
+@pytest.mark.parametrize(
+    ("number", "code"),
+    [pytest.param(signal.SIGTERM, 143, marks=pytest.mark.extended), (signal.SIGKILL, -signal.SIGKILL)],
+)
 def test_a_run_that_is_terminated_or_killed_leaves_nothing(number: signal.Signals, code: int, tmp_path: Path) -> None:
     options = ("-t", "300s", "--workers", "2", "--fault", "pause leader @1s")
     command = Command("run", "raft-failover", *options, directory=tmp_path)
@@ -162,6 +169,7 @@ def test_a_single_server_that_dies_by_itself_ends_the_run_with_a_sentence(tmp_pa
     command.close()
 
 
+@pytest.mark.extended
 def test_a_worker_that_is_lost_is_a_failure_of_the_harness(tmp_path: Path) -> None:
     command = start(tmp_path, "envelope", "-t", "8s", "--workers", "2")
     worker = next(line for line in processes_with(command.mark) if "--worker " in line)
@@ -227,6 +235,7 @@ def test_the_web_ui_is_served_and_the_run_ends_with_ctrl_c(tmp_path: Path) -> No
     command.close()
 
 
+@pytest.mark.extended
 def test_faults_can_be_struck_by_hand_during_a_run(tmp_path: Path) -> None:
     command = start(tmp_path, "envelope", "-t", "12s")
     reader = ProgressReader(latest(tmp_path))
@@ -251,6 +260,7 @@ def test_faults_can_be_struck_by_hand_during_a_run(tmp_path: Path) -> None:
     command.close()
 
 
+@pytest.mark.extended
 def test_a_link_that_repeats_replies_is_convicted_and_errors_on_request_are_seen(tmp_path: Path) -> None:
     load = '[load]\nlocustfile = "{}"\nusers = 4\nrate = "100/s"\nrun_time = "5s"\n'
     (tmp_path / "doubled.toml").write_text(
@@ -279,6 +289,7 @@ def test_a_link_that_repeats_replies_is_convicted_and_errors_on_request_are_seen
     assert cut.observed == "4 connections were reset"
 
 
+@pytest.mark.extended
 def test_a_node_that_dies_by_itself_is_an_effect_without_a_fault(tmp_path: Path) -> None:
     command = start(tmp_path, "raft-failover", "-t", "5s", "-u", "4")
     node = next(line for line in processes_with(command.mark) if "swarmproof.servers.raft --id 2 " in line)

@@ -141,6 +141,7 @@ def last_run(project: Path) -> RunDirectory:
     return RunDirectory.open(project / "runs" / "latest")
 
 
+@pytest.mark.extended
 def test_a_kill_of_its_server_is_an_outage_with_an_end(project: Path) -> None:
     (project / "plan.toml").write_text(
         f"""
@@ -191,6 +192,7 @@ def test_a_locustfile_in_place_of_a_plan_runs_until_its_shape_ends(project: Path
     assert store.outcomes("GET /api/gone")[1] == 0  # the script took it for good
 
 
+@pytest.mark.extended
 def test_a_run_time_ends_a_shape_that_has_more_to_do(project: Path, server: None) -> None:
     with (project / "locustfile.py").open("a") as file:
         file.write(SHAPE.replace("< 2", "< 600"))
@@ -199,6 +201,7 @@ def test_a_run_time_ends_a_shape_that_has_more_to_do(project: Path, server: None
     assert LatencyStore.load(last_run(project)).summary().count
 
 
+@pytest.mark.extended
 def test_who_got_no_row_of_a_file_is_told(project: Path, server: None) -> None:
     (project / "accounts.csv").write_text("user\nann\n")
     (project / "shop.py").write_text(
@@ -238,6 +241,7 @@ Response time percentiles (approximated)
     assert last_words([]) == "nothing"
 
 
+@pytest.mark.extended
 def test_the_host_of_the_command_line_is_for_all_classes(project: Path, server: None) -> None:
     host = f"http://127.0.0.1:{(project / 'port').read_text()}/gone?"
     options = ("-t", "1s", "-u", "2", "--host", host, "--markdown", "summary.md")
@@ -251,7 +255,11 @@ def test_the_host_of_the_command_line_is_for_all_classes(project: Path, server: 
     ("options", "says"),
     [
         ((), "the plan has no run_time"),
-        (("-t", "1s", "-o", "engine=true", "--workers", "1"), "error: --engine is for swarmproof's own users"),
+        pytest.param(
+            ("-t", "1s", "-o", "engine=true", "--workers", "1"),
+            "error: --engine is for swarmproof's own users",
+            marks=pytest.mark.extended,
+        ),
     ],
 )
 def test_what_a_stock_file_cannot_do_is_refused_by_name(project: Path, options: tuple[str, ...], says: str) -> None:
@@ -282,6 +290,7 @@ def test_an_option_that_a_file_lacks_is_named(message: str, says: str | None) ->
     assert found is None if says is None else found is not None and found.startswith(says)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("text", "options", "says"),
     [

@@ -70,6 +70,7 @@ def test_up_shows_addresses_and_status_fault_heal_and_down_act_on_it(up: Up, tmp
     assert "no supervisor runs in" in swarmproof("down", directory=tmp_path).stderr
 
 
+@pytest.mark.extended
 def test_a_cluster_shows_its_roles_and_loses_its_leader_on_command(up: Up, tmp_path: Path) -> None:
     up("raft")
     rows = status(tmp_path)
@@ -84,7 +85,14 @@ def test_a_cluster_shows_its_roles_and_loses_its_leader_on_command(up: Up, tmp_p
     assert swarmproof("down", directory=tmp_path).returncode == 0
 
 
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
+@pytest.mark.parametrize(
+    "number",
+    [
+        pytest.param(signal.SIGINT, marks=pytest.mark.extended),
+        signal.SIGTERM,
+        pytest.param(signal.SIGHUP, marks=pytest.mark.extended),
+    ],
+)
 def test_signals_stop_everything(number: signal.Signals, up: Up, tmp_path: Path) -> None:
     command = up("envelope", "raft")
     command.signal(number)
@@ -176,6 +184,7 @@ def test_links_end_with_a_signal_and_a_proxy_that_dies_is_reported(up: Up, tmp_p
     assert not list((tmp_path / "runs").glob("*/nodes/links/*.sock"))
 
 
+@pytest.mark.extended
 def test_a_server_can_be_asked_to_misbehave(up: Up, tmp_path: Path) -> None:
     command = up("f00d")
     struck = swarmproof("fault", "mode", "f00d", "mode=TIMEOUT", directory=tmp_path)

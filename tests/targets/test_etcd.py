@@ -42,6 +42,7 @@ def etcd(around: Surroundings) -> Iterator[EtcdTarget]:
     cluster.stop()
 
 
+@pytest.mark.extended
 def test_a_cluster_elects_survives_its_leader_and_takes_it_back(etcd: EtcdTarget) -> None:
     watch, first = etcd.watch, etcd.leader()
     assert watch is not None

@@ -92,6 +92,7 @@ def test_a_killed_primary_is_replaced_and_rejoins_behind_its_successor(
     assert [path.name for path in (folder / "nodes/n1").iterdir()] == ["log"], "data goes, logs stay"
 
 
+@pytest.mark.extended
 def test_a_primary_that_wakes_up_beside_its_successor_is_stopped_and_rejoins(make: Make, said: list[str]) -> None:
     target = make()
     target.start()
@@ -113,6 +114,7 @@ def test_a_primary_that_wakes_up_beside_its_successor_is_stopped_and_rejoins(mak
     patient.close()
 
 
+@pytest.mark.extended
 def test_with_synchronous_replicas_nobody_is_promoted_who_may_lack_a_write(make: Make, said: list[str]) -> None:
     target = make(synchronous_standby_names="ANY 1 (n1,n2,n3)")
     target.start()
@@ -129,6 +131,7 @@ def test_with_synchronous_replicas_nobody_is_promoted_who_may_lack_a_write(make:
     assert found is not None
 
 
+@pytest.mark.extended
 def test_replicas_go_back_behind_a_primary_that_returns_before_anybody_is_promoted(
     make: Make, said: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -153,6 +156,7 @@ def test_replicas_go_back_behind_a_primary_that_returns_before_anybody_is_promot
     assert said == ["n2 does not stop receiving"]
 
 
+@pytest.mark.extended
 def test_a_node_that_comes_back_while_the_next_primary_is_gone_too_waits_for_its_successor(make: Make) -> None:
     target = make()
     target.start()
@@ -167,6 +171,7 @@ def test_a_node_that_comes_back_while_the_next_primary_is_gone_too_waits_for_its
     assert sorted(row.role for row in target.rows()) == ["follower", "follower", "leader"]
 
 
+@pytest.mark.extended
 def test_a_replica_that_has_just_started_is_compared_by_all_that_it_has(make: Make) -> None:
     target = make(2)
     target.start()
@@ -184,6 +189,7 @@ def test_a_replica_that_has_just_started_is_compared_by_all_that_it_has(make: Ma
     assert second.ask(RECEIVED) >= written
 
 
+@pytest.mark.extended
 def test_what_fails_in_a_failover_is_done_again(make: Make, monkeypatch: pytest.MonkeyPatch) -> None:
     follow, run = PostgresMember.follow, Programs.run
     failed: list[str] = []
@@ -212,6 +218,7 @@ def test_what_fails_in_a_failover_is_done_again(make: Make, monkeypatch: pytest.
     assert failed == ["follow", "pg_rewind"]
 
 
+@pytest.mark.extended
 def test_a_node_that_is_rewound_when_all_are_stopped_is_not_started_again(
     make: Make, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -255,6 +262,7 @@ def test_a_setting_that_cannot_be_is_one_sentence(make: Make, settings: dict[str
     assert str(refusal.value).endswith(sentence)
 
 
+@pytest.mark.extended
 def test_a_replica_that_is_waited_for_and_does_not_exist_is_told(make: Make, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(postgres_cluster, "FIRST_WRITE_WITHIN_S", 1.0)
     with pytest.raises(TargetError) as refusal:

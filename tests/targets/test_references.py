@@ -31,7 +31,7 @@ def start(around: Context) -> Iterator[Start]:
         yield started
 
 
-@pytest.mark.parametrize("nodes", [1, 3])
+@pytest.mark.parametrize("nodes", [1, pytest.param(3, marks=pytest.mark.extended)])
 def test_the_postgres_url_leads_to_the_primary(nodes: int, start: Start) -> None:
     require_postgres()
     cluster = start(f"postgres:{nodes}")

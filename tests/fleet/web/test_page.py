@@ -22,6 +22,8 @@ from tests.browser import chromium, keep, nameless, too_faint
 from tests.leftovers import Command, await_nothing_left
 from tests.processes import wait_until
 
+pytestmark = pytest.mark.extended
+
 PLAN = """
 title = "Three nodes under the web UI"
 [[target]]
