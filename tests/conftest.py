@@ -15,6 +15,7 @@ del os.environ["LOCUST_SKIP_MONKEY_PATCH"]
 
 import gc
 import signal
+from collections.abc import Generator
 from typing import Any
 
 import pytest
@@ -61,6 +62,19 @@ def pytest_configure(config: pytest.Config) -> None:
     # A shell starts background jobs with SIGINT ignored, and the processes under test would inherit that.
     signal.signal(signal.SIGINT, signal.default_int_handler)
     performance.begin(config)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_pycollect_makeitem() -> Generator[None, Any, Any]:
+    """Apply `extended_except`. An unknown id is an error, or renaming a case would remove it from `make test`."""
+    cases = yield
+    if isinstance(cases, list) and cases and (marker := cases[0].get_closest_marker("extended_except")):
+        if unknown := set(marker.args) - {case.callspec.id for case in cases}:
+            raise pytest.Collector.CollectError(f"{cases[0].originalname} has no cases {sorted(unknown)}")
+        for case in cases:
+            if case.callspec.id not in marker.args:
+                case.add_marker(pytest.mark.extended)
+    return cases
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:

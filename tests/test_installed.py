@@ -78,6 +78,7 @@ print("same")
     assert done.stdout == "same\n", done.stderr
 
 
+@pytest.mark.extended
 def test_a_users_own_modules_win(installed: Path, tmp_path: Path) -> None:
     (tmp_path / "users").mkdir()
     (tmp_path / "users" / "web.py").write_text("class Visitor: pass\n")

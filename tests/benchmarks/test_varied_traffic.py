@@ -3,9 +3,12 @@
 import subprocess
 import sys
 
+import pytest
+
 from benchmarks.parts import ROOT
 
 
+@pytest.mark.extended
 def test_every_cell_is_measured() -> None:
     options = ["--only", "f00d", "--rounds", "1", "--seconds", "0.2"]
     command = [sys.executable, "-m", "benchmarks.varied_traffic", *options]

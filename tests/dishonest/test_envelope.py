@@ -41,6 +41,7 @@ NAMES = {
 WHEN_DONE = (7 * QUOTA, 7 * QUOTA)
 
 
+@pytest.mark.extended_except("8")
 @pytest.mark.parametrize("depth", [1, 8])
 def test_every_misdeed_is_counted_under_its_name(tmp_path: Path, depth: int) -> None:
     with EnvelopeServer(tuple(NAMES), quota=QUOTA) as server:
@@ -53,6 +54,7 @@ def test_every_misdeed_is_counted_under_its_name(tmp_path: Path, depth: int) -> 
     assert result.exit_code == 1
 
 
+@pytest.mark.extended_except("engine")
 def test_swapped_ids_of_pipelined_replies_are_two_payload_mismatches(tmp_path: Path, mode: Mode) -> None:
     with EnvelopeServer((server_kinds.SWAP,), quota=QUOTA) as server:
         result = run(server, tmp_path, *mode, "--depth", "16", until=(2 * QUOTA, 2 * QUOTA))
@@ -61,6 +63,7 @@ def test_swapped_ids_of_pipelined_replies_are_two_payload_mismatches(tmp_path: P
     assert result.errors == {violations.PAYLOAD: 2 * QUOTA}
 
 
+@pytest.mark.extended
 def test_a_close_inside_a_frame_is_told_from_a_plain_close(tmp_path: Path) -> None:
     with EnvelopeServer((server_kinds.CLOSE_MID_FRAME,), quota=QUOTA) as server:
         result = run(server, tmp_path)
@@ -82,6 +85,7 @@ def test_an_unreadable_stream_is_one_malformed_reply_each_and_the_users_reconnec
     assert result.requests("echo") > 1000
 
 
+@pytest.mark.extended_except("scripted-8")
 @pytest.mark.parametrize("depth", [1, 8])
 def test_an_honest_twin_gives_no_failure(tmp_path: Path, mode: Mode, depth: int) -> None:
     with EnvelopeServer() as server:

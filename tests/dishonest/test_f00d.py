@@ -2,6 +2,8 @@
 
 from pathlib import Path
 
+import pytest
+
 from swarmproof.records import violations
 from tests.dishonest import f00d_device as misdeeds
 from tests.dishonest.f00d_device import Device, FramedDevice
@@ -28,6 +30,7 @@ def run(
     return run_locust("f00d", directory, "--host", host, *mode, *kept, *options, seconds=seconds, until=until)
 
 
+@pytest.mark.extended_except("scripted")
 def test_raw_acknowledgements_that_are_wrong_or_double_are_counted(tmp_path: Path, mode: Mode) -> None:
     with Device((misdeeds.NAK, misdeeds.TWICE, misdeeds.STUTTER), quota=QUOTA) as device:
         result = run(device, tmp_path, mode, until=(3 * QUOTA, 0))
@@ -37,6 +40,7 @@ def test_raw_acknowledgements_that_are_wrong_or_double_are_counted(tmp_path: Pat
     assert result.exit_code == 1
 
 
+@pytest.mark.extended
 def test_silence_and_a_closed_connection_are_tried_again(tmp_path: Path, mode: Mode) -> None:
     with Device((misdeeds.SILENT, misdeeds.DISCONNECT, misdeeds.HALF), quota=2) as device:
         result = run(device, tmp_path, mode, seconds=8)
@@ -45,6 +49,7 @@ def test_silence_and_a_closed_connection_are_tried_again(tmp_path: Path, mode: M
     assert result.exit_code == 0
 
 
+@pytest.mark.extended_except("engine")
 def test_without_a_second_attempt_they_are_failures_by_name(tmp_path: Path, mode: Mode) -> None:
     with Device((misdeeds.SILENT, misdeeds.DISCONNECT, misdeeds.HALF), quota=2) as device:
         result = run(device, tmp_path, mode, "--attempts", "1", until=(0, 6))
@@ -56,6 +61,7 @@ def test_without_a_second_attempt_they_are_failures_by_name(tmp_path: Path, mode
     }
 
 
+@pytest.mark.extended_except("engine")
 def test_framed_acknowledgements_of_other_packets_are_counted(tmp_path: Path, mode: Mode) -> None:
     kinds = (misdeeds.NEVER_SENT, misdeeds.ANOTHERS, misdeeds.TWICE)
     with FramedDevice(kinds, quota=QUOTA) as device:
@@ -66,6 +72,7 @@ def test_framed_acknowledgements_of_other_packets_are_counted(tmp_path: Path, mo
     assert result.errors == expected
 
 
+@pytest.mark.extended_except("engine")
 def test_honest_devices_give_no_failure(tmp_path: Path, mode: Mode) -> None:
     for number, (device_class, options) in enumerate([(Device, ()), (FramedDevice, (*REUSE, "--depth", "8"))]):
         with device_class() as device:

@@ -6,6 +6,8 @@ Whatever happens, the history may only say `ok` and `fail` where that is certain
 from collections import Counter
 from pathlib import Path
 
+import pytest
+
 from swarmproof.records import violations
 from swarmproof.records.operations import OURS, Operation, read_operations
 from tests.dishonest import kv_server as misdeeds
@@ -50,6 +52,7 @@ def test_replies_that_break_the_protocol_are_counted_by_name(tmp_path: Path) -> 
     assert result.exit_code == 1
 
 
+@pytest.mark.extended
 def test_an_unknown_id_is_reported_and_its_operation_is_tried_again(tmp_path: Path) -> None:
     with KvServer((misdeeds.UNKNOWN_ID,), quota=4) as server:
         result = run(tmp_path, server, violated=4)
@@ -80,6 +83,7 @@ def test_operations_end_as_unknown_when_nothing_tells_their_outcome(tmp_path: Pa
     assert result.violations == {}
 
 
+@pytest.mark.extended
 def test_operations_end_as_failed_when_every_attempt_was_refused(tmp_path: Path) -> None:
     with KvServer((misdeeds.NOT_LEADER,), every=1, quota=1_000_000) as server:
         result = run(tmp_path, server, options=("--timeout", "0.5"), seconds=3)
@@ -87,6 +91,7 @@ def test_operations_end_as_failed_when_every_attempt_was_refused(tmp_path: Path)
     assert result.errors.keys() == {"no leader was found in time"}
 
 
+@pytest.mark.extended
 def test_a_bad_request_is_a_failure_at_once(tmp_path: Path) -> None:
     with KvServer((misdeeds.BAD_REQUEST,), quota=QUOTA) as server:
         result = run(tmp_path, server, seconds=4)

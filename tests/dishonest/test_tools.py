@@ -21,6 +21,7 @@ def run(server: ToolsServer, directory: Path, depth: int, until: tuple[int, int]
     return run_locust("websocket_tools", directory, *options, users=6, seconds=30 if until else 3, until=until)
 
 
+@pytest.mark.extended_except("8")
 @pytest.mark.parametrize("depth", [1, 8])
 def test_a_tool_servers_misdeeds_are_counted_under_their_names(tmp_path: Path, depth: int) -> None:
     with ToolsServer(misdeeds.ALL, quota=QUOTA, every=3) as server:

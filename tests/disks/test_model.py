@@ -8,6 +8,7 @@ from swarmproof.disks.disk import Disk
 from tests.disks.model import play
 
 
+@pytest.mark.extended_except("journal")
 @pytest.mark.parametrize("names", ["journal", "strict"])
 def test_a_disk_does_what_the_model_says(new_disk: Callable[..., Disk], names: str) -> None:
     play(new_disk(names=names), strict=names == "strict", examples=60, number=1)

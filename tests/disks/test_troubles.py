@@ -186,6 +186,7 @@ def test_a_machine_that_cannot_have_a_disk_says_what_to_do(
         program.disk_program.cache_clear()
 
 
+@pytest.mark.extended
 def test_two_who_compile_at_the_same_time_get_the_same_program(tmp_path: Path) -> None:
     script = "from swarmproof.disks.program import disk_program; print(disk_program())"
     environment = {**os.environ, "XDG_CACHE_HOME": str(tmp_path)}

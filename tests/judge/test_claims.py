@@ -113,6 +113,7 @@ def test_other_contradictions_hide_no_request_that_was_applied_twice() -> None:
     assert "occurs twice in what was read" in verdict.counterexample["sentence"]
 
 
+@pytest.mark.extended
 def test_a_store_that_only_lags_loses_and_invents_nothing() -> None:
     for seed in range(60):
         kinds = ("put", "cas", "append", "delete", "get", "get")[seed % 3 :]

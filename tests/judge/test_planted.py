@@ -182,6 +182,7 @@ def test_a_write_that_timed_out_may_land_thirty_seconds_later() -> None:
     assert check_history([*history, late, read]).verdict == VALID
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("deletes", [False, True])
 def test_a_hot_key_of_500_clients_with_many_unknown_outcomes_is_decided(deletes: bool) -> None:
     history = simulate(6, clients=500, registers=1, lists=1, seconds=1.0, kills_s=(), unknown=0.05, deletes=deletes)
@@ -189,6 +190,7 @@ def test_a_hot_key_of_500_clients_with_many_unknown_outcomes_is_decided(deletes:
     assert check_history(history).verdict == VALID
 
 
+@pytest.mark.extended
 def test_a_hot_key_whose_replies_name_no_version_gets_an_answer_within_its_steps() -> None:
     history = simulate(6, clients=500, registers=1, lists=1, seconds=1.0, kills_s=(), unknown=0.05)
     for operation in history:

@@ -32,6 +32,9 @@ def hosts() -> Iterator[dict[str, str]]:
         yield {name: f"{scheme}://127.0.0.1:{ports[name]}" for name, scheme in SCHEMES.items()}
 
 
+@pytest.mark.extended_except(
+    "envelope-options1", "f00d-options3", "websocket_echo-options5", "websocket_rpc-options7", "raft_kv-options9"
+)
 @pytest.mark.parametrize(
     ("scenario", "options"),
     [
@@ -65,6 +68,7 @@ def mixed_options(hosts: dict[str, str]) -> list[str]:
     return [option for name, host in names.items() for option in (f"--{name}-host", hosts[host])]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("processes", [1, 2])
 def test_the_mixed_scenario_loads_all_five_at_once(tmp_path: Path, hosts: dict[str, str], processes: int) -> None:
     options = mixed_options(hosts) + (["--processes", str(processes)] if processes > 1 else [])
@@ -81,6 +85,7 @@ def unused_port() -> int:
     return port
 
 
+@pytest.mark.extended_except("envelope")
 @pytest.mark.parametrize("scenario", SCHEMES)
 def test_a_host_that_refuses_is_a_failure_in_words_and_an_exit_code(tmp_path: Path, scenario: str) -> None:
     host = f"{SCHEMES[scenario]}://127.0.0.1:{unused_port()}"
@@ -90,6 +95,9 @@ def test_a_host_that_refuses_is_a_failure_in_words_and_an_exit_code(tmp_path: Pa
     assert "Traceback" not in result.log
 
 
+@pytest.mark.extended_except(
+    "envelope-ws://127.0.0.1:9000-Echo needs a host that starts with tcp://, not 'ws://127.0.0.1:9000'"
+)
 @pytest.mark.parametrize(
     ("scenario", "host", "sentence"),
     [

@@ -132,6 +132,7 @@ def test_a_stretch_of_seconds_can_be_asked_for() -> None:
     assert store.seconds() == list(range(10))
 
 
+@pytest.mark.extended
 @pytest.mark.slow
 def test_memory_of_a_second_does_not_grow_with_its_requests() -> None:
     recorder = LatencyRecorder()
@@ -146,6 +147,7 @@ def test_memory_of_a_second_does_not_grow_with_its_requests() -> None:
     assert _store(recorder).summary("echo").count == 100_001
 
 
+@pytest.mark.extended
 @pytest.mark.slow
 def test_seconds_that_nobody_takes_are_kept_small() -> None:
     recorder = LatencyRecorder()

@@ -131,6 +131,7 @@ def test_a_payload_keeps_its_offsets():
     assert redact_bytes(b'\xff{"token": "abcde"}\0') == b'\xff{"token": "*****"}\0'
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     "unit",
     ["a", "a://", "://a:,", "token=", "?key=", " --token", "Cookie:", "Cookie: *** ", "eyJ", "A-", "curl ", "\\"],

@@ -60,6 +60,7 @@ def test_metrics_accuracy_under_load_with_failures(tmp_path: Path) -> None:
     assert (result.errors, result.violations) == ({}, {})
 
 
+@pytest.mark.extended_except("websocket_echo-websocket_echo")
 @pytest.mark.parametrize(
     ("name", "scenario"),
     [("websocket_echo", "websocket_echo"), ("websocket_load", "websocket_echo"), ("websocket_rpc", "websocket_rpc")],

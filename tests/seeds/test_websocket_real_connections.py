@@ -35,6 +35,7 @@ def token_file(tmp_path: Path) -> str:
     return str(path)
 
 
+@pytest.mark.extended
 def test_connection_establishment_with_authentication(tmp_path: Path, token_file: str) -> None:
     with ServerProcess("websocket_tools", "--no-limits", env=TOKEN_ENV) as server:
         host = f"ws://{server.host}:{server.port}"
@@ -47,6 +48,7 @@ def test_connection_establishment_with_authentication(tmp_path: Path, token_file
     assert TOKEN not in good.log
 
 
+@pytest.mark.extended_except("16")
 @pytest.mark.parametrize("depth", ["1", "16"])
 def test_messages_sent_and_received_without_corruption(tmp_path: Path, token_file: str, depth: str) -> None:
     with ServerProcess("websocket_tools", "--no-limits", env=TOKEN_ENV) as server:
@@ -57,6 +59,7 @@ def test_messages_sent_and_received_without_corruption(tmp_path: Path, token_fil
     assert all(result.requests(operation) for operation in OPERATIONS), result.table
 
 
+@pytest.mark.extended
 def test_reconnection_after_disconnect(tmp_path: Path, token_file: str) -> None:
     scenario = tmp_path / "reconnecting.py"
     scenario.write_text(RECONNECTING)

@@ -83,6 +83,7 @@ def test_delay_acknowledges_later() -> None:
         assert time.monotonic() - start_s >= 0.29
 
 
+@pytest.mark.extended
 def test_delay_of_one_client_does_not_hold_up_another() -> None:
     with ServerProcess("f00d", "--script", "DELAY:2,SUCCESS", "--admin-port", "0") as device:
         slow = RawClient(device.address)

@@ -45,6 +45,7 @@ def acknowledgements(sockets: list[socket.socket], deadline_s: float = 60) -> in
     return came
 
 
+@pytest.mark.extended
 @pytest.mark.usefixtures("enough_descriptors")
 def test_thousands_of_devices_are_connected_at_once_and_counted_apart() -> None:
     ids = Random(5)

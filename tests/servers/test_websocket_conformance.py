@@ -142,6 +142,7 @@ def compressed(server: ServerProcess, **parameters: bool | int) -> Iterator[Clie
         yield client
 
 
+@pytest.mark.extended_except("websocket_echo")
 def test_compressed_messages_are_served(compressing: ServerProcess) -> None:
     """Cases 12: sizes from nothing to nearly the limit."""
     with compressed(compressing) as client:

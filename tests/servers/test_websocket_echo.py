@@ -332,6 +332,7 @@ def test_metrics_equal_what_the_clients_did() -> None:
         assert metric(text, "websocket_echo_connections_total") == 4
 
 
+@pytest.mark.extended
 def test_many_connections_at_once_and_none_left_behind() -> None:
     with ServerProcess("websocket_echo") as server:
         process = psutil.Process(server.pid)
@@ -352,6 +353,7 @@ def test_many_connections_at_once_and_none_left_behind() -> None:
         assert after - before < 3 * 2**20
 
 
+@pytest.mark.extended
 def test_good_clients_see_no_failure_beside_hostile_ones() -> None:
     with ServerProcess("websocket_echo", "--handshake-timeout", "0.5") as server:
         stop = threading.Event()

@@ -63,6 +63,7 @@ def test_rates_are_of_the_last_full_second_and_of_all_time() -> None:
 # --- load
 
 
+@pytest.mark.extended
 def test_load_server_bounds_what_slow_readers_hold() -> None:
     options = ("--max-pending-bytes", "2000000", "--max-held-bytes", "1000000", "--write-timeout", "30")
     with ServerProcess("websocket_load", *options) as server:

@@ -94,6 +94,7 @@ def replies(sock: socket.socket, count: int) -> tuple[list[bytes], bytes]:
     return messages, buffer
 
 
+@pytest.mark.extended
 def test_others_are_served_between_frames_that_inflate_a_thousand_times(service: WebSocketService) -> None:
     flood, good = Client(service, DEFLATE), Client(service)
     flood.sock.sendall(deflated([bytes([number]) * BOMB_BYTES for number in range(BOMBS)]))

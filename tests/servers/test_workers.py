@@ -66,6 +66,7 @@ def test_every_worker_serves_and_one_metrics_port_tells_the_sum_of_all() -> None
         assert http_request(total, "GET", "/elsewhere")[0] == 404
 
 
+@pytest.mark.extended
 def test_part_of_the_counts_is_never_told_as_the_whole() -> None:
     with ServerProcess("envelope", "--workers", "2", "--metrics-port", "0") as server:
         total = server.logged_address("metrics_listening")

@@ -2,6 +2,8 @@
 
 from pathlib import Path
 
+import pytest
+
 from tests.dishonest.envelope_server import EnvelopeServer, pack, take_messages
 from tests.dishonest.tcp import Peer
 from tests.locustfiles.runs import LocustRun, run_locust
@@ -40,6 +42,7 @@ def test_a_busy_server_is_asked_again_and_that_is_no_failure(tmp_path: Path) -> 
     assert result.exit_code == 0
 
 
+@pytest.mark.extended
 def test_a_server_that_stays_busy_is_a_failure_after_five_retries(tmp_path: Path) -> None:
     with BusyServer((BUSY,), every=1, quota=1_000_000) as server:
         result = run(server, tmp_path)
@@ -49,6 +52,7 @@ def test_a_server_that_stays_busy_is_a_failure_after_five_retries(tmp_path: Path
     assert server.requests <= 6 * (result.errors["server busy"] + 4)
 
 
+@pytest.mark.extended
 def test_a_server_at_capacity_says_so_in_the_failure_table(tmp_path: Path) -> None:
     with FullServer() as server:
         result = run(server, tmp_path)

@@ -43,6 +43,7 @@ def test_acknowledged_packets_are_counted_and_timed() -> None:
     assert "tcp_comm_packet_retransmit_total|timeout" not in samples
 
 
+@pytest.mark.extended
 def test_a_silent_and_a_closing_device_are_retransmitted_to_for_their_reasons() -> None:
     with Device((SILENT, DISCONNECT), every=1, quota=1) as device:
         result = probe(device.port, toggles=1, attempts=3)
@@ -142,6 +143,7 @@ assert not path.exists(), "each test is reported once"
 """
 
 
+@pytest.mark.extended
 def test_a_master_reports_each_test_that_it_is_told_to_start(tmp_path: Path) -> None:
     program = MASTER.format(path=str(tmp_path / "report.json"))
     command = [sys.executable, "-c", program]

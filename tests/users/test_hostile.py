@@ -2,12 +2,15 @@
 
 from pathlib import Path
 
+import pytest
+
 from swarmproof.protocols.hostile import KINDS
 from tests.dishonest.envelope_server import EnvelopeServer
 from tests.locustfiles.runs import run_locust
 from tests.processes import ServerProcess
 
 
+@pytest.mark.extended
 def test_good_users_see_no_failure_while_hostile_ones_attack(tmp_path: Path) -> None:
     silence = ("--idle-timeout", "1", "--write-timeout", "1")
     with (

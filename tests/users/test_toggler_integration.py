@@ -148,6 +148,7 @@ def test_retry_intermittent_timeout(device: ServerProcess, unique_device_id: str
     assert result["happy_ms"] == []
 
 
+@pytest.mark.extended
 def test_all_attempts_timeout(device: ServerProcess, unique_device_id: str) -> None:
     """Failure when all attempts timeout."""
     switch(device, "TIMEOUT")
@@ -190,6 +191,7 @@ class Closing(MisbehavingServer):
         self.close(peer)
 
 
+@pytest.mark.extended
 def test_connection_closed_after_the_packet_was_taken(unique_device_id: str) -> None:
     with Closing() as server:
         result = toggle_device_with_retry(server.port, unique_device_id)

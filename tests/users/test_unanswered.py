@@ -24,6 +24,7 @@ class TiringServer(LineServer):
             peer.received.clear()
 
 
+@pytest.mark.extended_except("options0")
 @pytest.mark.parametrize("options", [(), ("--depth", "2"), ("--stop-timeout", "1")])
 def test_what_is_left_unanswered_is_told_with_the_time_it_waited(tmp_path: Path, options: tuple[str, ...]) -> None:
     with TiringServer() as server:
@@ -39,6 +40,7 @@ def test_what_is_left_unanswered_is_told_with_the_time_it_waited(tmp_path: Path,
     assert store.summary("line capitals").p99_us > 200_000
 
 
+@pytest.mark.extended
 def test_replies_on_their_way_at_the_end_are_not_called_unanswered(tmp_path: Path) -> None:
     with LineServer() as server:
         result = run_locust(SCENARIO, tmp_path, "--host", f"tcp://127.0.0.1:{server.port}", users=USERS, seconds=1)

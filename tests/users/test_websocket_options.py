@@ -110,6 +110,7 @@ def test_a_server_without_compression_is_spoken_to_without(caplog: pytest.LogCap
     assert caplog.text.count("does not support permessage-deflate") == 1
 
 
+@pytest.mark.extended_except("websocket_echo-options0")
 @pytest.mark.parametrize(
     ("name", "options"),
     [
@@ -179,6 +180,7 @@ def pongless(answers: bytes | None) -> Iterator[str]:
         server.stop(timeout=0.1)
 
 
+@pytest.mark.extended
 def test_the_engines_stream_goes_on_between_pongs(tmp_path: Path) -> None:
     with ServerProcess("websocket_echo") as server:
         host = f"ws://127.0.0.1:{server.port}"

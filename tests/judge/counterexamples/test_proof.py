@@ -63,6 +63,7 @@ def test_counterexamples_of_seeded_histories_prove_it() -> None:
     assert sizes >= {0, 1, 2, 3}
 
 
+@pytest.mark.extended
 @settings(max_examples=300, deadline=None, derandomize=True, suppress_health_check=[HealthCheck.too_slow])
 @given(st.lists(operations(), max_size=6))
 def test_counterexamples_of_arbitrary_histories_prove_it(history: list[Operation]) -> None:
@@ -71,6 +72,7 @@ def test_counterexamples_of_arbitrary_histories_prove_it(history: list[Operation
     assert_proven(history)
 
 
+@pytest.mark.extended_except("1")
 @pytest.mark.parametrize("seed", range(3))
 def test_of_a_long_history_few_operations_remain(seed: int) -> None:
     """Three values, written over and over; at last a reader is told what was there a while before."""

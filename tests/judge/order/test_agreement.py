@@ -60,6 +60,7 @@ def operations(draw: st.DrawFn) -> Operation:
     return made
 
 
+@pytest.mark.extended
 @settings(max_examples=400, deadline=None, derandomize=True, suppress_health_check=[HealthCheck.too_slow])
 @given(st.lists(operations(), max_size=6))
 def test_arbitrary_histories_agree(history: list[Operation]) -> None:

@@ -54,6 +54,7 @@ def test_it_agrees_with_trying_every_order() -> None:
     assert sum(answers[flavour, UNDECIDED] for flavour in FLAVOURS if flavour != "reused values") < 30
 
 
+@pytest.mark.extended
 @settings(max_examples=150, deadline=None, derandomize=True, suppress_health_check=[HealthCheck.too_slow])
 @given(st.lists(operations(), max_size=6), st.lists(st.integers(0, 2), min_size=6, max_size=6))
 def test_no_history_at_all_makes_it_wrong(history: list[Operation], clients: list[int]) -> None:

@@ -143,6 +143,7 @@ def test_a_search_that_takes_too_long_is_unknown(monkeypatch: pytest.MonkeyPatch
     assert check(judge_registers(events)).verdict == UNKNOWN
 
 
+@pytest.mark.extended
 def test_the_search_for_an_order_takes_back_its_choices_instead_of_copying_the_graph() -> None:
     """Twenty clients on four keys leave many choices; a copy for each took a hundred megabytes."""
     events = [as_registers(event) for event in history("serial", 300, keys=4, clients=20, per_key=10**6)]

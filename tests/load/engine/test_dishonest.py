@@ -22,6 +22,7 @@ def run(server: EnvelopeServer, directory: Path, *options: str, until: tuple[int
     return run_locust("envelope", directory, *command, seconds=30, until=until)
 
 
+@pytest.mark.extended_except("flip a byte of the payload-recorded0-failure0-8", "drop a reply-recorded4-failure4-8")
 @pytest.mark.parametrize("depth", [1, 8])
 @pytest.mark.parametrize(
     ("misdeed", "recorded", "failure"),
@@ -54,6 +55,7 @@ def test_every_misdeed_of_an_envelope_server_is_counted_under_its_name(
     assert result.exit_code == 1
 
 
+@pytest.mark.extended
 def test_broken_streams_are_told_apart_and_the_users_reconnect(tmp_path: Path) -> None:
     kinds = (envelope_server.CLOSE_MID_FRAME, envelope_server.OVERSIZE, envelope_server.STUTTER)
     with EnvelopeServer(kinds, quota=QUOTA) as server:

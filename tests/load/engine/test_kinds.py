@@ -204,6 +204,7 @@ def conversation(kind: Kind, depth: int) -> Iterator[tuple[Conversation, Any, An
 portions = st.tuples(st.integers(1, 4), st.floats(0, 1), st.booleans())
 
 
+@pytest.mark.extended_except("F00D, framed")
 @settings(deadline=None, max_examples=12)
 @given(st.lists(portions, min_size=1, max_size=8), st.sampled_from([1, 4]))
 @pytest.mark.parametrize("kind", KINDS.values(), ids=list(KINDS))
@@ -247,6 +248,7 @@ MATCHED_BY_ID = {name: kind for name, kind in KINDS.items() if name != "F00D, ra
 MATCHED_BY_ID["echo calls"] = Kind(EchoCallsUser, "ws", {}, Calls)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("kind", MATCHED_BY_ID.values(), ids=list(MATCHED_BY_ID))
 def test_who_answers_in_another_order_is_never_made_to_wait(kind: Kind) -> None:
     """Not for the stream to be tried again: that would be in the response times."""

@@ -189,6 +189,7 @@ def test_what_runs_within_the_engine_cannot_wait_for_a_reply_and_is_told_why() -
         assert "make the request in a greenlet of its own" in str(heard[0])
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("options", [(), ("--engine",)], ids=["scripted", "engine"])
 def test_before_and_after_open_load(options: tuple[str, ...], tmp_path: Path) -> None:
     with ServerProcess("envelope") as server:

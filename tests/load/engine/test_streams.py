@@ -71,6 +71,7 @@ class BusyServer(EnvelopeServer):
             super()._answer(peer, message, kind, following)
 
 
+@pytest.mark.extended_except("ReorderingServer-16")
 @pytest.mark.parametrize("depth", [1, 16])
 @pytest.mark.parametrize("server_class", [PieceServer, ReorderingServer, BusyServer])
 def test_honest_servers_of_all_habits_give_no_failure(tmp_path: Path, server_class: Any, depth: int) -> None:
@@ -82,6 +83,7 @@ def test_honest_servers_of_all_habits_give_no_failure(tmp_path: Path, server_cla
     assert result.requests("echo") > 200
 
 
+@pytest.mark.extended
 def test_large_payloads_come_in_many_pieces(tmp_path: Path) -> None:
     with EnvelopeServer() as server:
         result = run(server, tmp_path, "--depth", "4", "--payload-bytes", "300000")
@@ -106,6 +108,7 @@ def test_a_server_that_never_answers_is_a_timeout_for_every_place(tmp_path: Path
     assert result.requests("echo") == result.errors[MISSING_TEXT]
 
 
+@pytest.mark.extended
 def test_a_refused_connection_fails_each_request_that_wanted_it(tmp_path: Path) -> None:
     with SilentServer() as server:
         port = server.port
@@ -115,6 +118,7 @@ def test_a_refused_connection_fails_each_request_that_wanted_it(tmp_path: Path) 
     assert result.requests("echo") >= 2
 
 
+@pytest.mark.extended_except("stop0")
 @pytest.mark.parametrize("stop", [(), ("--stop-timeout", "1")])
 def test_requests_that_nobody_answers_till_the_end_are_unknown_and_neither_success_nor_failure(
     tmp_path: Path, stop: tuple[str, ...]
@@ -126,6 +130,7 @@ def test_requests_that_nobody_answers_till_the_end_are_unknown_and_neither_succe
     assert LatencyStore.load(result.run).outcomes("envelope echo") == (0, 0, 6, 0)
 
 
+@pytest.mark.extended
 def test_with_a_stop_timeout_requests_under_way_are_answered_first(tmp_path: Path) -> None:
     with EnvelopeServer() as server:
         result = run(server, tmp_path, "--depth", "8", "--stop-timeout", "10")
@@ -135,6 +140,7 @@ def test_with_a_stop_timeout_requests_under_way_are_answered_first(tmp_path: Pat
     assert server.requests == ok
 
 
+@pytest.mark.extended_except("False")
 @pytest.mark.parametrize("engine", [True, False])
 def test_locusts_table_and_our_histograms_count_the_same(tmp_path: Path, engine: bool) -> None:
     with EnvelopeServer() as server:
@@ -154,6 +160,7 @@ def test_locusts_table_and_our_histograms_count_the_same(tmp_path: Path, engine:
     assert server.requests >= summary.count
 
 
+@pytest.mark.extended
 def test_think_time_is_kept(tmp_path: Path) -> None:
     scenario = tmp_path / "thinking.py"
     scenario.write_text(

@@ -85,6 +85,7 @@ def test_no_row_is_given_twice_when_a_worker_dies(fleet: Fleet) -> None:
     assert len(taken) >= ROWS - USERS, "no more is lost than what the dead worker's users were being given"
 
 
+@pytest.mark.extended
 def test_in_a_circle_every_row_has_its_turn_before_one_comes_again(fleet: Fleet) -> None:
     master = fleet.master(CIRCLE="1", SHUFFLE="1")
     for _ in range(2):
@@ -105,6 +106,7 @@ def test_a_file_that_cannot_be_read_ends_the_run_before_it_begins(fleet: Fleet) 
     assert "Traceback" not in alone.log()
 
 
+@pytest.mark.extended
 def test_a_row_that_was_given_is_used_though_its_user_ends(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """One of eight lanes comes to the end of the file first; the others still wait for their answers."""
     accounts = tmp_path / "accounts.csv"

@@ -135,6 +135,7 @@ def test_in_a_circle_it_has_no_end(tmp_path: Path) -> None:
         once.next()
 
 
+@pytest.mark.extended
 def test_many_rows_take_little_memory(tmp_path: Path) -> None:
     count = 100_000
     path = tmp_path / "many.csv"

@@ -104,6 +104,7 @@ def test_an_interrupted_sleep_does_not_end_a_later_wait() -> None:
     assert monotonic_ns() >= due_ns - TICK_NS
 
 
+@pytest.mark.extended
 def test_places_of_those_who_are_gone_are_cleared() -> None:
     users = [gevent.spawn(sleep, 3600) for _ in range(3 * due_sleep.MAX_LEFT_BEHIND)]
     stays = gevent.spawn(sleep, 0.3)

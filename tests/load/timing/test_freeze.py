@@ -9,6 +9,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+import pytest
+
 from swarmproof.records.histogram import lowest_equivalent_us
 from swarmproof.records.latency import LatencyStore
 from tests.load.timing.test_open_load import load_of
@@ -44,6 +46,7 @@ def waited_long(folder: Path, *options: str) -> tuple[int, int]:
     return int(histogram.counts[lowest_equivalent_us(histogram.indices) >= LONG_US].sum()), histogram.total
 
 
+@pytest.mark.extended
 def test_open_load_sees_the_freeze_and_closed_load_meets_it_once_for_each_user(tmp_path: Path) -> None:
     lanes = str(int(RATE_PER_S * FREEZE_S / USERS * 1.5))
     seen, of_all = waited_long(tmp_path / "open", "--rate", str(RATE_PER_S), "--depth", lanes)

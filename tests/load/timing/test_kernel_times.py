@@ -158,6 +158,7 @@ def await_(condition: Callable[[], Any]) -> None:
             gevent.sleep(0.0005)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("kind", ENGINE_KINDS.values(), ids=list(ENGINE_KINDS))
 def test_so_does_the_engine_where_load_has_a_pace(kind: Kind) -> None:
     assert ANSWER_AFTER_S <= longest_ms(kind, 60, "auto") / 1e3 < HALFWAY_S
@@ -189,6 +190,7 @@ def test_else_the_engine_takes_the_time_itself(think_s: float, receive_times: st
     assert longest_ms(kind, think_s, receive_times) / 1e3 > HALFWAY_S
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("kind", ENGINE_KINDS.values(), ids=list(ENGINE_KINDS))
 def test_at_full_throttle_it_asks_the_kernel_if_told_to(kind: Kind) -> None:
     assert longest_ms(kind, 0, "kernel") / 1e3 < HALFWAY_S
@@ -216,6 +218,7 @@ def awaited_for_a_while(monkeypatch: pytest.MonkeyPatch, module: Any, seconds: f
     return until_ns
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("kernel", [True, False])
 def test_replies_wait_for_a_request_that_is_about_to_be_due_if_it_is_known_when_they_came(
     monkeypatch: pytest.MonkeyPatch, kernel: bool
@@ -228,6 +231,7 @@ def test_replies_wait_for_a_request_that_is_about_to_be_due_if_it_is_known_when_
         assert (call.return_ns - call.call_ns) / S < 1
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("receive_times", ["kernel", "process"])
 def test_so_they_do_in_the_engine(monkeypatch: pytest.MonkeyPatch, receive_times: str) -> None:
     monkeypatch.setattr(loop, "_engines", {})

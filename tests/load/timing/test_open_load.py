@@ -65,6 +65,7 @@ def assert_everything_is_accounted_for(result: LocustRun, at_least_s: float) -> 
     assert "DROPPED" not in result.log
 
 
+@pytest.mark.extended_except("options0")
 @pytest.mark.parametrize(
     "options",
     [
@@ -81,6 +82,7 @@ def test_a_rate_is_kept_and_every_arrival_is_one_request(
     assert_everything_is_accounted_for(result, 1 if "--processes" in options else 3.5)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("name", PROTOCOLS)
 def test_every_protocol_keeps_the_rate(tmp_path: Path, name: str) -> None:
     with ExitStack() as stack:
@@ -92,6 +94,7 @@ def test_every_protocol_keeps_the_rate(tmp_path: Path, name: str) -> None:
     assert result.errors == {}
 
 
+@pytest.mark.extended
 def test_a_slow_server_is_measured_from_when_requests_were_due(tmp_path: Path) -> None:
     with SlowServer() as server:
         host = f"tcp://127.0.0.1:{server.port}"
@@ -128,6 +131,7 @@ def test_a_wrong_rate_is_one_sentence_and_no_run(tmp_path: Path) -> None:
     assert "Traceback" not in result.log
 
 
+@pytest.mark.extended
 def test_the_share_of_a_worker_that_died_is_taken_over_by_the_others(tmp_path: Path, envelope: str) -> None:
     scenario = str(ROOT / "locustfiles" / "envelope.py")
     locust = [sys.executable, "-m", "locust", "-f", scenario]

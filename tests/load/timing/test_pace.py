@@ -26,6 +26,7 @@ from tests.processes import ServerProcess
 SCENARIO = str(Path(__file__).with_name("pace_scenario.py"))
 
 
+@pytest.mark.extended
 def test_think_time_is_not_counted_however_it_is_taken(tmp_path: Path) -> None:
     with ServerProcess("envelope") as server:
         result = run_locust(SCENARIO, tmp_path, "--host", f"tcp://127.0.0.1:{server.port}", users=5)
@@ -156,6 +157,7 @@ def waiting(seconds: float) -> None:
     gevent.event.Event().wait(seconds)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("pause", [sleeping, waiting])
 @pytest.mark.parametrize("pause_ms", [10, 40, 100])
 def test_a_pause_between_two_requests_is_in_no_response_time(pause: Any, pause_ms: int) -> None:

@@ -27,6 +27,7 @@ def envelope() -> Iterator[str]:
         yield f"tcp://127.0.0.1:{server.port}"
 
 
+@pytest.mark.extended_except("alone")
 @pytest.mark.parametrize("options", [(), ("--processes", "2"), ("--engine",)], ids=["alone", "workers", "engine"])
 def test_a_shape_offers_the_area_under_its_stages_and_ends_the_run(
     tmp_path: Path, envelope: str, options: tuple[str, ...]
@@ -41,6 +42,7 @@ def test_a_shape_offers_the_area_under_its_stages_and_ends_the_run(
     assert load["users"] == 4 or "4 users" in result.log
 
 
+@pytest.mark.extended
 def test_the_run_time_ends_a_shape_that_would_go_on(tmp_path: Path, envelope: str) -> None:
     result = run_locust(str(SCENARIO), tmp_path, "--host", envelope, "--rate", "7", seconds=3)
     assert "--rate 7 is not used" in result.log
@@ -49,6 +51,7 @@ def test_the_run_time_ends_a_shape_that_would_go_on(tmp_path: Path, envelope: st
     assert load["issued"] < WHOLE
 
 
+@pytest.mark.extended
 def test_the_web_ui_starts_a_shape_and_starts_it_again(tmp_path: Path, envelope: str) -> None:
     port = free_port()
     command = [sys.executable, "-m", "locust", "-f", str(SCENARIO), "--host", envelope, "--threshold", "rate>1"]

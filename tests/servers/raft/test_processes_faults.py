@@ -35,6 +35,7 @@ def test_a_killed_leader_is_replaced_and_comes_back_with_all_data(tmp_path: Path
             assert cluster.read(first, f"k{number}").value == "old"
 
 
+@pytest.mark.extended
 def test_retries_through_changes_of_leader_are_applied_once(tmp_path: Path) -> None:
     """Appends of one client that retries until it hears OK, while the leader is killed three times: the value has
     each of them exactly once, in order."""
@@ -134,6 +135,7 @@ def test_a_leader_asked_to_stop_hands_over_and_says_what_became_of_its_writes(tm
         assert cluster.write(KvRequest(kv.APPEND, "k", "!", client_id=1, seq=2)).result == kv.OK
 
 
+@pytest.mark.extended
 def test_five_nodes_bear_two_deaths_and_wait_at_three(tmp_path: Path) -> None:
     with Cluster(5, tmp_path, "--request-timeout", "1") as cluster:
         cluster.write(KvRequest(kv.PUT, "k", "1", client_id=1, seq=1))
@@ -155,6 +157,7 @@ def test_five_nodes_bear_two_deaths_and_wait_at_three(tmp_path: Path) -> None:
         assert cluster.read(dead[0], "k").value == "4"
 
 
+@pytest.mark.extended
 def test_a_node_that_was_away_too_long_gets_a_snapshot_and_keeps_it(tmp_path: Path) -> None:
     with Cluster(3, tmp_path, "--snapshot-entries", "40") as cluster:
         cluster.write(KvRequest(kv.APPEND, "sessions", "x", client_id=9, seq=1))

@@ -33,6 +33,7 @@ def small() -> Iterator[str]:
         yield host
 
 
+@pytest.mark.extended_except("sockets")
 @pytest.mark.parametrize("way", ["sockets", "asyncio"])
 def test_others_go_on(way: str, small: str) -> None:
     held_up_ms, answered = measured(way, small)
@@ -40,6 +41,7 @@ def test_others_go_on(way: str, small: str) -> None:
     assert held_up_ms < HELD_UP_MS
 
 
+@pytest.mark.extended
 def test_others_go_on_with_psycopg(tmp_path_factory: pytest.TempPathFactory) -> None:
     require_postgres()
     with Guard() as guard:

@@ -49,7 +49,15 @@ def observe(base: type, server: RecordingServer, seed: int) -> Iterator[dict[str
             names["events"].clear()
 
 
-@pytest.mark.parametrize("seeds", [range(100), pytest.param(range(100, 700), marks=pytest.mark.soak)], ids=str)
+@pytest.mark.parametrize(
+    "seeds",
+    [
+        range(20),
+        pytest.param(range(20, 100), marks=pytest.mark.extended),
+        pytest.param(range(100, 700), marks=pytest.mark.soak),
+    ],
+    ids=str,
+)
 def test_generated_scripts_behave_alike(seeds: range) -> None:
     requests = 0
     with RecordingServer() as server:
