@@ -14,7 +14,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from playwright.sync_api import BrowserContext, Page, sync_playwright
+from playwright.sync_api import BrowserContext, Page, expect, sync_playwright
 
 from tests.components import require
 from tests.processes import ROOT
@@ -88,6 +88,7 @@ def chromium(profile: Path, **options: Any) -> Iterator[Chromium]:
             str(profile), executable_path=program, headless=True, args=list(ARGUMENTS), **settings
         )
         context.set_default_timeout(WITHIN_MS)
+        expect.set_options(timeout=WITHIN_MS)
         try:
             yield Chromium(context)
         except Exception as error:

@@ -49,7 +49,7 @@ class Command(Process):
         end = time.monotonic() + deadline_s
         while not lines or text not in lines[-1]:
             assert time.monotonic() < end, f"{text!r} did not come in {deadline_s:g} s, but:\n" + "\n".join(lines)
-            lines.append(self.read_line())
+            lines.append(self.read_line(deadline_s))
         return "\n".join(lines)
 
 

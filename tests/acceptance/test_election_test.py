@@ -34,7 +34,8 @@ def run(**options: object) -> tuple[bool, list[str]]:
     return passed, "".join(pieces).splitlines()
 
 
-def test_the_script_passes_line_by_line() -> None:
+def test_the_script_passes_line_by_line(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("swarmproof.acceptance.election_test.ELECTION_WITHIN_S", 30.0)
     ports = free_ports(3)
     passed, lines = run(ports=ports)
     assert passed, lines

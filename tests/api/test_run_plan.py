@@ -32,7 +32,7 @@ def test_the_result_agrees_with_the_stored_run(tmp_path, capfd) -> None:
         run_time=4,
         rate=50,
         options={"depth": 2},
-        faults=["pause envelope @1s for 0.5s"],
+        faults=["pause envelope @1s for 1.5s"],
         thresholds=["max < 100ms"],
         out=tmp_path,
         env={MARK: mark},

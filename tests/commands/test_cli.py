@@ -65,7 +65,15 @@ def test_a_mistake_is_one_sentence_and_exit_code_3(arguments: list[str], sentenc
     assert done.stderr.count("\n") == 1
 
 
-@pytest.mark.parametrize("arguments", [["no-such-command"], ["run"], ["run", "envelope", "-u", "x"], ["check", "--no"]])
+@pytest.mark.parametrize(
+    "arguments",
+    [
+        ["no-such-command"],
+        ["run"],
+        pytest.param(["run", "envelope", "-u", "x"], marks=pytest.mark.extended),
+        pytest.param(["check", "--no"], marks=pytest.mark.extended),
+    ],
+)
 def test_a_usage_error_is_typers_own_and_looks_like_one(arguments: list[str], tmp_path: Path) -> None:
     done = swarmproof(*arguments, directory=tmp_path)
     assert done.returncode == 2

@@ -304,7 +304,7 @@ SCENES = {
         (
             Step(
                 "swarmproof run failover.toml",
-                "sed -i 's/10s/2s/; s/5s/200ms/' failover.toml && swarmproof run failover.toml -t 5s",
+                "sed -i 's/10s/2s/; s/5s/200ms/' failover.toml && swarmproof run failover.toml -t 6s --rate 300",
                 ("kv append", "verdict VALID", "1 of 1 faults took effect"),
             ),
         ),

@@ -10,6 +10,7 @@ import swarmproof
 from swarmproof.records.faults import read_faults
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from tests.components import require, require_postgres
+from tests.verdicts import code_of_run
 
 SHOP = Path(__file__).with_name("shop")
 PLAN = {
@@ -34,7 +35,7 @@ def test_an_application_feels_a_link_fault_on_its_cache(tmp_path: Path) -> None:
     require_postgres()
     require("redis-server")
     result = swarmproof.run_plan(PLAN, users=3, out=tmp_path)
-    assert result.ok
+    assert code_of_run(result.exit_code, result.directory) == 0, result
     run = RunDirectory.open(result.directory)
     (fault,) = read_faults(run)
     assert (fault.chosen, fault.took_effect) == ("redis-n1", True)

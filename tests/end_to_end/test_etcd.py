@@ -1,6 +1,5 @@
 """A whole run against etcd: the same workload, faults and verdict as with our own cluster."""
 
-import json
 from pathlib import Path
 
 import pytest
@@ -10,6 +9,7 @@ from swarmproof.records.operations import read_operations
 from swarmproof.records.run_directory import RunDirectory
 from tests.components import require
 from tests.leftovers import swarmproof
+from tests.verdicts import assert_exit
 
 PLAN = """
 seed = 3
@@ -18,6 +18,7 @@ kind = "etcd"
 [load]
 locustfile = "raft_kv"
 users = 8
+rate = 300
 run_time = "12s"
 options = {{ stale-reads = {stale} }}
 [[fault]]
@@ -34,9 +35,8 @@ def test_a_killed_etcd_leader_costs_time_and_no_write(stale: int, tmp_path: Path
     require("etcd")
     (tmp_path / "mine.toml").write_text(PLAN.format(stale=stale))
     done = swarmproof("run", "mine.toml", directory=tmp_path, timeout_s=200)
-    assert done.returncode == 0, done.stdout + done.stderr
+    assert_exit(done, tmp_path, 0)
     run = RunDirectory.open(tmp_path / "runs" / "latest")
-    assert json.loads(run.file("verdict.json").read_text())["verdict"] == "valid"
     (fault,) = read_faults(run)
     assert fault.took_effect
     # Who asks the nodes may hear a moment later of a new leader than its first client.

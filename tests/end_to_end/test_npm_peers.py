@@ -1,7 +1,6 @@
 """WebSocket clients and servers from npm (`ws`, `wscat`, `rpc-websockets`) talk to ours, in both roles."""
 
 import json
-import socket
 import subprocess
 import time
 from pathlib import Path
@@ -10,6 +9,7 @@ from typing import Self
 import pytest
 
 from swarmproof.protocols.websocket import Closed, Opened, Text, WebSocketClient
+from swarmproof.runtime.ports import free_ports
 from tests.components import NPM_DIRECTORY, require_npm_peers
 from tests.locustfiles.runs import run_locust
 from tests.processes import Process, ServerProcess, wait_until
@@ -117,8 +117,7 @@ def test_our_client_speaks_with_wscat_as_a_server(node: str) -> None:
 
 
 def free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        return int(server.getsockname()[1])
+    return free_ports(1)[0]
 
 
 def connected(port: int) -> RawClient | None:

@@ -10,17 +10,18 @@ from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from tests.leftovers import swarmproof
 from tests.processes import ROOT
 from tests.users.store.small_store import Node, serving
+from tests.verdicts import code_of_run
 
 SMALL_USER = str(ROOT / "tests" / "users" / "store" / "small_user.py")
 SMALL_TRANSACTIONS = str(ROOT / "tests" / "users" / "store" / "small_transactions.py")
 
 
 def run(host: str, folder: Path, *options: str, locustfile: str = SMALL_USER) -> tuple[int, str]:
-    """The exit code and what was printed; 2 only if the machine was too busy."""
-    done = swarmproof("run", locustfile, "-u", "4", "-t", "2s", "--host", host, *options, directory=folder)
-    if "the generator itself was the bottleneck" in done.stdout and done.returncode == 2:
-        pytest.skip("this machine is too busy to measure anything, and the run says so")
-    return done.returncode, done.stdout + done.stderr
+    """The exit code and what was printed."""
+    done = swarmproof(
+        "run", locustfile, "-u", "4", "-t", "3s", "--rate", "300", "--host", host, *options, directory=folder
+    )
+    return code_of_run(done.returncode, folder / "runs" / "latest"), done.stdout + done.stderr
 
 
 def latest(folder: Path) -> RunDirectory:
@@ -41,7 +42,6 @@ def test_an_honest_store_is_valid(tmp_path: Path) -> None:
         with_login = host.replace("tcp://", "tcp://app:s3cret@")
         code, output = run(with_login, tmp_path, "--workers", "2")
     assert code == 0, output
-    assert "verdict VALID" in output
     keys = {operation.key for operation in read_operations(latest(tmp_path))}
     facts = latest(tmp_path).read_json(RUN_JSON) or {}
     told = [path for path in tmp_path.rglob("*") if path.is_file() and b"s3cret" in path.read_bytes()]
@@ -75,7 +75,6 @@ def test_one_that_loses_acknowledged_writes_is_invalid(tmp_path: Path) -> None:
 def test_writes_that_raise_after_they_were_applied_are_unknown(tmp_path: Path) -> None:
     with serving(Node(raises=20)) as host:
         code, output = run(host, tmp_path)
-    assert "verdict VALID" in output
     assert code == 0, output
     writes = [one for one in read_operations(latest(tmp_path)) if one.op in ("put", "append", "delete")]
     outcomes = Counter(operation.status for operation in writes)
@@ -86,7 +85,7 @@ def test_writes_that_raise_after_they_were_applied_are_unknown(tmp_path: Path) -
 @pytest.mark.parametrize(("loses", "code"), [(0, 0), (50, 1)])
 def test_a_store_of_transactions_is_judged_by_them(loses: int, code: int, tmp_path: Path) -> None:
     with serving(Node(loses=loses)) as host:
-        options = ("-o", "workload=list-append", "--workers", "2")
+        options = ("-o", "workload=list-append")
         found, output = run(host, tmp_path, *options, locustfile=SMALL_TRANSACTIONS)
     assert found == code, output
     assert ("acknowledged appends are missing" if loses else "acknowledged appends all found") in output

@@ -10,6 +10,7 @@ from swarmproof.records.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
 from tests.components import require_postgres
 from tests.end_to_end.shorter import run_shorter
+from tests.verdicts import assert_exit
 
 pytestmark = pytest.mark.extended
 
@@ -27,9 +28,7 @@ def test_a_failover_loses_writes_unless_a_replica_has_to_have_them(name: str, ve
     require_postgres()
     done = run_shorter([name], SHORTER, tmp_path, until="# Patient")[name]
     run = RunDirectory.open(tmp_path / name / "runs" / "latest")
-    found = json.loads(run.file("verdict.json").read_text())
-    assert found["verdict"] == verdict, done.stdout
-    assert done.returncode == (1 if verdict == "invalid" else 0)
+    assert_exit(done, tmp_path / name, 1 if verdict == "invalid" else 0)
     (fault,) = read_faults(run)
     assert fault.took_effect
     assert fault.after["term"] == fault.before["term"] + 1

@@ -12,6 +12,7 @@ from tests.components import require, require_disks
 from tests.end_to_end.shorter import run_shorter
 from tests.leftovers import Command, await_nothing_left, swarmproof
 from tests.processes import process_with, wait_until
+from tests.verdicts import assert_exit
 
 SHORTER = {'run_time = "20s"': 'run_time = "8s"', 'at = "10s"': 'at = "4s"'}
 VERDICTS = {"redis-power": "invalid", "redis-power-safe": "valid"}
@@ -23,8 +24,7 @@ def test_the_last_second_is_gone_unless_each_write_was_synced(tmp_path: Path) ->
     require_disks()
     runs = run_shorter(VERDICTS, SHORTER, tmp_path)
     for name, verdict in VERDICTS.items():
-        found = json.loads((tmp_path / name / "runs" / "latest" / "verdict.json").read_text())
-        assert found["verdict"] == verdict, runs[name].stdout
+        assert_exit(runs[name], tmp_path / name, 1 if verdict == "invalid" else 0)
         faults = (tmp_path / name / "runs" / "latest" / "faults.jsonl").read_text()
         assert "no write was committed" not in faults, "a lone Redis does not count them"
         lost = (

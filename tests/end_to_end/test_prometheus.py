@@ -1,7 +1,6 @@
 """The metrics of servers and users, as promtool and a real Prometheus see them: equal to what the clients counted."""
 
 import json
-import socket
 import subprocess
 import sys
 import urllib.parse
@@ -12,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from swarmproof.runtime.ports import free_ports
 from tests.components import require
 from tests.locustfiles.runs import run_locust
 from tests.processes import Process, ServerProcess, wait_until
@@ -70,9 +70,7 @@ def prometheus(directory: Path, targets: dict[str, tuple[str, int]]) -> Iterator
 
 
 def unused_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        port: int = listener.getsockname()[1]
-    return port
+    return free_ports(1)[0]
 
 
 def is_ready(port: int) -> bool:

@@ -1,6 +1,5 @@
 """Redis with its Sentinels as a user runs it: the built-in plans, shortened, and what a killed supervisor leaves."""
 
-import json
 import signal
 from pathlib import Path
 
@@ -11,6 +10,7 @@ from swarmproof.records.run_directory import RunDirectory
 from tests.components import require
 from tests.end_to_end.shorter import run_shorter
 from tests.leftovers import Command, await_nothing_left, processes_with
+from tests.verdicts import assert_exit
 
 # Long enough for the Sentinels, who replace a silent master after 2 s.
 SHORTER = {'run_time = "30s"': 'run_time = "10s"', 'at = "5s"': 'at = "1s"', 'for = "10s"': 'for = "5s"'}
@@ -26,8 +26,7 @@ def test_a_failover_loses_writes_unless_a_replica_has_to_have_them(tmp_path: Pat
     runs = run_shorter(VERDICTS, SHORTER, tmp_path)
     for name, verdict in VERDICTS.items():
         done, run = runs[name], RunDirectory.open(tmp_path / name / "runs" / "latest")
-        assert json.loads(run.file("verdict.json").read_text())["verdict"] == verdict, done.stdout
-        assert done.returncode == (1 if verdict == "invalid" else 0)
+        assert_exit(done, tmp_path / name, 1 if verdict == "invalid" else 0)
         (fault,) = read_faults(run)
         assert fault.took_effect
         assert fault.after["term"] == fault.before["term"] + 1

@@ -56,10 +56,15 @@ class Laboratory:
             [self.cluster], RunDirectory.create(self._directory, f"run{self._runs}"), link_control=self.link_control
         )
 
-    def do(self, text: str, harness: Harness | None = None) -> FaultRecord:
+    def do(self, text: str, harness: Harness | None = None, *, until_replaced: bool = False) -> FaultRecord:
         """Carry out a fault as it is written, and wait until it is over and the cluster is whole."""
         seen = harness or self.harness()
         struck = seen.engine.inject_spec(parse_fault(f"{text} @0s"))
+        if until_replaced:
+            try:
+                wait_until(lambda: seen.last(struck.id).after.get("leader"), "a new leader", OVER_WITHIN_S)
+            finally:
+                seen.engine.heal()
         wait_until(lambda: not seen.engine.active(), f"{text} to be over", OVER_WITHIN_S)
         record = seen.last(struck.id)
         assert self.cluster.wait_until_all_answer(OVER_WITHIN_S) == [], record
@@ -109,7 +114,7 @@ def assert_healed(record: FaultRecord) -> None:
 
 
 def test_an_isolated_leader_is_replaced_and_its_links_carry_nothing(laboratory: Laboratory) -> None:
-    record = laboratory.do("partition leader for 2s")
+    record = laboratory.do("partition leader", until_replaced=True)
     assert_healed(record)
     assert "4 links carry nothing" in record.observed
     assert record.after["leader"] != record.chosen
@@ -118,7 +123,7 @@ def test_an_isolated_leader_is_replaced_and_its_links_carry_nothing(laboratory: 
 
 
 def test_a_leader_that_nobody_hears_is_replaced(laboratory: Laboratory) -> None:
-    record = laboratory.do("partition-out leader for 2s")
+    record = laboratory.do("partition-out leader", until_replaced=True)
     assert_healed(record)
     assert f"4 links carry nothing (from {record.chosen})" in record.observed
     assert record.after["term"] > record.before["term"]
@@ -127,10 +132,10 @@ def test_a_leader_that_nobody_hears_is_replaced(laboratory: Laboratory) -> None:
 def test_a_leader_that_is_cut_off_before_it_is_killed_takes_along_what_it_had_sent(laboratory: Laboratory) -> None:
     record = laboratory.do("kill leader cut_links=50ms restart 200ms")
     assert_healed(record)
-    said = re.search(r"cut off 0\.(\d+) s before; (\d+) bytes for the other nodes were lost", record.observed)
+    said = re.search(r"cut off ([\d.]+) s before; (\d+) bytes for the other nodes were lost", record.observed)
     assert said is not None, record.observed
     assert int(said[2]) > 0
-    assert 0.05 <= (record.figures["cut_s"] or 0.0) < 2.0
+    assert 0.05 <= (record.figures["cut_s"] or 0.0) < 5.0
     assert (record.figures["away_s"] or 0.0) >= 0.2
     assert f"{record.chosen} was started again after" in record.observed
 

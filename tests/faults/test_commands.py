@@ -20,6 +20,7 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.runtime.guard import Guard
 from tests.leftovers import swarmproof
 from tests.processes import Process, ServerProcess, wait_until
+from tests.verdicts import assert_exit
 
 Strike = Callable[[str], FaultRecord]
 LOAD = '[load]\nlocustfile = "envelope"\n'
@@ -84,9 +85,9 @@ def test_a_command_that_fails_says_why_and_is_undone(strike: Strike, tmp_path: P
 def test_a_command_that_does_not_end_is_ended_with_all_that_it_started(
     strike: Strike, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(commands, "ENDS_WITHIN_S", 0.5)
+    monkeypatch.setattr(commands, "ENDS_WITHIN_S", 2.0)
     record = strike('command = "setsid sleep 300 & echo $! > pid; wait"')
-    assert "did not end within 0.50 s" in record.error
+    assert "did not end within 2" in record.error
     assert not Path(f"/proc/{(tmp_path / 'pid').read_text().strip()}").exists()
 
 
@@ -162,11 +163,12 @@ def test_a_run_against_a_server_that_runs_already(tmp_path: Path) -> None:
     with ServerProcess("envelope") as server:
         (tmp_path / "plan.toml").write_text(
             f'[load]\nlocustfile = "envelope"\nhost = "tcp://127.0.0.1:{server.port}"\nusers = 3\nrun_time = "5s"\n'
+            "rate = 100\n"
             f'[[fault]]\nkind = "command"\nat = "2s"\nfor = "500ms"\ncommand = "kill -STOP {server.pid}"\n'
             f'check = "grep -q stopped /proc/{server.pid}/status"\nheal = "kill -CONT {server.pid}"\n'
         )
         done = swarmproof("run", "plan.toml", directory=tmp_path)
-        assert done.returncode == 0, done.stdout + done.stderr
+        assert_exit(done, tmp_path, 0)
         assert "1 of 1 faults took effect" in done.stdout
         run = RunDirectory(tmp_path / "runs" / "latest")
         (record,) = read_faults(run)

@@ -152,8 +152,10 @@ def test_a_killed_leader_gives_the_figures_of_the_outage(
     seen = harness(cluster)
     led = cluster.leader()
     assert led is not None
-    record = seen.engine.inject("kill", "leader", 1.0)
+    record = seen.engine.inject("kill", "leader")
     assert record.chosen == f"n{led.node}"
+    wait_until(lambda: seen.last(record.id).after.get("leader"), "a new leader", 60.0)
+    seen.engine.heal()
     wait_until(lambda: not seen.engine.active(), "the fault to be over", 60.0)
     final = seen.last(record.id)
     assert final.before == {"leader": f"n{led.node}", "term": led.term, "node": led.node}

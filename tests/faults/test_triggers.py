@@ -2,6 +2,7 @@
 
 import itertools
 import threading
+import time
 from collections.abc import Callable, Iterator
 
 import pytest
@@ -46,7 +47,10 @@ def test_a_kill_waits_until_writes_are_committed(cluster: RaftTarget, writer: Ca
 
 
 def test_without_any_load_it_strikes_all_the_same_and_says_so(cluster: RaftTarget) -> None:
-    assert await_commits(cluster, never, within_s=0.3).startswith("no write was committed in the 0.3")
+    assert cluster.wait_until_all_answer(30.0) == []  # a new leader commits an entry of its own
+    began = time.monotonic()
+    assert await_commits(cluster, never, within_s=0.3).startswith("no write was committed in the ")
+    assert time.monotonic() - began >= 0.3
 
 
 def test_a_leader_that_does_not_tell_how_far_it_is_is_not_waited_for(

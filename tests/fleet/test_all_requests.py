@@ -19,6 +19,7 @@ from tests.fleet.pages import SLOW_S, pages
 from tests.leftovers import swarmproof
 from tests.locustfiles.runs import run_locust
 from tests.processes import ServerProcess
+from tests.verdicts import assert_exit
 
 SCENARIO = str(Path(__file__).with_name("stock_scenario.py"))
 
@@ -135,9 +136,9 @@ def test_a_locustfile_that_has_never_heard_of_us_runs_from_a_plan_to_a_verdict(c
     (tmp_path / "stock.py").write_text(text.replace("CODE", str(code)))
     with pages() as address:
         (tmp_path / "plan.toml").write_text(
-            f'[load]\nlocustfile = "stock.py"\nhost = "{address}"\nusers = 2\nrun_time = "1s"\n'
+            f'[load]\nlocustfile = "stock.py"\nhost = "{address}"\nusers = 2\nrun_time = "2s"\n'
         )
         done = swarmproof("run", "plan.toml", directory=tmp_path)
-    assert done.returncode == (4 if code else 0), done.stdout + done.stderr
+    assert_exit(done, tmp_path, 4 if code else 0)
     assert "responses passed their clients' checks" in done.stdout
     assert (f"MISSED  the locustfile failed the test: it set exit code {code}" in done.stdout) is (code > 0)

@@ -2,7 +2,6 @@
 
 import os
 import re
-import socket
 import subprocess
 import sys
 import time
@@ -19,6 +18,7 @@ from locust.env import Environment
 from swarmproof.fleet.busy_poll import BusyPoll
 from swarmproof.fleet.health import CPU_SHARE_LIMIT, HealthProbe
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
+from swarmproof.runtime.ports import free_ports
 from tests.processes import ROOT
 
 SCENARIO = Path(__file__).with_name("clockwork.py")
@@ -162,5 +162,4 @@ def polled_in_a_run(folder: Path, *arguments: str) -> dict[str, list[int]]:
 
 
 def free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        return int(server.getsockname()[1])
+    return free_ports(1)[0]

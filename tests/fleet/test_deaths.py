@@ -119,6 +119,17 @@ def test_a_killed_workers_records_are_salvaged_and_the_others_take_its_users(fle
     fleet.wait("all users", users=4, workers=2)
     fleet.wait_for_count(400)
     fleet.wait_until_recorded(first)  # the other may have reported first
+
+    def is_paused_with_an_operation_in_flight() -> bool:
+        first.signal(signal.SIGSTOP)
+        wait_until(lambda: psutil.Process(first.pid).status() == psutil.STATUS_STOPPED, "the pause")
+        if any(one.status == "info" and one.process.endswith(f"-{first.pid}") for one in read_operations(fleet.run)):
+            return True
+        first.signal(signal.SIGCONT)
+        return False
+
+    if shared_disk:
+        wait_until(is_paused_with_an_operation_in_flight, "an operation in flight")
     first.signal(signal.SIGKILL)
     fleet.wait("the other to have all users", users=4, workers=1, lost_workers=1)
     fleet.wait_for_count(fleet.progress()["count"] + 400)

@@ -5,7 +5,6 @@ import json
 import os
 import re
 import signal
-import socket
 import subprocess
 import sys
 import time
@@ -22,6 +21,7 @@ from swarmproof.records.progress import ProgressReader
 from swarmproof.records.run_directory import LATENCY_HLOG, REQUESTS_CSV, REQUESTS_JSON, RUN_JSON, RunDirectory
 from swarmproof.records.violations import read_violations
 from swarmproof.report.numbers import count
+from swarmproof.runtime.ports import free_ports
 from tests.processes import ROOT, wait_until
 
 SCENARIO = Path(__file__).with_name("clockwork.py")
@@ -60,9 +60,7 @@ def locust_count(output: str) -> int:
 
 
 def free_port() -> int:
-    with socket.socket() as sock:
-        sock.bind(("127.0.0.1", 0))
-        return int(sock.getsockname()[1])
+    return free_ports(1)[0]
 
 
 def test_a_standalone_run_leaves_everything_in_a_run_directory(tmp_path: Path) -> None:

@@ -33,10 +33,11 @@ def test_a_blocked_event_loop_is_seen_for_as_long_as_it_was_blocked() -> None:
 
 
 def test_seconds_in_which_it_lagged_are_marked_and_others_are_not() -> None:
+    before_s = int(time.monotonic()) - 1
     probe = HealthProbe()
     probe.start()
     gevent.sleep(PROBE_EVERY_S * 3)
-    begin_s = int(time.monotonic())
+    begin_s = int(time.monotonic() + PROBE_EVERY_S)  # the probe is due by then
     time.sleep(1.5)
     gevent.sleep(PROBE_EVERY_S * 3)
     gevent.sleep(PROBE_EVERY_S * 3)
@@ -45,7 +46,7 @@ def test_seconds_in_which_it_lagged_are_marked_and_others_are_not() -> None:
     health = Health()
     health.add("p", taken)
     assert {begin_s, begin_s + 1} <= health.lagged
-    assert begin_s - 2 not in health.lagged
+    assert before_s not in health.lagged
     assert health.facts()["lagged_seconds"] == sorted(health.lagged)
     elsewhere = Health()  # its monotonic clock began a day later
     monotonic_ns, wall_ns = taken["clock"]

@@ -86,9 +86,8 @@ def test_loopback_ports_are_found_in_any_address() -> None:
     assert loopback_ports(addresses) == [1, 3, 4]
 
 
-@pytest.mark.extended
 def test_ctrl_c_during_the_failover_gives_a_verdict_and_leaves_nothing(locust: Locust, run: RunDirectory) -> None:
-    process = locust("--headless -u 20")
+    process = locust("--headless -u 20 -t 30s")
     wait_until(lambda: any(fault.took_effect for fault in read_faults(run)), "the kill", WITHIN_S)
     started = psutil.Process(process.pid).children(recursive=True)
     process.signal(signal.SIGINT)

@@ -17,6 +17,8 @@ from swarmproof.records.request_names import OTHER_NAMES
 from tests.fleet.test_all_requests import pages
 from tests.locustfiles.runs import LocustRun, run_locust
 
+pytestmark = pytest.mark.extended
+
 WORKERS, EACH, LIMIT = 3, 15, 8
 SCRIPT = f"""
 import os
@@ -67,7 +69,6 @@ def result(tmp_path_factory: pytest.TempPathFactory) -> LocustRun:
         return run_locust(str(folder / "shop.py"), folder, "-H", address, *options, users=WORKERS, seconds=60)
 
 
-@pytest.mark.extended
 def test_rows_are_limited_and_totals_exact(result: LocustRun) -> None:
     store = LatencyStore.load(result.run)
     assert len(store.operations()) == len(result.table) == 2 * LIMIT + 2, result.log

@@ -11,6 +11,7 @@ import pytest
 from swarmproof.fleet.planned_locust import BUILT_IN, OWN, Settings
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from tests.processes import ROOT
+from tests.verdicts import assert_exit
 
 FOREIGN = {"LOCUST_TAGS": "nothing", "LOCUST_USERS": "7", "SWARMPROOF_RATE": "5", "LOCUST_USER_CLASSES": "Nobody"}
 LOCUST_CONF = "master = true\nusers = 3\nstop-timeout = 2\n"
@@ -42,7 +43,7 @@ def run(directory: Path, *arguments: str, **variables: str) -> tuple[str, dict[s
         timeout=90,
         check=False,
     )
-    assert done.returncode == 0, done.stdout + done.stderr
+    assert_exit(done, directory, 0)
     facts: dict[str, Any] = RunDirectory.open(directory / "runs" / "latest").read_json(RUN_JSON)
     return done.stdout, facts
 

@@ -13,6 +13,7 @@ from swarmproof.records.recorder import recorder
 from swarmproof.records.run_directory import RUN_JSON
 from tests.locustfiles.runs import LocustRun, run_locust
 from tests.users.test_framed import LineServer
+from tests.verdicts import code_without_lag
 
 S = 1_000_000_000
 SCENARIO = str(Path(__file__).with_name("raising_scenario.py"))
@@ -23,7 +24,7 @@ def run(directory: Path, monkeypatch: pytest.MonkeyPatch, raises: str, *options:
     with LineServer() as server:
         host = f"tcp://127.0.0.1:{server.port}"
         return run_locust(
-            SCENARIO, directory, "--host", host, *options, users=2, seconds=3 if "--processes" in options else 1
+            SCENARIO, directory, "--host", host, *options, users=2, seconds=3 if "--processes" in options else 2
         )
 
 
@@ -78,7 +79,7 @@ def test_an_assert_that_fails_is_the_users_own_check_of_the_server(
 
 def test_where_nothing_is_raised_nothing_is_said(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     verdict = judge(run(tmp_path, monkeypatch, "nowhere").run)
-    assert verdict.exit_code == 0, verdict.to_json()
+    assert code_without_lag(verdict.exit_code, verdict.to_json()) == 0, verdict.to_json()
     assert "user code" not in {check.name for check in verdict.checks}
 
 

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 import swarmproof
+from tests.verdicts import code_of_run
 
 
 @pytest.fixture(scope="module")
@@ -17,12 +18,12 @@ def run(tmp_path_factory):
     source = shutil.copytree(Path(__file__).with_name("package"), folder / "source")
     pip = [sys.executable, "-m", "pip", "install", "--quiet", "--no-index", "--no-build-isolation"]
     subprocess.run([*pip, "--target", folder / "site", source], check=True)
-    return partial(swarmproof.run_plan, out=folder / "runs", env={"PYTHONPATH": str(folder / "site")})
+    return partial(swarmproof.run_plan, rate=100, out=folder / "runs", env={"PYTHONPATH": str(folder / "site")})
 
 
 def test_the_system_survives_a_built_in_fault(run):
-    result = run("notebook", faults=["pause notebook @1s for 500ms"])
-    assert result.ok
+    result = run("notebook", faults=["pause notebook @2s for 500ms"])
+    assert code_of_run(result.exit_code, result.directory) == 0, result
     assert result.checks["notes"].evidence["lost_writes"] == 0
     assert [outage.kind for outage in result.outages] == ["pause"]
 

@@ -152,8 +152,8 @@ def test_a_caller_that_says_nothing_is_told_so_and_leaves_no_traceback(
 ) -> None:
     raised: list[Any] = []
     monkeypatch.setattr(threading, "excepthook", raised.append)
-    monkeypatch.setattr(control, "READ_WITHIN_S", 0.05)
-    with socket.socket(socket.AF_UNIX) as silent:
+    with monkeypatch.context() as patch, socket.socket(socket.AF_UNIX) as silent:
+        patch.setattr(control, "READ_WITHIN_S", 0.05)
         silent.settimeout(20)
         silent.connect(str(run.file(CONTROL_SOCKET)))
         assert "error" in json.loads(silent.recv(65536))

@@ -79,7 +79,7 @@ def test_a_lie_is_told_though_the_report_has_no_room(tmp_path: Path) -> None:
     plan = tmp_path / "plan.toml"
     plan.write_text(
         '[[target]]\nkind = "envelope"\narguments = ["--bug", "wrong-version"]\n'
-        '[load]\nlocustfile = "envelope"\nusers = 2\nrun_time = "1s"\noptions = { timeout = 1 }\n'
+        '[load]\nlocustfile = "envelope"\nusers = 2\nrun_time = "2s"\noptions = { timeout = 1 }\n'
     )
     most_bytes = 1_000_000  # of one file: report.html holds a library of charts
     done = subprocess.run(

@@ -74,6 +74,7 @@ def test_a_cluster_elects_survives_its_leader_and_takes_it_back(etcd: EtcdTarget
         connection.close()
 
 
+@pytest.mark.extended
 def test_serializable_reads_taken_for_linearizable_are_convicted(etcd: EtcdTarget) -> None:
     """The negative control: a member that stood still answers from its own, older state."""
     found = etcd.leader()

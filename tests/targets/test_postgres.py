@@ -66,6 +66,7 @@ def test_a_killed_primary_is_replaced_and_rejoins_behind_its_successor(
     first, *others = target.members
     with first.connect() as connection:
         assert connection.call(KvRequest(APPEND, "k", "a")).result == OK
+    assert target.wait_until_all_answer(DEADLINE_S) == []  # replication is asynchronous
 
     first.process.kill()
     found = target.start_watching().wait_for_leader(DEADLINE_S, min_term=2)

@@ -25,7 +25,6 @@ def test_a_name_that_is_not_in_the_zoo_is_one_sentence(tmp_path: Path) -> None:
     assert "Traceback" not in refused.stderr
 
 
-@pytest.mark.extended
 @pytest.mark.timeout(WITHIN_S + 20)
 def test_a_lie_on_the_wire_is_caught_and_its_healthy_twin_is_left_alone(tmp_path: Path) -> None:
     options = ["--seeds", "1", "--markdown", "table.md"]
@@ -46,6 +45,7 @@ def test_a_message_that_comes_twice_is_no_lie_and_no_receive_is_cut_off_at_the_e
     assert "acknowledged messages all received" in done.stdout
 
 
+@pytest.mark.extended
 @pytest.mark.timeout(3 * WITHIN_S + 20)
 def test_a_lie_of_the_store_is_caught(tmp_path: Path) -> None:
     # On a starved machine a run may end before the bug could show; the zoo counts that as not caught, and so do we

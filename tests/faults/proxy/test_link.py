@@ -206,9 +206,9 @@ def test_timeout_stays_silent_and_then_closes(link: RunningLink) -> None:
 
 def test_timeout_that_is_healed_in_time_closes_nothing_that_is_whole(link: RunningLink) -> None:
     with link.connect() as sock:
-        link.set("timeout=300ms")
+        link.set("timeout=2s")
         link.set()
-        time.sleep(0.4)  # longer than the timeout that must not come any more
+        time.sleep(2.1)  # longer than the timeout that must not come any more
         sock.sendall(b"x")
         assert receive(sock, 1) == b"x"
 
