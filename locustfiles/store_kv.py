@@ -37,7 +37,7 @@ class StoreKv(StoreBaseUser):
         known = (*load_schemes(), *RaftKvUser.schemes)
         if separator and resolve_scheme(scheme)[0] not in known:
             raise LocalProtocolError(
-                f"there is no built-in store {scheme}://, but {', '.join(f'{one}://' for one in known)}; for another, "
+                f"there is no built-in store {scheme}://, only {', '.join(f'{one}://' for one in known)}; for another, "
                 "write a StoreUser"
             )
         host, login = super().address(environment)

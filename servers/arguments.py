@@ -77,31 +77,31 @@ def add_metrics_port(parser: argparse.ArgumentParser) -> None:
 
 
 def port_number(text: str) -> int:
-    return _number(text, int, 0, MAX_PORT, f"a port is a whole number from 0 to {MAX_PORT}")
+    return _number(text, int, 0, MAX_PORT, f"a port must be an integer from 0 to {MAX_PORT}")
 
 
 def count(text: str) -> int:
-    return _number(text, int, 1, 10**9, "give a whole number from 1")
+    return _number(text, int, 1, 10**9, "expected a positive integer")
 
 
 def count_or_none(text: str) -> int:
-    return _number(text, int, 0, 10**9, "give a whole number from 0")
+    return _number(text, int, 0, 10**9, "expected a non-negative integer")
 
 
 def seconds(text: str) -> float:
-    return _number(text, float, 0.001, MAX_TIMEOUT_S, "give seconds above 0, such as 5 or 0.25")
+    return _number(text, float, 0.001, MAX_TIMEOUT_S, "expected a positive number of seconds, such as 5 or 0.25")
 
 
 def rate(text: str) -> float:
-    return _number(text, float, 0.001, 1e9, "give a number above 0, such as 5 or 0.25")
+    return _number(text, float, 0.001, 1e9, "expected a positive number, such as 5 or 0.25")
 
 
 def milliseconds(text: str) -> float:
-    return _number(text, float, 0.0, MAX_TIMEOUT_S * 1000, "give milliseconds from 0, such as 2 or 0.5")
+    return _number(text, float, 0.0, MAX_TIMEOUT_S * 1000, "expected 0 or more milliseconds, such as 2 or 0.5")
 
 
 def size_bytes(text: str) -> int:
-    return _number(text, int, 1, 2**31 - 1, "give a size in bytes, such as 1048576")
+    return _number(text, int, 1, 2**31 - 1, "expected a size in bytes, such as 1048576")
 
 
 def _number(text: str, convert: Callable[[str], N], least: float, most: float, wanted: str) -> N:

@@ -102,7 +102,7 @@ def unused(message: Text | Binary) -> None:
 
 
 def main() -> int:
-    parser = websocket_parser(NAME, "The WebSocket security server: an echo behind limits.", DEFAULT_PORT)
+    parser = websocket_parser(NAME, "The WebSocket security server: a rate-limited, filtered echo.", DEFAULT_PORT)
     limits = parser.add_argument_group("limits per client address")
     limits.add_argument(
         "--requests-per-minute", type=rate, default=REQUESTS_PER_MINUTE, metavar="N", help="sustained request rate"

@@ -36,6 +36,6 @@ def planted(name: str, bugs: Mapping[str, B], server: str) -> B:
             "environment to allow it, or omit the option"
         )
     if name not in bugs:
-        raise CannotServe(f"there is no bug {name!r} for the {server} server; there are: {', '.join(sorted(bugs))}")
-    log.warning("bug_planted", server=server, bug=name, consequence="this server breaks a promise on purpose")
+        raise CannotServe(f"there is no bug {name!r} for the {server} server; choose from: {', '.join(sorted(bugs))}")
+    log.warning("bug_planted", server=server, bug=name, consequence="this server misbehaves on purpose")
     return bugs[name]

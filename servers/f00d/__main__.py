@@ -102,7 +102,7 @@ def _script(text: str, single: bool = False) -> Script:
     except BadScript as error:
         raise argparse.ArgumentTypeError(str(error)) from None
     if single and len(steps) > 1:
-        raise argparse.ArgumentTypeError("--mode takes one mode; a sequence is a --script")
+        raise argparse.ArgumentTypeError("--mode takes one mode; use --script for a sequence")
     return Script(steps)
 
 

@@ -62,7 +62,7 @@ def describe(directory: Path, entries: int = DEFAULT_ENTRIES, keys: bool = False
     after = found.entries_after_snapshot()
     shown = after[-entries:] if entries > 0 else []
     if shown:
-        yield f"entries    the last {len(shown)} of {len(after)} behind the snapshot"
+        yield f"entries    the last {len(shown)} of {len(after)} after the snapshot"
         for entry in shown:
             yield f"  {entry.index:>10}  term {entry.term}  {describe_entry(entry)}"
     if keys:
@@ -102,7 +102,7 @@ def _snapshot_lines(found: Recovered, machine: KvStateMachine) -> Iterator[str]:
         f" {machine.sessions} sessions, {len(snapshot.data):,} bytes, digest {machine.digest()[:16]}"
     )
     if found.snapshot_is_ahead:
-        yield "           it replaces the log (a crash came before the log was voided); the next start does that"
+        yield "           it supersedes the log, which a crash left behind; the next start discards the log"
 
 
 def _log_lines(found: Recovered) -> Iterator[str]:

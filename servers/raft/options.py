@@ -211,7 +211,7 @@ def node_number(text: str) -> int:
     """`1` or `n1`."""
     digits = text.removeprefix("n")
     if not digits.isdecimal() or not 0 < int(digits) <= MAX_INTEGER:
-        raise argparse.ArgumentTypeError(f"{text!r}: a node is a whole number from 1, such as 1 or n1")
+        raise argparse.ArgumentTypeError(f"{text!r}: a node id must be a positive integer, such as 1 or n1")
     return int(digits)
 
 
@@ -252,7 +252,7 @@ def heartbeat(text: str) -> float:
 
 def cluster_name(text: str) -> str:
     if not 0 < len(text.encode("utf-8", "replace")) <= MAX_CLUSTER_ID_BYTES or not text.isprintable():
-        raise argparse.ArgumentTypeError(f"{text!r}: a name of 1 to {MAX_CLUSTER_ID_BYTES} printable bytes")
+        raise argparse.ArgumentTypeError(f"{text!r}: expected a name of 1 to {MAX_CLUSTER_ID_BYTES} printable bytes")
     return text
 
 

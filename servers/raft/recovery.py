@@ -106,7 +106,7 @@ def recover(files: Files, directory: Path) -> Recovered:
     if recovered.base_index > (snapshot.index if snapshot else 0):
         covered = f"the snapshot ends at {snapshot.index}" if snapshot else "there is no snapshot"
         first = recovered.segments[0].path
-        raise LogCorrupt(first, 0, f"the log begins behind entry {recovered.base_index}, but {covered}")
+        raise LogCorrupt(first, 0, f"the log begins after entry {recovered.base_index}, but {covered}")
     if snapshot is not None and not recovered.segments:
         raise LogCorrupt(directory, 0, "there is a snapshot but no log: the node's vote is lost")
     return recovered
@@ -184,7 +184,7 @@ def _replay_segment(segment: Segment, records: list[Record], is_first: bool, int
         into.base_index, into.base_term = last_index, last_term
         into.entries.clear()
     elif (last_index, last_term) != (into.last_index, into.last_term):
-        raise LogCorrupt(path, 0, f"it continues behind entry {last_index}, the log ends at {into.last_index}")
+        raise LogCorrupt(path, 0, f"it continues after entry {last_index}, the log ends at {into.last_index}")
     into.hard_state = HardState(term, vote)
     segment.max_index = last_index
     for record in records[1:]:

@@ -245,7 +245,7 @@ def no_engine_for(user_classes: Sequence[type[User]]) -> str:
     """Why `--engine` cannot be."""
     names = ", ".join(user_class.__name__ for user_class in user_classes)
     ways = [user_class.instead_of_engine for user_class in user_classes if issubclass(user_class, ProtocolUser)]
-    return f"--engine is not offered for {names}: {ways[0] if ways else ProtocolUser.instead_of_engine}"
+    return f"--engine is not supported for {names}: {ways[0] if ways else ProtocolUser.instead_of_engine}"
 
 
 @events.init.add_listener  # type: ignore[untyped-decorator]

@@ -292,7 +292,7 @@ def _answer(current: _Round, response: HttpResponse) -> KvReply | None:
 def _refusal_in_plain_text(response: HttpResponse) -> KvReply:
     text = f"HTTP status {response.status}: {response.body[:MAX_REFUSAL_BYTES].decode('utf-8', 'replace')}"
     if response.status == 404:
-        text = "HTTP status 404: no JSON gateway is there (etcd --enable-grpc-gateway)"
+        text = "HTTP status 404: no JSON gateway found (etcd --enable-grpc-gateway)"
     return KvReply(ERROR if response.status in _NEVER_APPLIED_HTTP else UNKNOWN, error=text.rstrip(": \n"))
 
 
@@ -386,7 +386,7 @@ def _on_append_basis(current: _Round, body: _Json) -> KvReply | None:
         return KvReply(ERROR, error=f"value longer than {MAX_VALUE_BYTES} bytes")
     current.rounds += 1
     if current.rounds > MAX_APPEND_ROUNDS:
-        return KvReply(BUSY, error="other writers were always faster")
+        return KvReply(BUSY, error="every attempt conflicted with another writer")
     unchanged = {"target": "MOD", "key": _b64(request.key), "mod_revision": str(version or 0)}
     put = {"request_put": {"key": _b64(request.key), "value": _b64(value + token)}}
     current.path, current.step = TXN_PATH, _on_append

@@ -158,7 +158,7 @@ class _Decoder(Generic[Message]):
             if magic != MAGIC or version != VERSION:
                 raise _prefix_fault(stream[start : start + len(_PREFIX)])
             if not 0 < length <= self.max_payload_bytes:
-                detail = f"{length} bytes announced, allowed are 1 to {self.max_payload_bytes}"
+                detail = f"{length} bytes announced, expected 1 to {self.max_payload_bytes}"
                 raise RemoteProtocolError(DecodeReason.BAD_LENGTH, detail)
             body = start + HEADER_BYTES
             if body + length > len(stream):
@@ -258,7 +258,7 @@ class RawAckDecoder:
             self._pending = rest
         else:
             self._pending = b""
-            self.error = RemoteProtocolError(BAD_ACK, f"{bytes(rest)!r} where {RAW_ACK!r} was due")
+            self.error = RemoteProtocolError(BAD_ACK, f"{bytes(rest)!r} where {RAW_ACK!r} was expected")
         return acks
 
     def receive_eof(self) -> None:
@@ -272,7 +272,7 @@ def _encode(fields: dict[str, object], max_payload_bytes: int) -> bytes:
     try:
         payload = dump_json(fields)
     except BadJson as error:
-        raise LocalProtocolError(f"a packet cannot carry this: {error}") from None
+        raise LocalProtocolError(f"cannot encode the packet: {error}") from None
     if len(payload) > max_payload_bytes:
         raise LocalProtocolError(f"a packet of {len(payload)} bytes exceeds the limit of {max_payload_bytes}")
     return _HEADER.pack(MAGIC, VERSION, len(payload)) + payload
@@ -290,16 +290,16 @@ def _load_object(payload: bytes) -> dict[str, object]:
 
 def _prefix_fault(prefix: bytes) -> RemoteProtocolError:
     if not _MAGIC_BYTES.startswith(prefix[:2]):
-        return RemoteProtocolError(DecodeReason.BAD_MAGIC, f"{prefix[:2].hex(' ')} where f0 0d was due")
-    return RemoteProtocolError(DecodeReason.BAD_VERSION, f"version {prefix[2]}, this is version {VERSION}")
+        return RemoteProtocolError(DecodeReason.BAD_MAGIC, f"{prefix[:2].hex(' ')} where f0 0d was expected")
+    return RemoteProtocolError(DecodeReason.BAD_VERSION, f"version {prefix[2]}, expected version {VERSION}")
 
 
 def _packet_fault(opcode: object, device_id: object, msg_id: object, state: object) -> str:
     """What is wrong with a packet's fields, or ""."""
     if not (isinstance(opcode, str) and 0 < len(opcode) <= MAX_OPCODE_CHARS):
-        return f"opcode is not a text of 1 to {MAX_OPCODE_CHARS} characters"
+        return f"opcode is not a string of 1 to {MAX_OPCODE_CHARS} characters"
     if not (isinstance(device_id, str) and 0 < len(device_id) <= MAX_DEVICE_ID_CHARS):
-        return f"device_id is not a text of 1 to {MAX_DEVICE_ID_CHARS} characters"
+        return f"device_id is not a string of 1 to {MAX_DEVICE_ID_CHARS} characters"
     if not _is_msg_id(msg_id):
         return f"msg_id is not 1 to {MAX_MSG_ID_DIGITS} hex digits"
     if not isinstance(state, bool):

@@ -104,8 +104,8 @@ CLOSED: Final = Outcome(True, "closed")
 LEFT: Final = Outcome(True, "let go")
 NO_CONNECTION: Final = Outcome(False, "no connection could be made")
 HELD_OPEN: Final = Outcome(False, "held open beyond the server's timeouts")
-TALKS_ON: Final = Outcome(False, "talked on without end")
-TOOK_ALL: Final = Outcome(False, "read on without end from a client that does not read")
+TALKS_ON: Final = Outcome(False, "never stopped sending")
+TOOK_ALL: Final = Outcome(False, "never stopped reading from a client that does not read")
 WRONG_ANSWER: Final = Outcome(False, "answered wrongly")
 
 Attack = Generator[Action, Answer, Outcome]

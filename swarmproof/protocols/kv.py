@@ -313,7 +313,7 @@ def _leader(fields: Any) -> Leader | None:
 def _status(fields: dict[str, Any], leader: Leader | None) -> KvStatus:
     numbers = [fields.get(name) for name in ("id", "term", "commit_index", "applied_index", "last_log_index")]
     if any(type(number) is not int or number < 0 for number in numbers):
-        raise _malformed("a number of the status is missing")
+        raise _malformed("a numeric status field is missing")
     if type(fields["role"]) is not str:
         raise _malformed("role is not text")
     members = fields.get("members")

@@ -97,7 +97,7 @@ def encode_request(id: Id, method: str, params: object = None, dialect: Dialect 
 def encode_request_bytes(id: Id, method: str, params: object = None, dialect: Dialect = "call") -> bytes:
     """The same in UTF-8, as it goes into a frame."""
     if not _is_id(id):
-        raise LocalProtocolError(f"an RPC id is a string, a number or null, not {id!r}")
+        raise LocalProtocolError(f"an RPC id must be a string, a number or null, not {id!r}")
     nulls = (id is None) + (params is None)
     if dialect == "call":
         return _dump_bytes({"id": id, "method": method, "params": params, "method_type": "Call"}, nulls)
@@ -187,7 +187,7 @@ def _strict_call(head: dict[str, object], method: str, params: object) -> dict[s
     if params is not None:
         # Section 4: "If present, parameters for the rpc call MUST be provided as a Structured value."
         if not isinstance(params, dict | list | tuple):
-            raise LocalProtocolError(f"JSON-RPC params are an object or an array, not {params!r}")
+            raise LocalProtocolError(f"JSON-RPC params must be an object or an array, not {params!r}")
         head["params"] = params
     return head
 
@@ -200,7 +200,7 @@ def _dump_bytes(value: dict[str, object], nulls: int) -> bytes:
     try:
         return dump_json(value, nulls)
     except BadJson as error:
-        raise LocalProtocolError(f"JSON cannot carry this: {error}") from None
+        raise LocalProtocolError(f"cannot encode as JSON: {error}") from None
 
 
 def _read_call_reply(message: object) -> RpcReply:

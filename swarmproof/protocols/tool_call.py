@@ -254,7 +254,7 @@ def _dump(value: dict[str, Any]) -> str:
     try:
         return dump_json(value).decode()
     except BadJson as error:
-        raise LocalProtocolError(f"JSON cannot carry this: {error}") from None
+        raise LocalProtocolError(f"cannot encode as JSON: {error}") from None
 
 
 # --- reading ----------------------------------------------------------------------------------------------

@@ -182,7 +182,7 @@ class WebSocketClient(Connection):
             _put_headers(request, headers)
             protocol.send_request(request)
         except (InvalidURI, InvalidHandshake, ValueError, TypeError) as error:
-            raise LocalProtocolError(f"no websocket handshake can be made for {uri!r}: {error}") from None
+            raise LocalProtocolError(f"cannot build a websocket handshake for {uri!r}: {error}") from None
         super().__init__(protocol, max_size, masks_received=False)
         self._path = request.path
         self._start = b""  # of what may be an interim response
@@ -230,9 +230,9 @@ def is_token(name: str) -> bool:
 def header_mistake(name: str, value: str) -> str:
     """Why a client's handshake cannot carry this header, in words; "" when it can."""
     if not is_token(name):
-        return f"{name!r} is no header name"
+        return f"{name!r} is not a valid header name"
     if name.lower() in _OWN_HEADERS:
-        return f"{name} is the handshake's own"
+        return f"{name} is reserved for the handshake"
     if any(character != "\t" and not character.isprintable() for character in value):
         return f"the value of {name} has a line break or another control character"
     return ""

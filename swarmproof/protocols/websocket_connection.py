@@ -382,7 +382,7 @@ class Connection:
         try:
             self._send(FIN_TEXT, text.encode() if isinstance(text, str) else text)
         except UnicodeEncodeError as error:
-            raise LocalProtocolError(f"this text has no UTF-8: {error}") from None
+            raise LocalProtocolError(f"this text cannot be encoded as UTF-8: {error}") from None
 
     def send_binary(self, data: bytes) -> None:
         """One binary message. Raises LocalProtocolError unless `open`."""
@@ -402,7 +402,7 @@ class Connection:
         try:
             self._protocol.send_close(code, reason)
         except (WebSocketViolation, InvalidState, UnicodeEncodeError) as error:
-            raise LocalProtocolError(f"this close cannot be sent: {error}") from None
+            raise LocalProtocolError(f"this close frame cannot be sent: {error}") from None
         self._sendable = False
 
     def _require_open(self) -> None:

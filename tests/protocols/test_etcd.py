@@ -174,7 +174,7 @@ def test_only_what_was_surely_not_proposed_is_definite(text: str, code: int, res
     [
         (502, "going down\n", UNKNOWN, "HTTP status 502: going down"),
         (503, "", UNKNOWN, "HTTP status 503"),
-        (404, "404 page not found", ERROR, "HTTP status 404: no JSON gateway is there (etcd --enable-grpc-gateway)"),
+        (404, "404 page not found", ERROR, "HTTP status 404: no JSON gateway found (etcd --enable-grpc-gateway)"),
         (421, "the Host header was not recognized", ERROR, "HTTP status 421: the Host header was not recognized"),
     ],
 )

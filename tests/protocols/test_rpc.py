@@ -69,7 +69,7 @@ def test_what_a_dialect_does_not_allow_is_our_own_error():
 @dialects
 @pytest.mark.parametrize("params", [{"x": float("nan")}, {"x": b"bytes"}, {"x": "\ud800"}, {1: 2}])
 def test_params_that_json_cannot_carry_are_our_own_error(dialect: Dialect, params: dict[str, object]):
-    with pytest.raises(LocalProtocolError, match="JSON cannot carry"):
+    with pytest.raises(LocalProtocolError, match="cannot encode as JSON"):
         encode_request(1, "echo", params, dialect)
 
 

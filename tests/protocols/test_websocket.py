@@ -302,7 +302,7 @@ def test_sending_when_it_is_not_open_is_our_own_error(send: Callable[[WebSocketC
 
 def test_what_cannot_be_sent_is_our_own_error_and_leaves_the_connection_open():
     client, server = talking()
-    with pytest.raises(LocalProtocolError, match="no UTF-8"):
+    with pytest.raises(LocalProtocolError, match="UTF-8"):
         client.send_text("\ud800")
     with pytest.raises(LocalProtocolError, match="ping"):
         client.send_ping(b"x" * 126)

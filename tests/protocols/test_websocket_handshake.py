@@ -254,7 +254,7 @@ def test_a_refusals_body_is_bounded():
     ],
 )
 def test_a_handshake_that_cannot_be_sent_is_our_own_error(arguments: dict[str, object]):
-    with pytest.raises(LocalProtocolError, match="no websocket handshake can be made"):
+    with pytest.raises(LocalProtocolError, match="cannot build a websocket handshake"):
         WebSocketClient(**arguments)  # type: ignore[arg-type]
 
 

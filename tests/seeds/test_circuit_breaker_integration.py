@@ -59,7 +59,7 @@ def test_breaker_transitions_with_real_connection_failures(tmp_path: Path) -> No
     opened = next(line for line in lines if line["to"] == "open")
     tried = next(line for line in lines if line["to"] == "half-open")
     assert tried["at_ns"] - opened["at_ns"] >= 1_000_000_000
-    assert tried["reason"] == "1 s are over"
+    assert tried["reason"] == "1 s elapsed"
     assert opened["reason"]
     assert lines[-1]["refused"] > 0
     found = read_breakers(RunDirectory.open(run))

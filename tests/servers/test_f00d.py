@@ -373,5 +373,5 @@ def test_modes_switched_under_load_never_end_the_device(device: ServerProcess) -
 def test_command_line_refuses_a_wrong_script_with_a_sentence() -> None:
     with pytest.raises(AssertionError, match="write MODE"):
         ServerProcess("f00d", "--script", "SUCCESS,NONSENSE")
-    with pytest.raises(AssertionError, match="a sequence is a --script"):
+    with pytest.raises(AssertionError, match="use --script"):
         ServerProcess("f00d", "--mode", "SUCCESS,TIMEOUT")

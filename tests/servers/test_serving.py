@@ -61,12 +61,12 @@ def test_server_help_has_an_example_and_every_limit_has_its_default(name: str) -
 @pytest.mark.parametrize(
     ("arguments", "sentence"),
     [
-        (["--port", "65536"], "a port is a whole number from 0 to 65535"),
-        (["--port", "http"], "a port is a whole number from 0 to 65535"),
-        (["--idle-timeout", "0"], "give seconds above 0"),
-        (["--idle-timeout", "nan"], "give seconds above 0"),
-        (["--max-clients", "many"], "give a whole number from 1"),
-        (["--max-frame-bytes", "-1"], "give a size in bytes"),
+        (["--port", "65536"], "a port must be an integer from 0 to 65535"),
+        (["--port", "http"], "a port must be an integer from 0 to 65535"),
+        (["--idle-timeout", "0"], "positive number of seconds"),
+        (["--idle-timeout", "nan"], "positive number of seconds"),
+        (["--max-clients", "many"], "positive integer"),
+        (["--max-frame-bytes", "-1"], "size in bytes"),
         (["--workers", "100000"], "at most 64"),
         (["--unheard-of"], "unrecognized arguments"),
     ],

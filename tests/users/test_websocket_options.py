@@ -55,15 +55,15 @@ def test_payloads_may_be_as_large_as_messages() -> None:
 @pytest.mark.parametrize(
     ("user_class", "given", "sentence"),
     [
-        (WebSocketEchoUser, {"payload_bytes": 1_048_577}, "1048577 is more than 1048576, which a message"),
+        (WebSocketEchoUser, {"payload_bytes": 1_048_577}, "1048577 is more than 1048576, the most that fits"),
         (WebSocketEchoUser, {"payload_bytes": 40_000_000, "max_message_bytes": 2**30}, "between 0 and 33554432"),
         (WebSocketToolsUser, {"payload_bytes": 10_485_760}, "10485760 is more than 10484736"),
         (WebSocketToolsUser, {"keepalive": "often"}, "--keepalive: 'often' is not a time such as 10s or 500ms"),
         (WebSocketEchoUser, {"headers": "Cookie"}, "--headers: 'Cookie' is not 'Name: value'"),
-        (WebSocketEchoUser, {"headers": "My Name: x"}, "--headers: 'My Name' is no header name"),
-        (WebSocketEchoUser, {"headers": "Upgrade: h2c"}, "--headers: Upgrade is the handshake's own"),
+        (WebSocketEchoUser, {"headers": "My Name: x"}, "--headers: 'My Name' is not a valid header name"),
+        (WebSocketEchoUser, {"headers": "Upgrade: h2c"}, "--headers: Upgrade is reserved"),
         (WebSocketEchoUser, {"headers": "X: a\r\nY: b"}, "--headers: the value of X has a line break"),
-        (WebSocketEchoUser, {"headers": "Host: a | host: b"}, "--headers: a request has one Host"),
+        (WebSocketEchoUser, {"headers": "Host: a | host: b"}, "--headers: only one Host header"),
         (WebSocketEchoUser, {"subprotocols": "v1, v 2"}, "--subprotocols: 'v 2' cannot be the name of a subprotocol"),
     ],
 )

@@ -141,7 +141,7 @@ def decoder_of(encoding: str) -> Decoder:
             return _Brotli()
         case ["zstd"]:
             return _Zstd()
-    raise Undecodable(f"the body's Content-Encoding is none of gzip, deflate, br and zstd: {encoding[:40]!r}")
+    raise Undecodable(f"the body's Content-Encoding is not gzip, deflate, br or zstd: {encoding[:40]!r}")
 
 
 def _unpacked(decoder: Decoder, packed: Iterator[bytes]) -> Iterator[bytes]:

@@ -141,7 +141,7 @@ class Encoder:
                 return self._last[1]
         self._last_url = url
         if method not in _USUAL_METHODS and not TOKEN.fullmatch(method):
-            raise BadUrl(f"{method!r} is no HTTP method")
+            raise BadUrl(f"{method!r} is not a valid HTTP method")
         if self._above is not None and is_plain_target(url):
             full, address, target = self._base_url + url, self._home, (self._above + url).encode()
         else:

@@ -80,14 +80,14 @@ def _wrong_fields(fields: Mapping[str, Any], response: Any) -> Wrong | None:
     try:
         body = response.json()
     except (ValueError, TypeError):
-        return Wrong(PAYLOAD, "the body is no JSON")
+        return Wrong(PAYLOAD, "the body is not JSON")
     for path, value in fields.items():
         found = field(body, path)
         if found is _MISSING:
             return Wrong(PAYLOAD, f"{path} is missing", expected=repr(value))
         if found != value or isinstance(found, bool) != isinstance(value, bool):
             detail = f"it is {_shown(found)} instead of {_shown(value)}"
-            return Wrong(PAYLOAD, f"{path} has another value", detail, repr(value))
+            return Wrong(PAYLOAD, f"{path} has an unexpected value", detail, repr(value))
     return None
 
 

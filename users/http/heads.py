@@ -190,7 +190,7 @@ def parse_with_llhttp(raw: bytes) -> Head:
     except HttpParserUpgrade:
         pass  # whoever did not ask for another protocol goes on as if there were none
     except HttpParserError as error:
-        raise RemoteProtocolError("it is no HTTP response", str(error)) from None
+        raise RemoteProtocolError("not an HTTP response", str(error)) from None
     finally:
         del parse.parser  # a reference cycle
     fields = tuple(parse.fields)

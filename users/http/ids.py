@@ -100,7 +100,7 @@ def stranger(
         if value in sent:
             continue
         if value in _own:
-            return CROSSED, "", f"its {name} is that of another request: {value[:80]}"
+            return CROSSED, "", f"its {name} belongs to another request: {value[:80]}"
         found = _ID.search(value)
         if found is None:
             continue
@@ -109,8 +109,8 @@ def stranger(
         if number == request_id or here is None:
             continue
         if origin is None:
-            return CROSSED, "", f"its {name} is that of a request of another process"
+            return CROSSED, "", f"its {name} belongs to a request from another process"
         if here.lane == origin.lane:
-            return DUPLICATE, "", f"its {name} is that of another request on the same connection"
-        return CROSSED, "", f"its {name} is that of a request on connection #{origin.lane}"
+            return DUPLICATE, "", f"its {name} belongs to another request on the same connection"
+        return CROSSED, "", f"its {name} belongs to a request on connection #{origin.lane}"
     return None

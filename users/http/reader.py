@@ -160,9 +160,9 @@ class HttpReader(Session):
             end = data.find(_END) + len(_END)
             if end < len(_END):
                 if not data.startswith(_START[: len(data)]):
-                    raise RemoteProtocolError("it is no HTTP response", repr(data[:60]))
+                    raise RemoteProtocolError("not an HTTP response", repr(data[:60]))
                 if len(data) > MAX_HEAD_BYTES:
-                    raise RemoteProtocolError("its head does not end")
+                    raise RemoteProtocolError("the response headers are too long")
                 self._rest = data
                 return b""
             head = parse_with_llhttp(data[:end])

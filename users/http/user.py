@@ -78,7 +78,7 @@ class FastHttpUser(ProtocolUser, RestMixin[Any]):
 
     #: For `--engine`: what to send instead of running tasks, by weight: URLs to get, and `FixedRequest`s.
     engine_mix: ClassVar[Mapping[str | FixedRequest, int]] = {}
-    instead_of_engine = "give the class an engine_mix of fixed requests, or leave it out and run the tasks"
+    instead_of_engine = "give the class an engine_mix of fixed requests, or omit --engine to run the tasks"
 
     @classmethod
     def has_engine(cls, parsed_options: Any) -> bool:
@@ -206,7 +206,7 @@ def _shared_pool(given: HTTPClientPool, terms: Terms, depth: int, on_stray: Any)
         unknown = sorted(set(settings) - _POOL_KNOWN)
         if unknown:
             known = ", ".join(sorted(_POOL_KNOWN))
-            raise options.OptionMistake(f"a client_pool's {unknown[0]} is not supported, but {known}")
+            raise options.OptionMistake(f"a client_pool's {unknown[0]} is not supported; supported: {known}")
         changes: dict[str, Any] = {
             "connection_timeout_s": settings["connection_timeout"],
             "network_timeout_s": settings["network_timeout"],

@@ -47,7 +47,7 @@ def _option(text: str) -> str:
 options.OPTIONS["mix"] = {
     "type": _option,
     "default": DEFAULT_MIX,
-    "help": "how often each key-value operation is chosen; what is not named never is",
+    "help": "relative weights of the key-value operations; unlisted ones are never chosen",
 }
 
 

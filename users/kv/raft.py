@@ -137,7 +137,7 @@ def client_at(user: Any, target: Host) -> RaftKvClient:
     if reference := scheme_of(target.scheme).client:
         own, login = _store_address(type(user), user.environment) or (target, Login())
         if own.addresses != target.addresses and login != Login():
-            raise LocalProtocolError("the users wrote to another host than the one that the login was given for")
+            raise LocalProtocolError("the users wrote to a host other than the one that the credentials are for")
         client: RaftKvClient = load_class(reference, RaftKvClient)(user, target, login, user.run_mark)
         return client
     return RaftKvClient(user, target)

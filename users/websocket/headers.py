@@ -42,7 +42,7 @@ def parse_headers(text: str) -> tuple[tuple[str, str], ...]:
         if mistake:
             raise ValueError(mistake)
         if pair[0].lower() == "host" and any(other.lower() == "host" for other, _ in headers):
-            raise ValueError("a request has one Host")
+            raise ValueError("only one Host header is allowed")
         headers.append(pair)
     return tuple(headers)
 

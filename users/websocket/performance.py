@@ -179,7 +179,7 @@ class WebSocketPerformanceUser(WebSocketUser):
         self._message: str = options.value(parsed_options, "message")
         self._is_text = False
         if options.value(parsed_options, "alone") and isinstance(self.environment.runner, WorkerRunner):
-            raise options.OptionMistake("--alone is for one process: leave it out where several share the load")
+            raise options.OptionMistake("--alone requires a single process: omit it when several share the load")
 
     def send(self) -> None:
         """Send one message of the kind that `--message` asks for; both in turn."""

@@ -164,7 +164,7 @@ class WebSocketRpcClient(Client):
         if reply.error is not None and reply.error["code"] == METHOD_NOT_FOUND:
             return ServerRefused(_error_text(reply.error))
         if reply.error is None:
-            detail = "a result where an error was due"
+            detail = "a result where an error was expected"
         else:
             detail = f"code {reply.error['code']} instead of {INTERNAL_ERROR}"
         return self._violation(PAYLOAD, "error_test", b"", _bytes(answer.text), detail)

@@ -289,13 +289,13 @@ def _wrong_result(outputs: list[Any], gathered: Gathered | None, wanted: _Wanted
     """What is wrong with a call that ended well, in words; "" when nothing is."""
     gathered = gathered or Gathered()
     if wanted.error:
-        return "outputs where an error was due"
+        return "outputs where an error was expected"
     if outputs != [{"type": "text", "text": wanted.text}]:
-        return "other outputs"
+        return "unexpected outputs"
     if gathered.progress != [f"{number} of {wanted.progress}" for number in range(1, wanted.progress + 1)]:
-        return f"{len(gathered.progress)} progress messages, {wanted.progress} were due, each naming its number"
+        return f"{len(gathered.progress)} progress messages, expected {wanted.progress}, numbered in order"
     if tuple(gathered.chunks) != wanted.chunks:
-        return f"{len(gathered.chunks)} chunks, not the {len(wanted.chunks)} that were due in their order"
+        return f"{len(gathered.chunks)} chunks, which differ from the {len(wanted.chunks)} expected"
     if gathered.completed != bool(wanted.chunks):
         return f"{gathered.completed} stream_complete"
     return ""

@@ -173,7 +173,7 @@ def with_handshake(endpoint: Endpoint, parsed_options: Any) -> Endpoint:
         try:
             client_context(ca_file)
         except (OSError, ssl.SSLError) as error:
-            raise options.OptionMistake(f"--tls-ca: {ca_file!r} is no file of CA certificates ({error})") from None
+            raise options.OptionMistake(f"--tls-ca: {ca_file!r} is not a CA certificate file ({error})") from None
     return endpoint._replace(
         ca_file=ca_file,
         headers=parse_headers(options.value(parsed_options, "headers")),
@@ -208,11 +208,7 @@ class WebSocketUser(ProtocolUser):
         """`--payload-bytes`, which must come back in a message that is accepted. Raises OptionMistake."""
         limit_bytes = self.message_limit_bytes(parsed_options)
         most = min(limit_bytes, self.max_sent_bytes) - self.overhead_bytes
-        why = (
-            f", which a message of --max-message-bytes {limit_bytes} carries"
-            if limit_bytes < self.max_sent_bytes
-            else ""
-        )
+        why = f", the most that fits in --max-message-bytes {limit_bytes}" if limit_bytes < self.max_sent_bytes else ""
         return options.payload_bytes(parsed_options, most, why)
 
     def run(self) -> None:  # type: ignore[misc]  # as ProtocolUser's

@@ -76,7 +76,7 @@ class Strays:
         if origin is not None and origin.lane != self.lane:
             self.report(CROSSED, f"its request went out on connection #{origin.lane}", request_id, reply)
         elif origin is not None and last is not None and origin.number <= last.number:
-            self.report(DUPLICATE, "its request had been answered before", request_id, reply)
+            self.report(DUPLICATE, "its request had already been answered", request_id, reply)
         elif session.answers_in_order and has_pending:
             return True
         else:

@@ -38,7 +38,7 @@ _REFUSALS: Final = {
 
 # OpenSSL's words for an answer that is no TLS, of its versions before and since 3.2.
 _TLS_REASONS: Final = dict.fromkeys(
-    ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE"), "what listens at the host's port does not speak TLS"
+    ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE"), "the server on that port does not speak TLS"
 )
 
 

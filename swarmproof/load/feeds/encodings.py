@@ -40,7 +40,7 @@ def open_text(path: Path, encoding: str) -> TextIO:
         try:
             codecs.lookup(encoding)
         except LookupError:
-            raise FeedError(f"{path}: there is no encoding {encoding!r}; examples are cp1252 and utf-8") from None
+            raise FeedError(f"{path}: unknown encoding {encoding!r}; examples are cp1252 and utf-8") from None
     try:
         if path.is_fifo() or path.is_char_device() or path.is_block_device():
             raise FeedError(f"{path} is a pipe or a device: save the rows to a file first")
@@ -56,7 +56,7 @@ def bounded_lines(file: TextIO, name: str) -> Iterator[str]:
     last = 0
     for number, line in enumerate(iter(partial(file.readline, MAX_LINE_CHARS), ""), 1):
         if len(line) == MAX_LINE_CHARS:
-            raise FeedError(f"{name}, line {number} is longer than {MAX_LINE_CHARS >> 20} MiB: write one row a line")
+            raise FeedError(f"{name}, line {number} is longer than {MAX_LINE_CHARS >> 20} MiB: write one row per line")
         if not line.isspace():
             last = number
         elif number - last > MAX_EMPTY_LINES:
@@ -84,7 +84,7 @@ def undecodable(path: Path, error: UnicodeError) -> FeedError:
     """Where a file is not in its encoding, and what to do."""
     encoding = getattr(error, "encoding", "utf-8")
     if not encoding.startswith("utf-8"):
-        return FeedError(f"{path} is not in {encoding} throughout: {_AS_TEXT}")
+        return FeedError(f"{path} is not valid {encoding}: {_AS_TEXT}")
     with path.open("rb") as file:
         for number, line in enumerate(iter(partial(file.readline, 4 * MAX_LINE_CHARS), b""), 1):
             try:
@@ -92,6 +92,6 @@ def undecodable(path: Path, error: UnicodeError) -> FeedError:
             except UnicodeDecodeError as fault:
                 return FeedError(
                     f"{path}, line {number}: byte 0x{line[fault.start]:02x} is not UTF-8, so the file is in an older "
-                    f'code page: {_AS_TEXT}, or say which one it is, such as encoding="cp1252" (Western Europe)'
+                    f'code page: {_AS_TEXT}, or specify the encoding, such as encoding="cp1252" (Western Europe)'
                 )
     return FeedError(f"{path} is not in UTF-8: {_AS_TEXT}")

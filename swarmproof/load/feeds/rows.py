@@ -94,6 +94,6 @@ def _read_json_lines(file: TextIO, path: Path) -> Iterator[bytes]:
         if not isinstance(row, dict):
             raise FeedError(
                 f"{path}, line {number}: each line must be one JSON object {why}; "
-                "`jq -c '.[]' FILE` writes an array so, and `jq -c . FILE` an object over several lines"
+                "`jq -c '.[]' FILE` converts an array, and `jq -c . FILE` a multi-line object"
             )
         yield data

@@ -92,7 +92,7 @@ def read_table(file: TextIO, name: str, delimiter: str, columns: Sequence[str]) 
     for row in rows:
         cells = row.cells
         if len(cells) > len(names) and row.width > len(names):
-            a_title = f"; if line {header.line} is a title and no header, delete it" if header else ""
+            a_title = f"; if line {header.line} is a title, not a header, delete it" if header else ""
             raise FeedError(
                 f"{name}, line {row.line} has {row.width} cells, and there are {len(names)} columns: put a cell with "
                 f"{SEPARATORS.get(layout.delimiter, 'the separator')} in it in quotes{a_title}"
@@ -179,14 +179,16 @@ def _layout(text: str, name: str, delimiter: str, *, has_header: bool) -> Layout
         best = [reading for reading in best if reading.is_even] or best
     if len(best) > 1:
         kinds = " or ".join(SEPARATORS[reading.delimiter] for reading in best)
-        raise FeedError(f"{name} can be read as separated by {kinds}: say which, as delimiter={best[0].delimiter!r}")
+        raise FeedError(
+            f"{name} can be read as separated by {kinds}: choose one, such as delimiter={best[0].delimiter!r}"
+        )
     if best:
         if best[0].has_doubtful_title():
             separator = best[0].delimiter
             unused = next((reading.delimiter for reading in readings if reading.width == 1), None)
             raise FeedError(
                 f"{name}: line {best[0].titles[-1].line} may be a title above a table, or belong to a single column "
-                f"with {SEPARATORS[separator]} in its values: say delimiter={separator!r} for the table, or "
+                f"with {SEPARATORS[separator]} in its values: use delimiter={separator!r} for the table, or "
                 f"{f'delimiter={unused!r}' if unused else 'quote the values'} for one column"
             )
         return best[0].layout()

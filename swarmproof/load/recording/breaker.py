@@ -79,7 +79,7 @@ class Breaker:
         if state == CLOSED:
             return False
         if state == OPEN and self._clock_ns() - self._opened_ns >= self._reset_ns:
-            self._reason = f"{self._reset_ns / _NS_PER_S:g} s are over"
+            self._reason = f"{self._reset_ns / _NS_PER_S:g} s elapsed"
             self._machine.half_open()
             state = HALF_OPEN
         if state == HALF_OPEN and len(self._trials) < HALF_OPEN_CALLS:

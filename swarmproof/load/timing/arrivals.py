@@ -94,7 +94,7 @@ class Schedule:
 
     def __init__(self, stages: Sequence[Stage], kind: str = CONSTANT, seed: int = 0) -> None:
         if kind not in KINDS:
-            raise ValueError(f"{kind!r} is not a kind of arrivals; there are {', '.join(KINDS)}")
+            raise ValueError(f"unknown kind of arrivals {kind!r}: choose one of {', '.join(KINDS)}")
         self._timeline = Timeline(stages)
         self._kind = kind
         self._seed = seed

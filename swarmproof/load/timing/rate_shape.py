@@ -90,7 +90,7 @@ class RateShape(LoadTestShape):
             if self.arrivals and self.arrivals not in KINDS:
                 raise ValueError(f"arrivals must be one of {', '.join(KINDS)}, not {self.arrivals!r}")
         except ValueError as mistake:
-            self._mistake = f"the shape {type(self).__name__} cannot be followed: {mistake}"
+            self._mistake = f"the shape {type(self).__name__} is invalid: {mistake}"
             return
         rate, arrivals = own_name(options, "rate"), own_name(options, "arrivals")
         given = getattr(options, rate, "")

@@ -24,5 +24,5 @@ def test_engine_is_refused_where_no_user_has_one(scenario: str, host: str, why: 
     command += ["-u", "1", "-t", "1s", "--host", host]
     done = subprocess.run(command, capture_output=True, text=True, cwd=ROOT, timeout=DEADLINE_S, check=False)
     assert done.returncode == 1
-    assert f"locust: error: --engine is not offered for {why}" in done.stderr + done.stdout
+    assert f"locust: error: --engine is not supported for {why}" in done.stderr + done.stdout
     assert "Traceback" not in done.stderr

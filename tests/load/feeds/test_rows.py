@@ -67,7 +67,7 @@ def test_a_table_is_read_as_it_is_meant(tmp_path: Path, data: str | bytes) -> No
         ("user,,x\nann,Oslo,1\n", "line 2: the column of 'Oslo' has no name in the header"),
         (PLAIN + PLAIN, "line 4 repeats the header: delete that line"),
         ('user,city\nann,Oslo\nbob,"Bonn\ncarl,Rom\n', "line 3: a quotation mark is not closed"),
-        ("a,b;c\n1,2;3\n", "separated by commas or semicolons: say which, as delimiter=','"),
+        ("a,b;c\n1,2;3\n", "separated by commas or semicolons: choose one, such as delimiter=','"),
         ("the user id\na;b\nc;d\n", "line 1 may be a title"),
         ("Words\n\nword\napple\n", "line 1, above an empty one, may be a title or the header"),
     ],
@@ -83,7 +83,7 @@ def test_what_a_file_does_not_tell_can_be_said(tmp_path: Path) -> None:
     assert rows(tmp_path, "ann,1\nbob,2\n", "c.csv", columns=["user", "n"])[1] == {"user": "bob", "n": "2"}
     with pytest.raises(FeedError, match="line 1 is a header: leave `columns` out, or delete that line"):
         rows(tmp_path, "user,n\nbob,2\n", "d.csv", columns=["user", "n"])
-    with pytest.raises(FeedError, match="there is no encoding 'latin-99'"):
+    with pytest.raises(FeedError, match="unknown encoding 'latin-99'"):
         rows(tmp_path, PLAIN, "e.csv", encoding="latin-99")
 
 

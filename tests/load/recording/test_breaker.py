@@ -65,7 +65,7 @@ def test_open_it_refuses_for_sixty_seconds_and_counts() -> None:
     watched.now_s += 0.1
     assert not watched.breaker.refuses()
     assert watched.breaker.state == HALF_OPEN
-    assert watched.told[-1] == (OPEN, HALF_OPEN, "60 s are over", 7)
+    assert watched.told[-1] == (OPEN, HALF_OPEN, "60 s elapsed", 7)
 
 
 def test_half_open_it_lets_three_calls_try_at_a_time() -> None:

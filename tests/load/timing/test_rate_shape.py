@@ -79,7 +79,7 @@ def test_stages_that_cannot_be_read_are_one_sentence_and_exit_3(
     monkeypatch.setenv("RATE_STAGES", "0..100")
     result = run_locust(str(SCENARIO), tmp_path, "--host", envelope, seconds=30)
     assert result.exit_code == 3, result.log
-    assert "the shape Rush cannot be followed: the ramp '0..100' needs a duration" in result.log
+    assert "the shape Rush is invalid: the ramp '0..100' needs a duration" in result.log
     assert "Traceback" not in result.log
 
 

@@ -33,7 +33,7 @@ def test_addresses_may_be_ipv6_and_named_like_nodes() -> None:
 @pytest.mark.parametrize(
     ("options", "sentence"),
     [
-        (["--id", "0"], "a node is a whole number from 1"),
+        (["--id", "0"], "a node id must be a positive integer"),
         (["--peers", "127.0.0.1:9101"], "write N=HOST:PORT"),
         (["--peers", "1=127.0.0.1:0"], "write N=HOST:PORT"),
         (["--peers", "1=a:1,1=b:2"], "node 1 is given twice"),
@@ -43,7 +43,7 @@ def test_addresses_may_be_ipv6_and_named_like_nodes() -> None:
         (["--heartbeat-ms", "0"], "give at least 1 ms"),
         (["--cluster-id", ""], "a name of 1 to 128 printable bytes"),
         (["--cluster-id", "a\nb"], "a name of 1 to 128 printable bytes"),
-        (["--snapshot-entries", "0"], "whole number from 1"),
+        (["--snapshot-entries", "0"], "positive integer"),
     ],
 )
 def test_a_malformed_option_is_refused_with_how_to_write_it(

@@ -30,11 +30,11 @@ def kept(monkeypatch: pytest.MonkeyPatch) -> violations.ViolationLog:
 @pytest.mark.parametrize(
     ("answer", "failure"),
     [
-        (b"\x16\x03\x01\x02\x00", "malformed reply: it is no HTTP response"),
-        (b"SSH-2.0-OpenSSH_9.6\r\n", "malformed reply: it is no HTTP response"),
+        (b"\x16\x03\x01\x02\x00", "malformed reply: not an HTTP response"),
+        (b"SSH-2.0-OpenSSH_9.6\r\n", "malformed reply: not an HTTP response"),
         (
             b"HTTP/1.1 200 OK\r\nContent-Length: 5\r\nContent-Length: 7\r\n\r\nhello",
-            "malformed reply: it is no HTTP response",
+            "malformed reply: not an HTTP response",
         ),
         (
             b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nnope\r\n",
@@ -116,7 +116,7 @@ def test_a_response_without_end_is_left_while_it_is_small(head: bytes, piece: by
     before = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
     with _Endless(head, piece) as server, in_process(Modest, server.url) as (user, heard):
         text = str(user.client.get("/").error)
-    assert "max_body_bytes" in text or text == "malformed reply: its head does not end"
+    assert "max_body_bytes" in text or text == "malformed reply: the response headers are too long"
     assert sum(heard.bad.values()) == 1
     assert resource.getrusage(resource.RUSAGE_SELF).ru_maxrss - before < 40_000
 
@@ -170,7 +170,7 @@ def test_a_method_that_is_none_is_a_failure_and_the_task_goes_on(method: str) ->
         with user.rest(method, "/post", json={"foo": 1}) as response:
             assert response.js is None
         assert user.client.request("purge", "/").status_code in (405, 501), "one that the server may not know is sent"
-    assert heard.bad["/post", f"{method!r} is no HTTP method"] == 1
+    assert heard.bad["/post", f"{method!r} is not a valid HTTP method"] == 1
 
 
 def test_a_server_that_is_not_there_is_named_as_locust_does() -> None:

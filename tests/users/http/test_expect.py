@@ -48,7 +48,7 @@ def asserts(response: Any) -> None:
         (200, asserts, "too few", PAYLOAD),
         (200, lambda response: response.json()["sum"], "KeyError in the check", PAYLOAD),
         (200, (range(200, 300), {"state": "new"}, says_total), None, None),
-        (200, (range(200, 300), {"state": "old"}, says_total), "state has another value", PAYLOAD),
+        (200, (range(200, 300), {"state": "old"}, says_total), "state has an unexpected value", PAYLOAD),
     ],
 )
 def test_an_answer_is_judged_by_what_was_expected(

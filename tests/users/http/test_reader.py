@@ -130,7 +130,7 @@ def test_a_head_without_end_is_left() -> None:
     line = b"A: " + b"x" * 50_000 + b"\r\n"
     made.receive_data(b"HTTP/1.1 200 OK\r\n" + line * 6)
     assert made.error is not None
-    assert made.error.reason == "its head does not end"
+    assert made.error.reason == "the response headers are too long"
 
 
 @pytest.mark.parametrize(
@@ -146,4 +146,4 @@ def test_a_head_that_contradicts_itself_is_no_response(head: bytes) -> None:
     made = reader(Call())
     assert made.receive_data(head + b"\r\n\r\nhello") == []
     assert made.error is not None
-    assert made.error.reason == "it is no HTTP response"
+    assert made.error.reason == "not an HTTP response"

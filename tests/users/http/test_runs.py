@@ -41,7 +41,7 @@ def test_engine_without_fixed_requests_is_refused_with_the_way_out(tmp_path: Pat
     )
     result = run_locust(str(scenario), tmp_path, "--host", "http://127.0.0.1:1", "--engine")
     assert result.exit_code == 1
-    assert "--engine is not offered for Plain: give the class an engine_mix of fixed requests" in result.log
+    assert "--engine is not supported for Plain: give the class an engine_mix of fixed requests" in result.log
 
 
 def test_a_host_that_is_none_ends_the_run_before_it_begins(tmp_path: Path) -> None:

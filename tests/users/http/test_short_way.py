@@ -54,7 +54,7 @@ def test_both_ways_give_the_same_whatever_comes_in_between() -> None:
 @pytest.mark.parametrize(
     ("answer", "failure"),
     [
-        (b"nonsense\r\n\r\n", "malformed reply: it is no HTTP response"),
+        (b"nonsense\r\n\r\n", "malformed reply: not an HTTP response"),
         (FINE[:-2], "missing reply: nothing came within the timeout"),
         (b"", "missing reply: nothing came within the timeout"),
         (FINE + FINE, None),
