@@ -8,7 +8,6 @@ A plan key is described by the docstring below its field.
 import ast
 import inspect
 import json
-import re
 import subprocess
 import sys
 from collections.abc import Iterable, Iterator
@@ -291,7 +290,7 @@ def _default(value: object) -> str:
 def _options() -> Iterator[str]:
     for name, default, about in _registered():
         shown = "" if default in ("", None) or default is False else f" (`{default}`)"
-        yield f"- `{name}`{shown}: {_help(about)}\n"
+        yield f"- `{name}`{shown}: {_help(about, default)}\n"
 
 
 def _registered() -> list[tuple[str, Any, str]]:
@@ -316,9 +315,9 @@ print(json.dumps(sorted((action.option_strings[-1], action.default, action.help)
     return registered
 
 
-def _help(about: str) -> str:
-    """A help text as Markdown, without its default."""
-    text = re.sub(r" ?\(default: [^)]*\)$", "", about.replace("%%", "%").replace("<", "&lt;"))
+def _help(about: str, default: object) -> str:
+    """A help text as Markdown, without its default value. A default that is described in words stays."""
+    text = (about % {"default": default}).removesuffix(f"(default: {default})").replace("<", "&lt;")
     return " ".join(text.split())
 
 
