@@ -87,7 +87,16 @@ def _rate(text: str) -> str:
 # What an envelope of the largest frame carries; users of a protocol that carries more raise the option's ceiling.
 MAX_PAYLOAD_BYTES: Final = 1_048_554
 
-OPTIONS: Final[dict[str, dict[str, Any]]] = {
+
+class _Options(dict[str, dict[str, Any]]):
+    """Parser arguments by option. The systems are loaded only to look up one of their options."""
+
+    def __missing__(self, name: str) -> dict[str, Any]:
+        return _settings(name)
+
+
+OPTIONS = _Options()
+OPTIONS |= {
     "payload_bytes": {
         "type": whole(0, MAX_PAYLOAD_BYTES),
         "default": 64,
