@@ -145,13 +145,29 @@ def test_the_load_verifies_the_certificate_too(etcd: Etcd) -> None:
         )
 
 
+def fill(etcd: Etcd, timeout_s: float) -> None:
+    """Eight users write as fast as they can, more than the quota in all, until each has had a failure."""
+
+    def write(key: str) -> None:
+        with in_process(RaftKvUser, etcd.url(), run_marks={"": MARK}, timeout=timeout_s) as (user, _):
+            assert not all(user.client.put(key, "x" * 30_000) for _ in range(400))
+
+    gevent.joinall([gevent.spawn(write, f"{MARK}/k{number}") for number in range(8)], raise_error=True)
+
+
+def test_writes_stop_while_the_size_is_unknown(etcd: Etcd, monkeypatch: pytest.MonkeyPatch) -> None:
+    def time_out(_: Gateway) -> int:
+        raise TimeoutError
+
+    monkeypatch.setattr(Gateway, "size", time_out)
+    fill(etcd, 1)
+    assert int(etcd.as_root("maintenance/status")["dbSize"]) < QUOTA / 4
+
+
 def test_writes_stop_before_the_quota_alarm(etcd: Etcd) -> None:
     """The last test of the module: it uses up the space."""
-    with in_process(RaftKvUser, etcd.url(), run_marks={"": MARK}, timeout=30) as (user, _):
-        for _ in range(400):
-            if user.client.put(f"{MARK}/k", "x" * 30_000) is None:
-                break
-            gevent.sleep(0.005)
+    fill(etcd, 60)
+    assert int(etcd.as_root("maintenance/status")["dbSize"]) < 0.9 * QUOTA
     etcd.as_root("kv/put", key=b"/orders", value=b"x" * 200_000)
     wait_until(lambda: int(etcd.as_root("maintenance/status")["dbSizeInUse"]) > 0.81 * QUOTA, "the size on disk")
     with pytest.raises(ClusterError, match="quota"):

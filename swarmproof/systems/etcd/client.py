@@ -17,19 +17,13 @@ from swarmproof.protocols.etcd import EtcdCodec
 from swarmproof.protocols.host import Host, format_address
 from swarmproof.protocols.kv import APPEND, ERROR, NOT_LEADER, WRITES, KvReply, KvRequest
 from swarmproof.stores.address import Login
-from swarmproof.systems.etcd.member import member_at
+from swarmproof.systems.etcd.member import LOGIN_IS_DUE, member_at
+from swarmproof.systems.etcd.quota import guard_of
 from swarmproof.systems.etcd.store import FOLDER, TOO_FULL, key_prefix
 from swarmproof.users.kv.cluster import Cluster, KvAnswer, KvSession, Node
 from swarmproof.users.kv.keys import MAX_APPENDED_BYTES
 from swarmproof.users.kv.raft import RaftKvClient
 
-# A token expires, is lost when its member restarts, and is outdated by a change of permissions.
-_LOGIN_IS_DUE: Final = (
-    "invalid auth token",
-    "revision of auth store is old",
-    "revision in header is old",
-    "user name is empty",
-)
 # Of a revision and its request key.
 _OVERHEAD_BYTES: Final = 256
 
@@ -79,6 +73,7 @@ class EtcdKvClient(RaftKvClient):
         self._login = login or Login()
         nodes = self._login.nodes(target)
         self._members = {format_address(node.host, node.port): member_at(node) for node in nodes}
+        self._guard = guard_of(frozenset(self._members.values()))
         self._run_mark = run_mark
         prefix = key_prefix(nodes[0])
         self._prefix = prefix + FOLDER if run_mark else prefix
@@ -90,24 +85,31 @@ class EtcdKvClient(RaftKvClient):
         for member in self._members.values():
             with suppress(ConnectFailed):
                 member.log_in()
+                if self._run_mark:
+                    self._guard.check(member)
         super().connect()
 
     def _attempt(self, request: KvRequest, node: Node, attempts: Any) -> KvReply | None:
         member = self._members[node.address]
+        size = 0
+        if self._run_mark and request.op in WRITES:
+            size = _OVERHEAD_BYTES + len(request.key) + len(request.value or "")
+            size += MAX_APPENDED_BYTES if request.op == APPEND else 0
         try:
             token = member.log_in()
+            if size and not self._guard.reserve(size, member):
+                return KvReply(ERROR, error=TOO_FULL)
         except ConnectFailed as failure:
             attempts.node, attempts.failure = node, failure
             return None
-        if self._run_mark and request.op in WRITES:
-            size = _OVERHEAD_BYTES + len(request.value or "") + (MAX_APPENDED_BYTES if request.op == APPEND else 0)
-            if not member.has_room(size):
-                return KvReply(ERROR, error=TOO_FULL)
-        reply = super()._attempt(request, node, attempts)
+        try:
+            reply = super()._attempt(request, node, attempts)
+        finally:
+            self._guard.release(size)
         if reply is None and isinstance(attempts.failure, ReplyTimeout):
             # The next request would wait behind this one: HTTP answers in order.
             node.connection.drop()
-        if reply is not None and self._login.user and (reply.error or "").endswith(_LOGIN_IS_DUE):
+        if reply is not None and self._login.user and (reply.error or "").endswith(LOGIN_IS_DUE):
             if member.token == token:
                 member.token = None
             return reply._replace(result=NOT_LEADER) if reply.result == ERROR else reply  # both are retried
