@@ -166,7 +166,8 @@ class StoreBaseUser(KvUser):
 
     def _final_client(self, target: Host) -> KvClient:
         own, login = self.address(self.environment)
-        if login.password and own.addresses != target.addresses:
+        # The supervisor appends the nodes of its cluster that the users' host leaves out.
+        if login.password and own.addresses != target.addresses[: len(own.addresses)]:
             raise LocalProtocolError("the users wrote to another host than the one that the password was given for")
         self.reads_are_final = True
         self.is_patient = False  # a node that hangs must not block the verdict
