@@ -58,6 +58,7 @@ SAMPLE = [
     Case("StockHttp", "envelope", WEB, STOP, store.FAILS_WRITES),
     Case("StockFastHttp", COMMAND, WORKERS, CTRL_C, store.HANGS),
     Case(STORE_USER, EXTERNAL, MASTER, CTRL_C, store.LAGS, "set", NO_LOST_WRITES),
+    Case(STORE_USER, EXTERNAL, LOCUST, CTRL_C, store.LOSES),
 ]
 
 

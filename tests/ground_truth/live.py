@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 import psutil
 
 from swarmproof.runtime.ports import free_ports
-from tests.ground_truth import cases
+from tests.ground_truth import cases, store
 from tests.ground_truth.cases import Case
 from tests.ground_truth.entries import COMMAND, SERVER, TARGET_KINDS
 from tests.ground_truth.truth import Truth
@@ -30,6 +30,14 @@ WATCHED_S = RECOVERY_WITHIN_S + 2
 RUN_TIME_S = WATCHED_S + 6
 NEVER_S = 200
 DEADLINE_S = 120.0
+#: As on a busy machine, the workers go on for a while after the master has noted the end of the load.
+SLOW_STOP = """
+import locust, time
+
+@locust.events.test_stop.add_listener
+def delay(environment, **_):
+    time.sleep(0.5 * environment.parsed_options.master)
+"""
 
 
 class Outcome(NamedTuple):
@@ -63,12 +71,15 @@ class LiveRun(contextlib.ExitStack):
         self._options: dict[str, Any] = {}
         if case.user == cases.STORE_USER:
             self._host += f",127.0.0.1:{replica_port}"
-            self._options = {"workload": case.workload, "keys": 4, "catch-up": 4}
+            # The wait ends when the replica has caught up, but lost writes use all of it.
+            catch_up_s = 60 if case.behaviour == store.LAGS else 4
+            self._options = {"workload": case.workload, "keys": 4, "catch-up": catch_up_s}
         self._run_time_s = RUN_TIME_S if case.ending == cases.TIME else NEVER_S
         self._within_s = NEVER_S if case.ending == cases.EARLY else RECOVERY_WITHIN_S
         self._run = folder / "runs" / "latest"
         (folder / "scenario.py").write_text(
             f"from tests.ground_truth import users\n\nclass Client(users.{case.user}):\n    pass\n"
+            + (SLOW_STOP if case.way == cases.MASTER else "")
         )
 
     def outcome(self) -> Outcome:
@@ -80,7 +91,10 @@ class LiveRun(contextlib.ExitStack):
             wait_until((self._folder / "pid").exists, "the server")
         healed_ns = self._with_locust() if case.way in cases.WITHOUT_PLAN else self._with_plan()
         if case.ending != cases.TIME:
-            time.sleep(WATCHED_S if case.ending != cases.EARLY else 2)  # the length of the load, not a wait
+            if case.way in cases.WITHOUT_PLAN:
+                self._wait_for_requests(120)
+            else:
+                time.sleep(WATCHED_S if case.ending != cases.EARLY else 2)  # the length of the load, not a wait
             self._end()
         end_ns = self._wait(lambda: self._json("run.json").get("load", {}).get("end_ns"), "the end of the load")
         if case.user == cases.STORE_USER:
@@ -118,9 +132,14 @@ class LiveRun(contextlib.ExitStack):
             arguments += ["--master", *self._as_master()]
             self._start_worker()
         self._main = self._start("main", "locust", "-f", "scenario.py", "--run-dir", str(self._run), *arguments)
-        self._wait(lambda: len(_lines(self._folder / "log.jsonl")) > 60, "some load")
+        self._wait_for_requests(60)
         self._signal_server(signal.SIGCONT)
         return time.monotonic_ns()
+
+    def _wait_for_requests(self, count: int) -> None:
+        log = self._folder / "log.jsonl"
+        wanted = len(_lines(log)) + count
+        self._wait(lambda: len(_lines(log)) > wanted, "some load")
 
     def _plan(self) -> str:
         case = self._case

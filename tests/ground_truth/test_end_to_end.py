@@ -38,9 +38,14 @@ REQUIRES = {
 }
 
 
-@pytest.mark.parametrize(
-    "case", [pytest.param(case, id=str(case), marks=() if case in SAMPLE else pytest.mark.soak) for case in CASES]
-)
+def marks_of(case: Case) -> list[pytest.MarkDecorator]:
+    """A plan's faults and deadlines follow the clock; the sample's other cases wait only for conditions."""
+    if case not in SAMPLE:
+        return [pytest.mark.soak]
+    return [] if case.way in WITHOUT_PLAN else [pytest.mark.extended]
+
+
+@pytest.mark.parametrize("case", [pytest.param(case, id=str(case), marks=marks_of(case)) for case in CASES])
 def test_a_run_agrees_with_the_log(tmp_path: Path, case: Case) -> None:
     if case.target in REQUIRES:
         REQUIRES[case.target]()
@@ -84,9 +89,9 @@ def assert_request_counts(case: Case, outcome: Outcome) -> None:
     for name in truth.names:
         own = [row for row in rows if name_in_log(row["operation"]) == name]
         failed = sum(row["failed"] + row["unknown"] for row in own)
-        assert abs(sum(row["count"] for row in own) - failed - len(truth.times_ns(name, store.OK))) <= USERS, name
+        assert abs(sum(row["count"] for row in own) - failed - truth.counts[name, store.OK]) <= USERS, name
         if case.user != STORE_USER:  # which retries within one request
-            assert abs(failed - len(truth.times_ns(name, store.REFUSED, store.HUNG))) <= USERS, name
+            assert abs(failed - truth.counts[name, store.REFUSED] - truth.counts[name, store.HUNG]) <= USERS, name
             assert failed >= sum(at_ns < truth.end_ns - 1.5e9 for at_ns in truth.times_ns(name, store.HUNG)), name
 
 

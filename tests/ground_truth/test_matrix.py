@@ -34,8 +34,8 @@ def verdict_of(path: Path, simulation: Simulation, **options: Any) -> dict[str, 
 
 def cell(workload: str, behaviour: str, claim: str | None) -> Any:
     """Claims that a workload need not decide are tried in CI with one behaviour only."""
-    in_ci = behaviour == store.STALE or claim in (None, *WORKLOADS[workload].decides)
-    return pytest.param(workload, behaviour, claim, marks=() if in_ci else pytest.mark.soak)
+    mark = pytest.mark.extended if behaviour == store.STALE else pytest.mark.soak
+    return pytest.param(workload, behaviour, claim, marks=() if claim in (None, *WORKLOADS[workload].decides) else mark)
 
 
 MATRIX = [cell(*one) for one in product(WORKLOADS, store.BEHAVIOURS, [None, *CLAIMS])]

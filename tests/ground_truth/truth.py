@@ -12,11 +12,13 @@ TOKEN_TWICE = "a fencing token was granted twice"
 
 
 class Truth:
-    """A write is a pair (request, step). Unnamed requests are health checks, those after `end_ns` final reads."""
+    """A write is a pair (request, step). Unnamed requests are health checks or final reads."""
 
     def __init__(self, log: list[dict[str, Any]], end_ns: int) -> None:
         self.end_ns = end_ns
         self.requests = [one for one in log if one.get("name") and one["at_ns"] <= end_ns]
+        #: By name and outcome, also after `end_ns`: workers learn of the end later than their master.
+        self.counts = Counter((one["name"], one["outcome"]) for one in log if one.get("name"))
         self._served = {one["id"]: one for one in log if one.get("outcome") == "ok"}
         resume = next((one for one in log if one["event"] == "resume"), {"at_ns": end_ns, "forgotten": []})
         self.resumed_ns = resume["at_ns"]

@@ -99,6 +99,7 @@ class Store(swarmproof.StoreUser):
         return connection
 
     def _ask(self, name: str, *steps: Any) -> list[Any]:
+        name = "" if self.reads_are_final else name
         self.connection.request("POST", "/", json.dumps({"name": name, "steps": steps}).encode())
         if not (body := self.connection.getresponse().read()):
             raise Refused
