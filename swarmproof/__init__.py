@@ -44,7 +44,8 @@ if TYPE_CHECKING:
     from swarmproof.load.feeds.feed import Feed
     from swarmproof.load.timing.rate_shape import RateShape
     from swarmproof.plan.errors import PlanError
-    from swarmproof.records.operations import Operation, read_jsonl
+    from swarmproof.records.jsonl import read_jsonl
+    from swarmproof.records.operations import Operation
     from swarmproof.stores.store import NotDone
     from swarmproof.users.envelope.user import EnvelopeUser
     from swarmproof.users.f00d.user import F00DUser
@@ -121,7 +122,7 @@ _HOMES = {
     "WebSocketRpcUser": "users.websocket.rpc",
     "WebSocketToolsUser": "users.websocket.tools",
     "check_history": "judge",
-    "read_jsonl": "records.operations",
+    "read_jsonl": "records.jsonl",
 }
 
 

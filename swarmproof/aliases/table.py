@@ -81,6 +81,13 @@ NAMES: Final[dict[str, Renamed]] = {
     },
     "workloads.counter.checker": {"in_all": f"{_ADAPTERS}:increments_in_all"},
     "workloads.sets.checker": {"in_all": f"{_ADAPTERS}:elements_in_all"},
+    "judge.checks.beside_keys": _in("aliases.checkers", "Question QUESTIONS reads_that_count"),
+    "judge.files": _in("aliases.checkers", "CLAIMS_OF JUDGES"),
+    "records.operations": {
+        **_in("records.jsonl", "HEADER GAP JsonLines from_json read_jsonl to_json write_gap write_jsonl"),
+        "COMPLETION_BUFFER_BYTES": "records.streams",
+        "MAX_LINE_BYTES": "records.json_maps",
+    },
     "judge.claims": {"ANY_CLAIMS": "aliases.claims"},
     "judge.foreign.models": {"KEYS": "records.workloads", "model_of": "judge.files"},
     "running.final_reads": _in(
@@ -158,6 +165,7 @@ _TURNS: Final = {"exchange": "connection", "places": "slots"}
 #: Members of a class that programs read, set or call.
 ATTRIBUTES: Final[dict[str, dict[str, Renamed]]] = {
     "faults.fault": {"Injection": {**_BOARD, "links_board": "required_links"}},
+    "judge.run_events": {"RunEvents": {"appends": "packed"}},
     "judge.history": {"History": _HISTORY},
     "judge.order.lineage": {"Lineage": {"add_nodes": "add_versions", "node_key": "version_key"}},
     "load.engine.state": {
@@ -193,6 +201,7 @@ ARGUMENTS: Final[dict[str, dict[str, Renamed]]] = {
     "faults.network": {"links_of": _STRIKE},
     "faults.sequences": {"wait_until_back": _STRIKE},
     "faults.preconditions": {"check_live": _BOARD},
+    "judge.run_events": {"RunEvents.__init__": {"appends": "packed"}},
     "judge.history": {"History.__init__": _HISTORY},
     "judge.order.lineage": {"Lineage.__init__": {"node_key": "version_key"}},
     "load.engine.state": {"Batch.__new__": {"places": "size"}},

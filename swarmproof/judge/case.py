@@ -17,11 +17,10 @@ from swarmproof.judge.stale_reads import StaleReads, stale_reads
 from swarmproof.judge.verdict import Examined, plural
 from swarmproof.outages.affected import Clients
 from swarmproof.records.clocks import read_clocks
-from swarmproof.records.events import LIST_APPEND
 from swarmproof.records.faults import FaultRecord, read_faults
+from swarmproof.records.history import user_operations
 from swarmproof.records.latency import LatencyStore
 from swarmproof.records.leadership import Leader, read_leaders
-from swarmproof.records.operations import user_operations
 from swarmproof.records.request_names import ADVICE, is_folded
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.records.violations import Violation, read_violations
@@ -175,7 +174,7 @@ class Case:
     @property
     def workloads(self) -> list[str]:
         """What the users recorded a history of."""
-        found = [*([LIST_APPEND] if self.events.appends is not None else []), *self.events.others]
+        found = self.events.workloads
         return [*found, KEYS] if len(self.history) or self.expects_history() else found
 
     def examined(self, rows: Bools, what: str = "operations") -> Examined:

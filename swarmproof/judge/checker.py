@@ -2,20 +2,39 @@
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
-from typing import Any, ClassVar
+from dataclasses import dataclass, field, replace
+from typing import Any, ClassVar, Final
 
-from swarmproof.judge.claims import LINEARIZABLE, NO_LOST_WRITES, SEQUENTIAL
+from swarmproof.judge.claims import LINEARIZABLE, NO_LOST_WRITES, SEQUENTIAL, claim_for, conclude
 from swarmproof.judge.foreign.events import Event
+from swarmproof.judge.foreign.formats import OWN, Format
+from swarmproof.judge.gaps import unproven
 from swarmproof.judge.loss_counts import end_ns
 from swarmproof.judge.run_events import RunEvents
 from swarmproof.judge.transactions.columns import without_gc
 from swarmproof.judge.transactions.levels import LEVELS, SERIALIZABLE
-from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, plural
+from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, Verdict, plural
 from swarmproof.records.history import is_write
 from swarmproof.records.operations import OK, HistoryError
 from swarmproof.records.workloads import SPECS, installed
 from swarmproof.registry import PluginError, load_class
+
+#: `--initial` of keys that were absent at first, in histories whose recorder writes nothing for "absent".
+NIL: Final = ("nil", "null")
+
+
+@dataclass(frozen=True, slots=True)
+class Recording:
+    """A history file that is being read. `first` is the beginning of `events`."""
+
+    first: list[Event]
+    events: Iterator[Event]
+    format: Format
+    initial: str | None
+    claims: str | None
+    #: Filled while reading: workers whose operations are missing, and what cannot be checked.
+    lost: list[str] = field(default_factory=list)
+    omissions: list[str] = field(default_factory=list)
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,6 +92,15 @@ class Checker:
 
     def check_run(self, events: RunEvents, asked: Asked) -> list[Check]:
         return self.check_events(events.others[self.name], asked)
+
+    def judge(self, history: Recording) -> Verdict:
+        """The verdict on a history file."""
+        initial = None if history.initial is None or history.initial in NIL else self.initial(history.initial)
+        asked = Asked(claim_for(self.name, history.claims), initial=initial, timed=history.format.timed)
+        checks, count = self.check_file(history.events, asked, history.omissions, is_own_format=history.format is OWN)
+        verdict = conclude({self.name: [unproven(check, history.lost) for check in checks]}, history.claims)
+        verdict.operations = count
+        return verdict
 
     def check_file(
         self, events: Iterator[Event], asked: Asked, omissions: list[str], *, is_own_format: bool

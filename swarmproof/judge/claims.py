@@ -31,20 +31,19 @@ _DURABILITY: Final = "durability"
 DURABLE: Final[dict[str, tuple[str, ...]]] = {NO_LOST_WRITES: (_DURABILITY,)}
 #: For those of a workload of transactions.
 ISOLATED: Final[dict[str, tuple[str, ...]]] = dict.fromkeys((SERIALIZABLE, *LEVELS), ("isolation",))
-_OF_KEYS: Final = {LINEARIZABLE: ("linearizability",), SEQUENTIAL: ("sequential",), **DURABLE}
 
 
 class _ClaimsByWorkload(Mapping[str, Mapping[str, tuple[str, ...]]]):
     """Lazy, because descriptors import this module."""
 
     def __getitem__(self, workload: str) -> Mapping[str, tuple[str, ...]]:
-        return _OF_KEYS if workload == KEYS else installed()[workload].claims
+        return installed()[workload].claims
 
     def __iter__(self) -> Iterator[str]:
-        return iter((KEYS, *installed()))
+        return iter(installed())
 
     def __len__(self) -> int:
-        return 1 + len(installed())
+        return len(installed())
 
 
 #: Workload -> claim -> the checks that establish it. The first claim of each workload is its default.

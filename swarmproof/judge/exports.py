@@ -16,16 +16,9 @@ from swarmproof.judge.history import read_history
 from swarmproof.judge.judging import checks_of_run, verdict_of
 from swarmproof.judge.run_events import as_judged, as_line, gathered
 from swarmproof.judge.verdict import NOT_APPLICABLE, Check, Verdict, plural
-from swarmproof.records.operations import (
-    HEADER,
-    HistoryError,
-    Operation,
-    read_jsonl,
-    read_operations,
-    user_operations,
-    write_gap,
-    write_jsonl,
-)
+from swarmproof.records.history import user_operations
+from swarmproof.records.jsonl import HEADER, read_jsonl, write_gap, write_jsonl
+from swarmproof.records.operations import HistoryError, Operation, read_operations
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.saved_files import opened_as_utf8
 

@@ -7,8 +7,9 @@ from itertools import chain, islice
 from pathlib import Path
 from typing import Final
 
-from swarmproof.judge.checker import Asked, checker_of, usable_checkers
-from swarmproof.judge.claims import ESTABLISHED_BY, KEYS, claim_for, conclude, stated_in, why_uncheckable
+from swarmproof.aliases import keep_released_names
+from swarmproof.judge.checker import NIL, Recording, checker_of, usable_checkers
+from swarmproof.judge.claims import ESTABLISHED_BY, KEYS, stated_in, why_uncheckable
 from swarmproof.judge.exports import judge_export
 from swarmproof.judge.foreign import registers
 from swarmproof.judge.foreign.events import READS, WRITES, Event
@@ -21,9 +22,6 @@ from swarmproof.registry import PluginError
 
 #: So many operations tell what a history is about.
 _TELLING: Final = 1000
-
-#: `--initial` of keys that were absent at first, in histories whose recorder writes nothing for "absent".
-NIL: Final = ("nil", "null")
 
 
 def judge_file(
@@ -76,7 +74,7 @@ def _judge_history(path: Path, found: Format, model: str | None, initial: str | 
     lost: list[str] = []
     events = read_events(path, found, lost)
     first = _beginning(events)
-    omissions: list[str] = []
+    history = Recording(first, chain(first, events), found, initial, claims, lost)
     about = model or model_of(first)
     if about is None:
         names = ", ".join(sorted({event.what for event in first}))
@@ -85,30 +83,14 @@ def _judge_history(path: Path, found: Format, model: str | None, initial: str | 
         raise HistoryError(f"{path}: there is no model {about}; there are {', '.join(ESTABLISHED_BY)}")
     _refuse_uncheckable(path, claims, [about])
     try:
-        if about == KEYS:
-            is_nil = initial in NIL
-            operations = registers.operations(
-                chain(first, events),
-                keys_in_values=registers.keyed(first),
-                initial=None if is_nil else initial,
-                absent=None if is_nil else found.absent,
-                omissions=omissions,
-            )
-            verdict = judge_operations(operations, claims)
-        else:
-            checker = checker_of(about)
-            at_first = None if initial is None or initial in NIL else checker.initial(initial)
-            asked = Asked(claim_for(about, claims), initial=at_first, timed=found.timed)
-            checks, count = checker.check_file(chain(first, events), asked, omissions, is_own_format=found is OWN)
-            verdict = conclude({about: [unproven(check, lost) for check in checks]}, claims)
-            verdict.operations = count
+        verdict = checker_of(about).judge(history)
     except (HistoryError, PluginError) as error:
         said = str(error)
         raise HistoryError(said if said.startswith(str(path)) else f"{path}: {said}") from error
     except (TypeError, ValueError, AttributeError, ArithmeticError, LookupError) as error:
         raise HistoryError(f"{path}: it is not a history of the model {about}: {error}") from error
     verdict.checks = [unproven(check, lost) for check in verdict.checks]
-    verdict.omissions += omissions
+    verdict.omissions += history.omissions
     verdict.taken_for = f"{found.name}, {about}"
     return verdict
 
@@ -135,4 +117,7 @@ def model_of(events: Iterable[Event]) -> str | None:
         (signs[event.what] for event in events if event.what in signs),
         (checker.name for checker in checkers if checker.resembles(events)),
     )
-    return next(found, KEYS if events and all(event.what in registers.OPERATIONS for event in events) else None)
+    return next(found, None)
+
+
+keep_released_names(__name__)

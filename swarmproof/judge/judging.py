@@ -25,7 +25,8 @@ from swarmproof.judge.gaps import softened
 from swarmproof.judge.history import read_history
 from swarmproof.judge.order.linearizability import Limits
 from swarmproof.judge.verdict import NOT_APPLICABLE, Check, Verdict
-from swarmproof.records.operations import HistoryError, JsonLines, Operation
+from swarmproof.records.jsonl import JsonLines
+from swarmproof.records.operations import HistoryError, Operation
 from swarmproof.records.run_directory import COUNTEREXAMPLE_JSON, VERDICT_JSON, RunDirectory
 
 #: The checks of a history of keys, in the order of the report. None: it has nothing to say of this case.

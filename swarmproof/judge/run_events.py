@@ -3,17 +3,21 @@
 from array import array
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
+from itertools import chain
+from pkgutil import resolve_name
 from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
 
+from swarmproof.aliases import keep_released_names
 from swarmproof.judge.foreign.events import LARGEST, Event, made_event
-from swarmproof.judge.transactions.columns import Transactions, read_transactions
-from swarmproof.records.events import LIST_APPEND, RecordedEvent, read_events
-from swarmproof.records.history import consumes, is_write
+from swarmproof.judge.transactions.columns import without_gc
+from swarmproof.records.events import LIST_APPEND, RecordedEvent
+from swarmproof.records.history import consumes, history_of, is_write
 from swarmproof.records.operations import OK
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.records.workloads import installed
 
 Ints = NDArray[np.int64]
 Bools = NDArray[np.bool_]
@@ -32,14 +36,19 @@ class Activity:
 
 @dataclass(slots=True)
 class RunEvents:
-    """``appends``: the transactions on lists, of which there may be a million. ``others``: by model."""
+    """``packed``: the events of one workload, as its `WorkloadSpec.pack` returned them. ``others``: by workload."""
 
     activity: Activity
-    appends: Transactions | None = None
+    packed: Any = None
     others: dict[str, list[Event]] = field(default_factory=dict)
+    packed_workload: str = LIST_APPEND  # the released constructor implied it
+
+    @property
+    def workloads(self) -> list[str]:
+        return [*([] if self.packed is None else [self.packed_workload]), *self.others]
 
     def __bool__(self) -> bool:
-        return self.appends is not None or bool(self.others)
+        return bool(self.workloads)
 
 
 def run_events(run: RunDirectory, errors_ns: Mapping[str, int]) -> RunEvents:
@@ -50,34 +59,41 @@ def run_events(run: RunDirectory, errors_ns: Mapping[str, int]) -> RunEvents:
     return gathered((recorded.model, event) for recorded, event in as_judged(run, errors_ns))
 
 
+@without_gc()
 def gathered(events: Iterable[tuple[str, Event]]) -> RunEvents:
     """`events`: each with its model."""
     call, ret, is_ok, changes, reads = array("q"), array("q"), array("b"), array("b"), array("b")
     others: dict[str, list[Event]] = {}
+    packers = {name: spec.pack for name, spec in installed().items() if spec.pack}
+    chosen = ""
 
-    def appends() -> Iterator[Event]:
-        """Those on lists; all others are put aside on the way."""
+    def to_pack() -> Iterator[Event]:
+        """The events of the first workload that can be packed. One pass can stream to only one consumer."""
+        nonlocal chosen
         for model, event in events:
             call.append(event.call_ns)
             ret.append(LARGEST if event.return_ns is None else event.return_ns)
             is_ok.append(event.status == OK)
             changes.append(_changes(model, event))
             reads.append(not changes[-1] or consumes(model, event.what))
-            if model == LIST_APPEND:
+            if model == chosen or (not chosen and model in packers):
+                chosen = model
                 yield event
             else:
                 others.setdefault(model, []).append(event)
 
-    transactions = read_transactions(appends())
+    stream = to_pack()
+    first = next(stream, None)
+    packed = None if first is None else resolve_name(packers[chosen])(chain([first], stream))
     flags = [np.asarray(column, np.bool_) for column in (is_ok, changes, reads)]
     activity = Activity(np.asarray(call), np.asarray(ret), *flags)
-    return RunEvents(activity, transactions if len(transactions) else None, others)
+    return RunEvents(activity, packed, others, chosen)
 
 
 def as_judged(run: RunDirectory, errors_ns: Mapping[str, int]) -> Iterator[tuple[RecordedEvent, Event]]:
     """Each event with the interval in which it surely took place, and each client with a number of its own."""
     clients: dict[tuple[str, int], int] = {}
-    for recorded in read_events(run):
+    for recorded in history_of(run, with_keys=False):
         client = clients.setdefault((recorded.process, recorded.client), len(clients) + 1)
         yield recorded, _as_judged(recorded, client, errors_ns.get(recorded.process, 0))
 
@@ -109,3 +125,6 @@ def _as_judged(event: RecordedEvent, client: int, wrong_ns: int) -> Event:
 
 def _changes(model: str, event: Event) -> bool:
     return is_write(model, event.what, event.value) or consumes(model, event.what)
+
+
+keep_released_names(__name__)

@@ -15,17 +15,15 @@ from pathlib import Path
 from time import monotonic_ns
 from typing import Any, Final, NamedTuple
 
-import msgpack
-
 from swarmproof.aliases import keep_released_names
 from swarmproof.records.clocks import read_clocks
-from swarmproof.records.operations import COMPLETE, INFO, INVOKE, OK, STATUSES, HistoryError, RecordLog
+from swarmproof.records.operations import COMPLETE, INFO, INVOKE, OK, STATUSES
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.records.streams import RecordLog, read_stream
 
 MAGIC: Final = "swarmproof-events"
 FORMAT_VERSION: Final = 1
 
-#: The judge holds this workload's events in columns, because there may be millions.
 LIST_APPEND: Final = "list-append"
 #: In every workload, the operation whose value is a list of steps [what, key, value].
 TRANSACTION: Final = "txn"
@@ -128,39 +126,18 @@ def names_in(events: Iterable[RecordedEvent]) -> dict[str, list[str]]:
 
 
 def _read_file(path: Path) -> Iterator[RecordedEvent]:
-    under_way: dict[int, list[Any]] = {}
-    try:
-        file = path.open("rb")
-    except OSError as error:
-        raise HistoryError(f"{path}: cannot be read: {error.strerror}") from error
-    with file:
-        unpacker = msgpack.Unpacker(file, raw=False, strict_map_key=False, max_buffer_size=1 << 26)
-        process = path.stem
-        try:
-            process = _process_in(next(unpacker, [MAGIC, FORMAT_VERSION, process]))
-            for record in unpacker:
-                identity = record[1]
-                if record[0] != INVOKE:
-                    yield _completed(process, under_way.pop(identity), record)
-                elif identity in under_way or not _is_call(record):
-                    raise ValueError("no call of an event")
-                else:
-                    under_way[identity] = record
-        except msgpack.OutOfData:
-            pass
-        except (KeyError, TypeError, ValueError, IndexError, msgpack.UnpackException) as error:
-            raise HistoryError(f"{path}: damaged at byte {unpacker.tell()}: {error or type(error).__name__}") from error
-    for _, _, client, model, what, key, value, node, final, call_ns in under_way.values():
+    in_flight: dict[int, list[Any]] = {}
+    with read_stream(path, MAGIC, FORMAT_VERSION) as (process, records):
+        for record in records:
+            identity = record[1]
+            if record[0] != INVOKE:
+                yield _completed(process, in_flight.pop(identity), record)
+            elif identity in in_flight or not _is_call(record):
+                raise ValueError("no call of an event")
+            else:
+                in_flight[identity] = record
+    for _, _, client, model, what, key, value, node, final, call_ns in in_flight.values():
         yield RecordedEvent(process, client, model, what, key, value, call_ns, node=node, final=bool(final))
-
-
-def _process_in(header: Any) -> str:
-    magic, version, process, *_ = header
-    if magic != MAGIC:
-        raise ValueError("no events of swarmproof")
-    if version != FORMAT_VERSION:
-        raise ValueError(f"format {version}, this version reads {FORMAT_VERSION}")
-    return str(process)
 
 
 def _is_call(record: list[Any]) -> bool:

@@ -1,21 +1,28 @@
-"""A run's history as one stream of events, whichever of the two file formats (operations.py, events.py) holds them."""
+"""The interface to a run's history, whichever of the two file formats (operations.py, events.py) holds it.
+
+`history_of` returns events of any workload. `user_operations` keeps the fields that only key-value operations have.
+"""
 
 from collections.abc import Iterator, Sequence
 from functools import cache
 from typing import Any
 
 from swarmproof.records.events import TRANSACTION, RecordedEvent, read_events
-from swarmproof.records.operations import CONDITION_FAILED, FAIL, OK, Operation, read_operations
+from swarmproof.records.operations import CONDITION_FAILED, FAIL, OK, Operation, read_operations, user_operations
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.workloads import KEYS, WorkloadSpec, installed
 
+__all__ = ["as_event", "consumes", "history_of", "is_write", "steps_of", "user_operations"]
 
-def history_of(run: RunDirectory, workload: str | None = None) -> Iterator[RecordedEvent]:
+
+def history_of(run: RunDirectory, workload: str | None = None, *, with_keys: bool = True) -> Iterator[RecordedEvent]:
     """The events of one workload or of all, in no particular order. Errors: HistoryError."""
-    if workload in (None, KEYS):
+    if with_keys and workload in (None, KEYS):
         yield from map(as_event, read_operations(run))
-    if workload != KEYS:
-        yield from (event for event in read_events(run) if workload in (None, event.model))
+    if workload is None:
+        yield from read_events(run)
+    elif workload != KEYS:
+        yield from (event for event in read_events(run) if event.model == workload)
 
 
 def as_event(one: Operation) -> RecordedEvent:
@@ -41,11 +48,9 @@ def is_write(workload: str, what: str, value: Any = None) -> bool:
 @cache
 def consumes(workload: str, what: str) -> bool:
     """Whether an operation removes what it reads."""
-    return workload != KEYS and workload in installed() and what in installed()[workload].consumes
+    return workload in installed() and what in installed()[workload].consumes
 
 
 @cache
 def _reads(workload: str) -> tuple[str, ...]:
-    if workload == KEYS:
-        return ("get",)
     return ("r", *(installed()[workload].reads if workload in installed() else WorkloadSpec.reads))

@@ -9,7 +9,7 @@ from typing import Final
 
 from swarmproof.registry import PluginError, Registry, load_class
 
-#: The default workload, operations on single keys. It is always present, and has a file format of its own.
+#: The default workload, operations on single keys. It has a file format of its own.
 KEYS: Final = "keys"
 
 
@@ -17,8 +17,8 @@ KEYS: Final = "keys"
 class WorkloadSpec:
     """Describes a workload. Classes are named as "module:Class", so that checking a history never imports Locust."""
 
-    #: A `users.store.workloads.base.Workload`: the tasks and the final read.
-    tasks: str
+    #: A `users.store.workloads.base.Workload`: the tasks and the final read. None only for `KEYS`.
+    tasks: str | None
     #: A `judge.checker.Checker`.
     checker: str
     #: Each claim, with the names of the checks that establish it. The first is the default.
@@ -29,6 +29,8 @@ class WorkloadSpec:
     consumes: tuple[str, ...] = ()
     #: Where several workloads fit a store or a history file, the lowest rank is chosen.
     rank: int = 100
+    #: "module:function" that packs a stream of events into a compact form, for histories too long for a list.
+    pack: str | None = None
     #: A folder of plans that can be run by name.
     plans: Path | None = None
 
@@ -54,5 +56,6 @@ def needed_methods() -> Mapping[str, tuple[str, ...]]:
     found = {}
     for name, spec in installed().items():
         with suppress(PluginError):  # reported when that workload is chosen
-            found[name] = getattr(load_class(spec.tasks, object), "needs", ())
+            if spec.tasks:
+                found[name] = getattr(load_class(spec.tasks, object), "needs", ())
     return found

@@ -15,8 +15,8 @@ from swarmproof.records.events import EventLog
 from swarmproof.records.operations import OK, HistoryError
 from swarmproof.records.run_directory import RunDirectory
 from tests.leftovers import swarmproof
+from tests.plugin.package.notebook_plugin.checker import NotesChecker
 from tests.users.store import small_store
-from tests.workloads.journal.checker import JournalChecker
 
 Install = Callable[..., None]
 
@@ -93,7 +93,7 @@ def test_a_faulty_checker_establishes_nothing(
     install: Install, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, check: Any
 ) -> None:
     install()
-    monkeypatch.setattr(JournalChecker, "check", check)
+    monkeypatch.setattr(NotesChecker, "check", check)
     verdict = judge(recorded(tmp_path, None), claims="no lost writes")
     assert verdict.verdict == verdict.claimed[0].verdict == UNKNOWN
 

@@ -14,7 +14,6 @@ from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Ch
 from swarmproof.outages.affected import WITH_HISTORY
 from swarmproof.outages.exact import Exact
 from swarmproof.outages.impact import RECOVERY_BOUND_S, Impact, Outage, State, impacts_of
-from swarmproof.records.events import LIST_APPEND
 from swarmproof.records.latency import LatencyStore
 
 NAME = "liveness"
@@ -79,8 +78,7 @@ def impacts_in(case: Case) -> list[Impact]:
 
 def recorded_types(case: Case) -> set[str]:
     """The request types whose operations are recorded one by one."""
-    present = {WITH_HISTORY: not case.history.final.all(), LIST_APPEND: case.events.appends is not None}
-    return {*case.events.others, *(name for name, is_present in present.items() if is_present)}
+    return {*case.events.workloads, *([] if case.history.final.all() else [WITH_HISTORY])}
 
 
 def _state_of(outages: Sequence[Outage]) -> State:

@@ -13,7 +13,8 @@ from swarmproof.judge.foreign import edn, jepsen, jepsen_log, own, polysi
 from swarmproof.judge.foreign.events import NEMESIS, Event, paired
 from swarmproof.judge.foreign.registers import UNSAID
 from swarmproof.records.json_maps import JsonMaps
-from swarmproof.records.operations import GAP, HEADER, HistoryError
+from swarmproof.records.jsonl import GAP, HEADER
+from swarmproof.records.operations import HistoryError
 from swarmproof.records.saved_files import opened_as_utf8
 
 #: So much of a file is looked at to know what it is.

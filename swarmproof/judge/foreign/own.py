@@ -11,7 +11,8 @@ from typing import Any, BinaryIO, Final
 
 from swarmproof.judge.foreign.events import Event, made_event
 from swarmproof.records.json_maps import JsonMaps
-from swarmproof.records.operations import GAP, HEADER, INFO, OK, STATUSES, HistoryError
+from swarmproof.records.jsonl import GAP, HEADER
+from swarmproof.records.operations import INFO, OK, STATUSES, HistoryError
 
 #: Columns have them in 16 bits.
 _MOST_NODES: Final = 1 << 15

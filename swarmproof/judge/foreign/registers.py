@@ -8,7 +8,8 @@ from swarmproof.judge.foreign.error_names import ABSENT, COMPARED, error_name
 from swarmproof.judge.foreign.events import Event, is_pair
 from swarmproof.judge.foreign.independent import registers_are_keyed
 from swarmproof.judge.verdict import plural
-from swarmproof.records.operations import FAIL, OK, HistoryError, JsonLines, Operation
+from swarmproof.records.jsonl import JsonLines
+from swarmproof.records.operations import FAIL, OK, HistoryError, Operation
 from swarmproof.records.values import TypedTexts, as_text
 
 OPERATIONS: Final = {

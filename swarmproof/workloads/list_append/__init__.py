@@ -10,5 +10,6 @@ WORKLOAD: Final = WorkloadSpec(
     tasks=f"{__name__}.tasks:ListAppend",
     checker=f"{__name__}.checker:ListAppendChecker",
     claims={**ISOLATED, **DURABLE},
+    pack="swarmproof.judge.transactions.columns:read_transactions",
     rank=10,
 )

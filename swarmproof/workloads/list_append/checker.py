@@ -32,7 +32,8 @@ class ListAppendChecker(Checker):
         return checks_of_appends(read_transactions(events), asked)
 
     def check_run(self, events: RunEvents, asked: Asked) -> list[Check]:
-        found = checks_of_appends(events.appends or read_transactions(()), asked)
+        listed = events.others.get(self.name)
+        found = self.check(listed, asked) if listed else checks_of_appends(events.packed, asked)
         if all(check.name != DURABILITY for check in found):  # unlike a history file, a run must have final reads
             found.append(Check(DURABILITY, UNKNOWN, "there was no final read, so the appends were not verified"))
         return found

@@ -6,7 +6,7 @@ from typing import Any, Final
 
 import gevent
 
-from swarmproof.records.events import read_events
+from swarmproof.records.history import history_of
 from swarmproof.records.operations import OK
 from swarmproof.users.kv import final_reads
 from swarmproof.users.kv.cluster import Node
@@ -35,8 +35,8 @@ class _Drain:
 
     def __init__(self, client: StoreClient, name: str, reading: Reading) -> None:
         self.client, self.name, self._reading = client, name, reading
-        events = read_events(reading.run) if reading.run else ()
-        receives = (event for event in events if (event.model, event.what, event.key) == (NAME, "receive", name))
+        events = history_of(reading.run, NAME) if reading.run else ()
+        receives = (event for event in events if (event.what, event.key) == ("receive", name))
         self.received: list[Any] = [event.value for event in receives if event.status == OK]
         self.received_at = monotonic()
 

@@ -4,7 +4,7 @@ from collections import ChainMap
 from collections.abc import Iterator, Mapping
 from typing import Any, Final, cast
 
-from swarmproof.records.workloads import SPECS, needed_methods
+from swarmproof.records.workloads import KEYS, SPECS, needed_methods
 from swarmproof.registry import load_class
 from swarmproof.stores.store import FURTHER_METHODS, Store
 from swarmproof.users.store.workloads.base import Workload
@@ -13,13 +13,15 @@ from swarmproof.users.store.workloads.base import Workload
 class _Installed(Mapping[str, type[Workload]]):
     def __getitem__(self, name: str) -> type[Workload]:
         """Errors: KeyError, PluginError."""
-        return cast(type[Workload], load_class(SPECS[name].tasks, Workload))
+        if (tasks := SPECS[name].tasks) is None:
+            raise KeyError(name)
+        return cast(type[Workload], load_class(tasks, Workload))
 
     def __iter__(self) -> Iterator[str]:
-        return iter(SPECS)
+        return (name for name in SPECS if name != KEYS)
 
     def __len__(self) -> int:
-        return len(SPECS)
+        return sum(1 for _ in self)
 
 
 #: By name. A locustfile may replace the tasks of a workload here.

@@ -1,0 +1,75 @@
+"""The msgpack stream that each process writes its history to: a header, then invocations and completions."""
+
+import os
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any, BinaryIO
+
+import msgpack
+
+#: Completions are buffered up to this many bytes: losing one only widens an interval, never falsifies it.
+COMPLETION_BUFFER_BYTES = 64 * 1024
+
+
+class HistoryError(Exception):
+    """A history that cannot be read; the text names file and place."""
+
+
+class RecordLog:
+    """Writer of one process's file of records: a header, then calls and their outcomes."""
+
+    def __init__(self, path: Path, magic: str, version: int, process: str) -> None:
+        self._packer = msgpack.Packer(autoreset=True)
+        self._fd = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
+        self._buffer = bytearray()
+        self._next_id = 1
+        self._write(self._packer.pack([magic, version, process, time.monotonic_ns(), time.time_ns()]))
+
+    def _add_completion(self, record: bytes) -> None:
+        self._buffer += record
+        if len(self._buffer) >= COMPLETION_BUFFER_BYTES:
+            self.flush()
+
+    def flush(self) -> None:
+        if self._buffer:
+            data = bytes(self._buffer)
+            self._buffer.clear()
+            self._write(data)
+
+    def close(self) -> None:
+        if self._fd >= 0:
+            self.flush()
+            os.close(self._fd)
+            self._fd = -1
+
+    def _write(self, data: bytes) -> None:
+        view = memoryview(data)
+        while view:
+            view = view[os.write(self._fd, view) :]
+
+
+def opened(path: Path, opening: Callable[[Path], BinaryIO] | None = None) -> BinaryIO:
+    try:
+        return opening(path) if opening else path.open("rb")
+    except OSError as error:
+        raise HistoryError(f"{path}: cannot be read: {error.strerror}") from error
+
+
+@contextmanager
+def read_stream(path: Path, magic: str, version: int) -> Iterator[tuple[str, Iterator[Any]]]:
+    """The process and its records. Errors in decoding them become a HistoryError with the offset."""
+    with opened(path) as file:
+        records = msgpack.Unpacker(file, raw=False, strict_map_key=False, max_buffer_size=1 << 26)
+        try:
+            header = next(records, [magic, version, path.stem])
+            if not isinstance(header, list) or len(header) < 3 or header[0] != magic:
+                raise ValueError("not a swarmproof history")
+            if header[1] != version:
+                raise ValueError(f"format {header[1]}, this version reads {version}")
+            yield str(header[2]), records
+        except (LookupError, TypeError, ValueError, msgpack.UnpackException) as error:
+            known = {KeyError: f"operation {error} was never invoked", TypeError: "a field of the wrong type"}
+            why = known.get(type(error), str(error) or type(error).__name__)
+            raise HistoryError(f"{path}: damaged at byte {records.tell()}: {why}") from error
