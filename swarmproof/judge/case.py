@@ -9,6 +9,7 @@ import numpy as np
 from swarmproof.judge.claims import KEYS, LINEARIZABLE, AnyClaim, Claim, claim_in, stated_in
 from swarmproof.judge.history import NEVER, NONE, Bools, History, Ints, Value, read_history, same
 from swarmproof.judge.lost_writes import lost_writes
+from swarmproof.judge.node_names import NodeNames
 from swarmproof.judge.order.linearizability import Limits, Linearizability, check
 from swarmproof.judge.order.sequential import Sequential, check_sequential
 from swarmproof.judge.read_back import ReadBack
@@ -65,7 +66,9 @@ class Case:
         claim: str | None = None,
         leaders: list[Leader] | None = None,
         events: RunEvents | None = None,
+        run: RunDirectory | None = None,
     ) -> None:
+        self._run = run
         self.history = history
         #: What was done with more than single keys.
         self.events = events or no_events()
@@ -107,6 +110,7 @@ class Case:
             facts=facts,
             limits=limits,
             claim=claim,
+            run=run,
         )
 
     @property
@@ -147,6 +151,10 @@ class Case:
     @cached_property
     def read_back(self) -> ReadBack:
         return ReadBack.of(self.facts)
+
+    @cached_property
+    def node_names(self) -> NodeNames:
+        return NodeNames(self.facts, self._run)
 
     @property
     def late_replicas(self) -> tuple[list[str], list[int]]:

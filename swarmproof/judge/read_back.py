@@ -27,16 +27,16 @@ class ReadBack:
     @classmethod
     def of(cls, facts: Mapping[str, Any]) -> "ReadBack":
         found = cls()
-        for reads in _part(facts, "final_reads", dict).values():
+        for reads in field_of(facts, "final_reads", dict).values():
             found.stores += 1
-            found.names |= {f"n{number}": str(name) for number, name in _part(reads, "node_names", dict).items()}
-            found.late += map(str, _part(reads, "late", list))
-            found.outdated += [node for node in _part(reads, "outdated_nodes", list) if isinstance(node, int)]
-            found.unread |= {node: str(why) for node, why in _part(reads, "unread", dict).items()}
-            keys, nodes = _part(reads, "keys", int), _part(reads, "nodes", dict)
-            found.partial |= {node: (got, keys) for node in nodes if (got := _part(nodes, node, int)) < keys}
-            found.shared.update(map(str, _part(reads, "shared_workloads", list)))
-            found.problems += filter(None, [_part(reads, "problem", str)])
+            found.names |= {f"n{number}": str(name) for number, name in field_of(reads, "node_names", dict).items()}
+            found.late += map(str, field_of(reads, "late", list))
+            found.outdated += [node for node in field_of(reads, "outdated_nodes", list) if isinstance(node, int)]
+            found.unread |= {node: str(why) for node, why in field_of(reads, "unread", dict).items()}
+            keys, nodes = field_of(reads, "keys", int), field_of(reads, "nodes", dict)
+            found.partial |= {node: (got, keys) for node in nodes if (got := field_of(nodes, node, int)) < keys}
+            found.shared.update(map(str, field_of(reads, "shared_workloads", list)))
+            found.problems += filter(None, [field_of(reads, "problem", str)])
         return found
 
     @property
@@ -74,7 +74,7 @@ class ReadBack:
         return check
 
 
-def _part(whole: Any, name: str, kind: type) -> Any:
+def field_of(whole: Any, name: str, kind: type) -> Any:
     """A field of a JSON object; the empty value of its type when it is missing or has another type."""
     value = whole.get(name) if isinstance(whole, dict) else None
     return value if isinstance(value, kind) else kind()

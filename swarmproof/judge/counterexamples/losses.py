@@ -10,7 +10,7 @@ import numpy as np
 from swarmproof.judge.case import NS_PER_S, Case
 from swarmproof.judge.counterexamples.explain import moment_of
 from swarmproof.judge.counterexamples.list_evidence import ListEvidence
-from swarmproof.judge.counterexamples.sentences import node_name, node_names
+from swarmproof.judge.counterexamples.sentences import node_name
 from swarmproof.judge.history import OP_OF_KIND, STATUS_FAIL, by_key
 from swarmproof.records.faults import FaultRecord
 from swarmproof.records.leadership import Leader
@@ -69,7 +69,7 @@ def losses(case: Case) -> list[Loss]:
     final = by_key(history.key, np.flatnonzero(history.final & history.is_read))
     # Between two events the answer is the same for all writes of a node.
     events = sorted([leader.at_ns for leader in case.leaders] + [moment_of(fault) for fault in case.faults])
-    told: dict[tuple[int, int], Loss] = {}
+    told: dict[tuple[int, int, str], Loss] = {}
     undisturbed = not any(fault.took_effect for fault in case.faults)
     writes = by_key(history.key, np.flatnonzero(history.is_write & (history.status != STATUS_FAIL)))
     reads = by_key(history.key, np.flatnonzero(history.is_read))
@@ -79,7 +79,7 @@ def losses(case: Case) -> list[Loss]:
         evidence = ListEvidence(history, writes[key], reads[key], rows, read)
         emptied = undisturbed and evidence.was_emptied()
         for row in rows.tolist():
-            since = int(history.node[row]), bisect_right(events, int(history.call[row]))
+            since = int(history.node[row]), bisect_right(events, int(history.call[row])), node_name(case, row)
             if since not in told and not differ:
                 told[since] = _loss_of(case, row)
             loss = Loss(DIVERGED, "", missing_on=node_name(case, read)) if differ else told[since]
@@ -103,7 +103,7 @@ def _loss_of(case: Case, row: int) -> Loss:
         if cut is None or cut.kind != _POWER:
             return Loss("", node)
         return Loss(NOT_SYNCED, cut.chosen, at_ns=moment_of(cut))
-    if not node or not before or node_names(case):  # an application does not say which node it wrote to
+    if not node or not before or case.node_names:  # the node is an application's, or one of several clusters'
         return Loss("", node)
     present = before[-1]
     if unsynced := _lost_with_the_power(case, leaders, node, present, call_ns):

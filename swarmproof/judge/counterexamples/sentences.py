@@ -41,18 +41,9 @@ STALE: Final = "a stale read"
 _SHORT_NS = 100_000
 
 
-def node_names(case: Case) -> dict[str, str]:
-    """By number, if the nodes of the history are not the cluster's: an application stands in front of it."""
-    stores = case.facts.get("final_reads")
-    for reads in stores.values() if isinstance(stores, dict) else ():
-        if isinstance(reads, dict) and isinstance(names := reads.get("node_names"), dict):
-            return {str(number): str(name) for number, name in names.items()}
-    return {}
-
-
 def node_name(case: Case, row: int) -> str:
     node = int(case.history.node[row])
-    return node_names(case).get(str(node), f"n{node}") if node != NONE else ""
+    return case.node_names.of(node, case.history.keys[case.history.key[row]]) if node != NONE else ""
 
 
 def shorten(value: Value, limit: int = MAX_VALUE_CHARS) -> str | None:

@@ -22,7 +22,6 @@ from swarmproof.judge.counterexamples.losses import (
     TAKEN_BACK,
     Loss,
 )
-from swarmproof.judge.counterexamples.sentences import node_names
 from swarmproof.judge.findings import LOST, SPLIT_BRAIN, STALE
 from swarmproof.judge.history import NONE
 from swarmproof.judge.transactions.anomalies import LOST_UPDATE
@@ -50,7 +49,7 @@ _UNSEEN_SYNCS: Final = (
 
 def explain_losses(case: Case, losses: list[Loss]) -> dict[str, str] | None:
     """`52 acknowledged INSERTs are gone: ...`; None when the records do not tell why most of them are."""
-    if node_names(case) and _failover(case):
+    if case.node_names and _failover(case):
         count = sum(loss.count for loss in losses)
         return explain_gone(case, f"{plural(count, 'acknowledged write')} {'is' if count == 1 else 'are'} gone.")
     known = [loss for loss in losses if loss.why]
@@ -72,7 +71,7 @@ def explain_stale_reads(case: Case) -> dict[str, str] | None:
     """Which nodes gave them; None when nobody knows, or nothing can be done about it."""
     stale = case.stale
     nodes = Counter(node for node in case.history.node[stale.read].tolist() if node != NONE)
-    if not nodes or node_names(case) or STALE not in _of_target(case, "advice"):
+    if not nodes or case.node_names or STALE not in _of_target(case, "advice"):
         return None
     number, oldest = len(stale), lasting(int(stale.age_ns.max()))
     word = _of_target(case, "words").get("get", "read")
@@ -124,10 +123,14 @@ def _failover(case: Case) -> str:
     leaders = [leader for leader in case.leaders if leader.leader is not None]
     # Leadership also moves while a run sets up, as when users declare a queue.
     since_ns = min((fault.requested_ns for fault in case.faults if fault.took_effect), default=case.start_ns)
-    changes = [(old, new) for old, new in pairwise(leaders) if old.leader != new.leader and new.at_ns > since_ns]
+    changes = [
+        (old, new)
+        for old, new in pairwise(sorted(leaders, key=lambda leader: leader.cluster))
+        if old.cluster == new.cluster and old.leader != new.leader and new.at_ns > since_ns
+    ]
     if not changes:
         return ""
-    old, new = changes[0]
+    old, new = min(changes, key=lambda change: change[1].at_ns)
     faults = sorted((one for one in case.faults if one.took_effect and one.requested_ns <= new.at_ns), key=moment_of)
     after = f", after {faults[-1].kind} {faults[-1].chosen}" if faults else ""
     how_many = "was a failover:" if len(changes) == 1 else f"were {len(changes)} failovers: first"

@@ -1,5 +1,6 @@
 """What a loss is called: in the store's own words, with the nodes, the reason and the setting that prevents it."""
 
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -13,9 +14,12 @@ from swarmproof.judge.counterexamples.store_terms import (
     explain_transactions,
 )
 from swarmproof.judge.history import read_history
+from swarmproof.protocols.host import Host
 from swarmproof.records.faults import FaultRecord
 from swarmproof.records.leadership import Leader
-from swarmproof.records.operations import Operation
+from swarmproof.records.operations import Operation, OperationLog
+from swarmproof.records.run_directory import RunDirectory
+from swarmproof.records.writers import Writer, record_writer
 from tests.judge.build import append, get, put
 
 S = 1_000_000_000
@@ -254,3 +258,28 @@ def test_stale_reads_without_a_sure_remedy(advice: dict[str, Any], fault: str, f
 def test_a_program_that_may_use_syncfs_learns_the_limit_of_the_power_fault(kind: str) -> None:
     found = case([*appends(1, 4), *finals("1;")], fault="power", target={"kind": kind})
     assert ("syncfs" in str(told(found))) == (kind == "command")
+
+
+@pytest.mark.parametrize(("first", "expected"), [({}, "a-n1"), ({"node_names": {"1": "a-n3"}}, "a-n3")])
+def test_each_key_has_the_node_names_of_its_own_cluster(tmp_path: Path, first: Any, expected: str) -> None:
+    run = RunDirectory.create(tmp_path, "run")
+    log = OperationLog(run.operations_dir / "w.msgpack", "w")
+    for client, name in enumerate("ab", 1):
+        record_writer(run, "w", client, Writer(name, Host("kv", [("127.0.0.1", client)], ""), True))
+        for number in range(client):
+            log.complete(log.invoke(client, "append", name, f"{number};", node=1), "ok")
+        log.complete(log.invoke(client, "get", name, node=1, final=True), "ok")
+    log.close()
+    targets = [{"name": name, "cluster": True, "members": [{"name": f"{name}-n1"}]} for name in "ab"]
+    run.write_json("run.json", {"targets": targets, "final_reads": {"a": first, "b": {}}})
+    found = Case.of_run(run)
+    found.faults = case([]).faults
+    assert {loss.acknowledged_by: loss.count for loss in losses(found)} == {expected: 1, "b-n1": 2}
+
+
+def test_the_leaders_of_two_clusters_are_not_a_failover() -> None:
+    found = case(appends(1))
+    found.leaders = [Leader(0, "a", "a-n1", 1), Leader(6 * S, "b", "b-n1", 1)]
+    assert explain_gone(found, "") is None
+    found.leaders.append(Leader(7 * S, "a", "a-n2", 2))
+    assert "a-n2 replaced a-n1" in str(explain_gone(found, ""))
