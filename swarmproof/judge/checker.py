@@ -84,7 +84,7 @@ class Checker:
 
     def initial(self, text: str) -> Any:
         """The value of `--initial`. Errors: HistoryError."""
-        raise HistoryError(f"--initial does not apply to {self.name}: it begins empty")
+        raise HistoryError(f"--initial does not apply to {self.name}: it starts empty")
 
     def normalize(self, events: Iterator[Event]) -> Iterable[Event]:
         """Translate the notation that other tools use in history files. Errors: HistoryError."""

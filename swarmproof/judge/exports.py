@@ -75,7 +75,7 @@ def judge_export(path: Path, header: dict[str, Any], claims: str | None) -> Verd
     if isinstance(written := header.get("operations"), int) and case.operations < written:
         raise HistoryError(
             f"{path}: it has only {case.operations} of the run's {plural(written, 'operation')}; "
-            "export it again, or remove the first line to judge this part"
+            "export it again, or remove the first line to check this part"
         )
     verdict = verdict_of(case, recorded)
     verdict.taken_for = f"JSON lines of swarmproof, {' and '.join(case.workloads)}" if events else ""

@@ -56,7 +56,7 @@ def _judge_file(path: Path, model: str | None, initial: str | None, claims: str 
     else:
         if initial not in (None, *NIL) or (model is not None and [model] != header.get("workloads")):
             verdict = _judge_history(path, found, model, initial, claims or stated_in(header))
-            verdict.omissions.append("the run's own checks and its late nodes: --model or --initial was given")
+            verdict.omissions.append("the run's own checks and its lagging nodes: --model or --initial was given")
         else:
             verdict = judge_export(path, header, claims)
         _refuse_uncheckable(path, claims, [one.workload for one in verdict.claimed])

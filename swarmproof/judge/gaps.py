@@ -27,7 +27,7 @@ def unproven(check: Check, lost: Sequence[str]) -> Check:
     if not lost or check.verdict != INVALID:
         return check
     workers = "a worker" if len(lost) == 1 else f"{len(lost)} workers"
-    reason = f"{check.reason} - but {workers} on another machine died with operations that are in no history"
+    reason = f"{check.reason} - but {workers} on another machine died with unrecorded operations"
     evidence = {**check.evidence, "unsalvaged_workers": len(lost)}
     return replace(check, verdict=UNKNOWN, reason=reason, evidence=evidence)
 

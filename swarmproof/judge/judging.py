@@ -104,7 +104,7 @@ def judge_operations(operations: Iterable[Operation], stated: str | None, limits
     case = Case(history, limits=limits, claim=stated)
     if isinstance(operations, JsonLines):
         if operations.has_other_models:
-            raise HistoryError("the export has more than keys: `judge_file` or a plain `check` judges all of it")
+            raise HistoryError("the export has other workloads: `judge_file` or a plain `check` covers them all")
         case.unsalvaged_workers = list(operations.unsalvaged_workers)
         case.facts = {"final_reads": operations.header.get("final_reads")}
     verdict = verdict_of(case, [], needs_final_reads=stated == NO_LOST_WRITES)

@@ -67,7 +67,7 @@ def unless_late(search: Callable[[Collection[int]], Losses], asked: Asked) -> Ch
         found = search(asked.outdated)
         if not found.lost:
             late = ", ".join(node_labels(asked.outdated))
-            found.undecided = f"{late} had not caught up before the final reads: what is missing there proves no loss"
+            found.undecided = f"{late} had not caught up before the final reads: writes missing there may not be lost"
     return found.as_check()
 
 

@@ -234,7 +234,7 @@ class Verdict:
             if worst == INVALID or len(defaults) == len(self.claimed):
                 reasons[0] = f"{first} ({named if worst == INVALID else 'default claim'}){separator}{rest}"
         reasons += [check.reason for check in self.checks if check.verdict == MISSED]
-        return "; ".join(reasons) if reasons else "there is nothing to judge"
+        return "; ".join(reasons) if reasons else "there is nothing to check"
 
     def _valid(self, names: Collection[str]) -> list[str]:
         return [check.reason for check in self.checks if check.name in names and check.verdict == VALID]

@@ -16,14 +16,14 @@ _PART: Final = re.compile(
 def parse_duration_s(text: str | float) -> float:
     """Seconds. A bare number is seconds. Errors: ValueError with a sentence."""
     if isinstance(text, int | float) and text < 0:
-        raise ValueError(f"{text} is negative; a duration is written {FORMS}")
+        raise ValueError(f"{text} is negative; use a duration {FORMS}")
     written = str(text).strip().removeprefix("+")
     if not written:
-        raise ValueError(f"a duration is missing; write it {FORMS}")
+        raise ValueError(f"a duration is missing; use a value {FORMS}")
     total, position = 0.0, 0
     while (part := _PART.match(written, position)) and (part[2] or part[0] == written):
         total += float(part[1]) * UNITS_S[part[2] or "s"]
         position = part.end()
     if position < len(written) or not isfinite(total):
-        raise ValueError(f"{text!r} is not a duration; write it {FORMS}")
+        raise ValueError(f"{text!r} is not a duration; use a value {FORMS}")
     return total

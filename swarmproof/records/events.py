@@ -133,7 +133,7 @@ def _read_file(path: Path) -> Iterator[RecordedEvent]:
             if record[0] != INVOKE:
                 yield _completed(process, in_flight.pop(identity), record)
             elif identity in in_flight or not _is_call(record):
-                raise ValueError("no call of an event")
+                raise ValueError("invalid invocation record")
             else:
                 in_flight[identity] = record
     for _, _, client, model, what, key, value, node, final, call_ns in in_flight.values():
@@ -148,7 +148,7 @@ def _completed(process: str, call: list[Any], outcome: list[Any]) -> RecordedEve
     _, _, client, model, what, key, asked, node, final, call_ns = call
     _, _, status, return_ns, value, by, attempts, error = outcome
     if status not in STATUSES or not _is_time(return_ns) or return_ns < call_ns:
-        raise ValueError("no outcome of an event")
+        raise ValueError("invalid completion record")
     told = status == OK and value is not None
     back_ns = None if status == INFO else return_ns
     done = value if told else asked

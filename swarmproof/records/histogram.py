@@ -168,7 +168,7 @@ def checked(packed: Sequence[object]) -> Packed:
     if not (isinstance(indices, bytes) and isinstance(counts, bytes) and len(indices) * 2 == len(counts)):
         raise ValueError("indices and counts of a histogram do not match")
     if len(indices) % 2:
-        raise ValueError("the indices of a histogram are cut off")
+        raise ValueError("the indices of a histogram are truncated")
     if not (isinstance(minimum, int) and isinstance(maximum, int) and isinstance(total, int)):
         raise ValueError("the extremes of a histogram are whole numbers")
     return indices, counts, minimum, maximum, total

@@ -106,7 +106,7 @@ class JsonMaps:
             elif end - at > 2 * MAX_DEPTH and text.count("[", at, end) + text.count("{", at, end) > MAX_DEPTH:
                 check_depth(value)
             if (after := _AFTER_ENTRY.match(text, end)) is None:
-                raise ValueError("not JSON: neither a comma nor a bracket follows: is the file cut off?")
+                raise ValueError("not JSON: neither a comma nor a bracket follows: is the file truncated?")
             at = after.end()
             yield value
         if text[at + 1 :].strip():

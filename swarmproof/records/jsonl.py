@@ -89,7 +89,7 @@ class JsonLines(Iterable[Operation]):
             return line.get("key") in self.header.get("probe_keys", ())
         if HEADER in line:
             if self.header or not is_first or not isinstance(line[HEADER], dict):
-                raise ValueError(f"{HEADER} must be an object in the first line: a history is of one run")
+                raise ValueError(f"{HEADER} must be an object in the first line: a history covers one run")
             self.header = line[HEADER]
         elif GAP in line:
             self.unsalvaged_workers += _gap_from_json(line[GAP])
@@ -149,7 +149,7 @@ def from_json(line: Any, *, exact: bool = True) -> Operation:
     if status not in STATUSES:
         raise ValueError(f"status must be one of {', '.join(STATUSES)}, not {status!r}")
     if not isinstance(line.get("key"), str):
-        raise ValueError("key must be a text")
+        raise ValueError("key must be a string")
     if op in ("put", "append", "cas") and "value" not in line:
         raise ValueError(f"{op} needs a value")
     if op == "cas" and "expect" not in line:
@@ -214,4 +214,4 @@ def _value_from_json(value: Any) -> str | bytes | None:
         return bytes.fromhex(value["hex"])
     if isinstance(value, int | float):
         return canonical(value)
-    raise ValueError('a value must be a text, a number, null or {"hex": ...}')
+    raise ValueError('a value must be a string, a number, null or {"hex": ...}')

@@ -150,7 +150,7 @@ class LatencyStore:
                         pause()
             except (ValueError, TypeError, KeyError, AttributeError, IndexError, OverflowError) as error:
                 if on_damage is None:
-                    raise RunDirectoryError(f"{path} is damaged: it holds something that is no latencies") from error
+                    raise RunDirectoryError(f"{path} is damaged: it contains invalid latency data") from error
                 on_damage(path)
         advance(_READING, 1.0)
         return store

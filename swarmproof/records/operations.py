@@ -176,7 +176,7 @@ def _read_file(path: Path, first_id: int) -> Iterator[Operation]:
                     or type(expect) not in _VALUE_TYPES
                     or identity in open_operations
                 ):
-                    raise ValueError(f"no call of an operation: {_abridged(record)}")
+                    raise ValueError(f"invalid invocation record: {_abridged(record)}")
                 open_operations[identity] = Operation(
                     id=first_id + identity,
                     client=client,
@@ -202,7 +202,7 @@ def _read_file(path: Path, first_id: int) -> Iterator[Operation]:
                     or (version is not None and version >> 63)
                     or (node is not None and node >> 63)
                 ):
-                    raise ValueError(f"no outcome of an operation: {_abridged(record)}")
+                    raise ValueError(f"invalid completion record: {_abridged(record)}")
                 operation.status = status
                 operation.return_ns = return_ns if status != INFO else None
                 operation.out, operation.ok, operation.version = out, ok, version

@@ -186,7 +186,7 @@ def _some(values: Any, count: int, numbers: np.random.Generator) -> list[float]:
 def percentile(ordered: Sequence[float], percent: float) -> float:
     """The percentile of samples in ascending order, by PERCENTILE_METHOD. Raises StatisticsError for none."""
     if not ordered:
-        raise statistics.StatisticsError("no percentile of no samples")
+        raise statistics.StatisticsError("a percentile needs at least one sample")
     rank = (len(ordered) - 1) * percent / 100
     below = math.floor(rank)
     above = min(below + 1, len(ordered) - 1)
@@ -302,10 +302,10 @@ def read_report(path: Path) -> PerformanceReport:
     try:
         value = json.loads(path.read_text(encoding="utf-8"))
     except (ValueError, RecursionError) as error:
-        raise PerformanceReportError(f"{path} is no performance report: {error}") from None
+        raise PerformanceReportError(f"{path} is not a performance report: {error}") from None
     fault = _fault(value)
     if fault:
-        raise PerformanceReportError(f"{path} is no performance report: {fault}")
+        raise PerformanceReportError(f"{path} is not a performance report: {fault}")
     report: PerformanceReport = value
     return report
 
@@ -328,7 +328,7 @@ def _fault(value: Any) -> str:
     if not isinstance(value["samples_ms"], list) or not all(map(_is_number, value["samples_ms"])):
         return "samples_ms must be numbers"
     if not isinstance(value["warnings"], list) or not all(isinstance(text, str) for text in value["warnings"]):
-        return "warnings must be texts"
+        return "warnings must be strings"
     return ""
 
 

@@ -20,7 +20,7 @@ def parse_period_s(text: str | float) -> tuple[float, float]:
     period_s = parse_duration_s(parts[0])
     jitter_s = parse_duration_s(parts[1]) if len(parts) == 2 else 0.0
     if period_s <= 0:
-        raise ValueError(f"{text!r} is not a period; it must be longer than nothing, as in 20s ± 2s")
+        raise ValueError(f"{text!r} is not a period; it must be greater than zero, as in 20s ± 2s")
     if jitter_s >= period_s:
         raise ValueError(f"in {text!r} the part after ± must be shorter than the period")
     return period_s, jitter_s
@@ -32,7 +32,7 @@ def parse_load_rate(text: str | float) -> str:
     Errors: ValueError with a sentence.
     """
     if isinstance(text, bool):
-        raise ValueError(f"{text!r} is not a rate; write it such as 2000/s or 0..5000 in 30s")
+        raise ValueError(f"{text!r} is not a rate; use a value such as 2000/s or 0..5000 in 30s")
     return show_stages(parse_stages(f"{text:.12g}" if isinstance(text, int | float) else text))
 
 

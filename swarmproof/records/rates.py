@@ -56,7 +56,7 @@ def parse_stages(text: str) -> Stages:
         if stage.duration_s is None:
             raise ValueError(f"in the rate {text!r} only the last stage may be without a duration")
     if not any(stage.first_per_s or stage.last_per_s for stage in stages):
-        raise ValueError(f"{text!r} is not a rate; write it such as {FORMS}")
+        raise ValueError(f"{text!r} is not a rate; use a value such as {FORMS}")
     return stages
 
 
@@ -68,7 +68,7 @@ def show_stages(stages: Stages) -> str:
 def _stage(text: str, whole: str) -> Stage:
     match = _STAGE.fullmatch(text.strip())
     if match is None:
-        raise ValueError(f"{whole!r} is not a rate; write it such as {FORMS}")
+        raise ValueError(f"{whole!r} is not a rate; use a value such as {FORMS}")
     per_s = UNITS_S[match["unit"] or "s"]
     first = _number(match["first"]) / per_s
     last = _number(match["last"]) / per_s if match["last"] is not None else first
@@ -88,7 +88,9 @@ def _duration_s(text: str, whole: str) -> float:
     try:
         total = parse_duration_s(text)
     except ValueError:
-        raise ValueError(f"{text!r} in the rate {whole!r} is not a duration; write it such as 30s or 1m30s") from None
+        raise ValueError(
+            f"{text!r} in the rate {whole!r} is not a duration; use a value such as 30s or 1m30s"
+        ) from None
     if total <= 0:
-        raise ValueError(f"a stage of the rate {whole!r} lasts no time")
+        raise ValueError(f"a stage of the rate {whole!r} has zero duration")
     return total

@@ -66,12 +66,12 @@ class RunDirectory:
         """Take an existing run directory. Errors: RunDirectoryError when there is none."""
         path = Path(path)
         if not path.exists():
-            raise RunDirectoryError(f"there is no run directory {path}; `ls runs/` shows what there is")
+            raise RunDirectoryError(f"there is no run directory {path}; `ls runs/` lists the runs")
         if not path.is_dir():
             raise RunDirectoryError(f"{path} is a file, not a run directory")
         run = cls(path.resolve())
         if not run.operations_dir.is_dir() and not run.file(RUN_JSON).exists():
-            raise RunDirectoryError(f"{path} holds no run: it has neither {RUN_JSON} nor operations/")
+            raise RunDirectoryError(f"{path} is not a run directory: it has neither {RUN_JSON} nor operations/")
         return run
 
     def prepare(self) -> None:

@@ -149,7 +149,7 @@ def _unpacking(file: BinaryIO) -> Callable[[], bytes | None]:
         try:
             return unpacked.read(_CHUNK_BYTES) or None
         except (EOFError, zlib.error, gzip.BadGzipFile) as error:
-            raise UnreadableFileError(f"the compressed file is damaged or cut off: {error}") from error
+            raise UnreadableFileError(f"the compressed file is damaged or truncated: {error}") from error
 
     return convert
 
@@ -166,6 +166,6 @@ def _decoding(file: BinaryIO, encoding: str) -> Callable[[], bytes | None]:
                 else decoder.decode(b"", final=True).encode() or None
             )
         except UnicodeError as error:
-            raise UnreadableFileError(f"it is no text: {error}") from error
+            raise UnreadableFileError(f"it is not a text file: {error}") from error
 
     return convert

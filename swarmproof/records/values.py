@@ -114,7 +114,7 @@ class TypedTexts:
         if self._is_text.setdefault((key, text), is_text) != is_text:
             where = "the keys include" if key is None else f"the key {key!r} has"
             raise ValueError(
-                f"{where} both {text[:60]} and the text {text[:60]!r}: either the store changed the type, or the "
-                "recorder must write numbers as numbers everywhere, or as texts"
+                f"{where} both {text[:60]} and the string {text[:60]!r}: either the store changed the type, or the "
+                "recorder must write numbers as numbers everywhere, or as strings"
             )
         return text

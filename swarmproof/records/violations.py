@@ -141,7 +141,7 @@ def read_violations(run: RunDirectory) -> tuple[Counter[tuple[str, str]], list[V
                     continue
                 example = _example(line)
             except (ValueError, TypeError, KeyError, AttributeError, RecursionError) as error:
-                raise RunDirectoryError(f"{path} is damaged: line {number} is no record of a violation") from error
+                raise RunDirectoryError(f"{path} is damaged: line {number} is not a violation record") from error
             seen[example.kind, example.operation] += 1
             examples.append(example)
         counts.update(counted | seen)  # the larger of both

@@ -51,7 +51,7 @@ def test_help_names_every_command() -> None:
         (["fault", "kill", "leader"], "there is no run in runs/"),
         (["down", "--run", "nowhere"], "there is no run in nowhere"),
         (["check", "nowhere"], "there is no nowhere; give a run directory or a history"),
-        (["check", "."], ". holds no run: it has neither run.json nor operations/"),
+        (["check", "."], ". is not a run directory: it has neither run.json nor operations/"),
         (["report", "nowhere"], "there is no run directory nowhere"),
         (["export", "nowhere"], "there is no run directory nowhere"),
         (["integration-test", "--port", "{free}"], "nothing accepts connections at 127.0.0.1:"),
@@ -140,7 +140,7 @@ def test_a_history_of_others_is_judged_as_the_options_say(tmp_path: Path) -> Non
     told = swarmproof("check", "history.edn", "--json", directory=tmp_path)
     assert json.loads(told.stdout)["taken_for"] == "EDN of Jepsen, keys"
     for options, mistake in (
-        (("--model", "tree"), "there is no model tree; there are keys, list-append"),
+        (("--model", "tree"), "there is no model tree; there are list-append"),
         (("--claims", "serializable"), "'serializable' is not a claim about keys: it is one of linearizable"),
         (("--claims", "nothing"), "must be one of"),
     ):

@@ -40,7 +40,7 @@ def test_a_file_that_is_no_report_is_named_and_left_out(tmp_path: Path) -> None:
     other.write_text("{}")
     done = trend(other, report_of(tmp_path / "r.json", 1, [1.0]), tmp_path / "missing.json")
     assert done.returncode == 0
-    assert f"{other} is no performance report" in done.stdout
+    assert f"{other} is not a performance report" in done.stdout
     assert "missing.json: No such file" in done.stdout
 
 

@@ -34,5 +34,5 @@ def test_it_does_not_when_a_lost_worker_may_have_written_it(tmp_path: Path) -> N
     verdict = judge(run_with_a_gap(tmp_path, load))
     check = verdict.check("linearizability")
     assert (verdict.verdict, check.verdict) == (UNKNOWN, UNKNOWN)
-    assert "a worker on another machine died with operations that are in no history" in check.reason
+    assert "a worker on another machine died with unrecorded operations" in check.reason
     assert check.counterexample is not None

@@ -299,10 +299,10 @@ def test_two_replies_that_carry_each_others_payload_are_called_swapped(
 
     check = judge(write_run(tmp_path, history, start_ns=start_ns, violations=swapped)).check("protocol")
     assert check.verdict == INVALID
-    assert "crossed: 2 of the replies kept" in check.reason
+    assert "crossed: 2 of the sampled replies" in check.reason
     assert check.counterexample is not None
     assert (
-        "request 7): it is the reply to request 8, which got that of this one: replies swapped"
+        "request 7): it is the reply to request 8, which received this request's reply: replies swapped"
         in (check.counterexample["sentence"])
     )
 

@@ -79,7 +79,7 @@ def test_a_threshold_may_end_the_run() -> None:
     ("limit", "words"),
     [
         ('"p42" = "< 50ms"', "there is no metric p42"),
-        ('"p99" = "50ms"', "write a sign and a number"),
+        ('"p99" = "50ms"', "write an operator and a number"),
         ('"p99" = { limit = "< 1s", abrt = true }', "a threshold is a text such as"),
     ],
 )
@@ -198,7 +198,7 @@ def test_folders_of_the_user_hide_neither_plans_nor_scenarios(tmp_path: Path) ->
         ("seed = 7", "seed = 7\nfoo = 2", 3, "the plan has no key 'foo'; the keys are: claims, evidence, fault, load"),
         ("seed = 7", "seed = -1", 2, "seed = -1 in the plan must be greater than or equal to 0"),
         ('"kill"', '"kil"', 18, "kind = \"kil\" in [[fault]] number 1: there is no fault 'kil'; there are: bit-flip"),
-        ('restart_after = "5s"', 'restart_after = "5 x"', 21, "'5 x' is not a duration; write it such as 250ms"),
+        ('restart_after = "5s"', 'restart_after = "5 x"', 21, "'5 x' is not a duration; use a value such as 250ms"),
         ('restart_after = "5s"', 'restart_aftr = "5s"', 21, "did you mean 'restart_after'?"),
         ('restart_after = "5s"', 'restart_after = "5s"\nfor = "2s"', 17, "give restart_after or for, not both"),
         ('every = "20s ± 2s"\n', "", 17, "[[fault]] number 1: kill leader has no time; give it `at`"),
@@ -209,7 +209,7 @@ def test_folders_of_the_user_hide_neither_plans_nor_scenarios(tmp_path: Path) ->
         ("nodes = 3", "nodes = 4", 9, "nodes = 4 in [[target]] number 2 must be 1 or 3 or 5"),
         ("nodes = 3", "nodes = 3\nports = [1, 2]", 7, "ports must hold 3 numbers, one per node, not 2"),
         ('locustfile = "raft_kv"\n', "", 11, "[load] lacks the key 'locustfile'"),
-        ('rate = "2000/s"', 'rate = "fast"', 14, "'fast' is not a rate; write it such as 2000/s"),
+        ('rate = "2000/s"', 'rate = "fast"', 14, "'fast' is not a rate; use a value such as 2000/s"),
         ('rate = "2000/s"', 'rate = "0..9"', 14, "the ramp '0..9' needs a duration, such as 0..9 in 30s"),
         ('rate = "2000/s"', "rate = 5\nstage = [{ rate = 5 }]", 11, "give rate or [[load.stage]], not both"),
         ('rate = "2000/s"', 'arrivals = "poisson"', 11, "max_lateness"),

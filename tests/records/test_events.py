@@ -94,7 +94,7 @@ def test_a_file_that_ends_early_is_read_up_to_there(cut: int, tmp_path_factory: 
         (b"\x93\x01\x02\x03", "damaged at byte"),
         (b"\xc1", "damaged at byte"),
         (b"\x01", "damaged at byte"),
-        (b"\x9a\x00\x09\x01\x05\xa1x\xc0\xc0\xc0\xc2\x01", "no call of an event"),
+        (b"\x9a\x00\x09\x01\x05\xa1x\xc0\xc0\xc0\xc2\x01", "invalid invocation record"),
     ],
 )
 def test_damage_is_one_sentence(damage: bytes, sentence: str, tmp_path: Path) -> None:
@@ -109,7 +109,7 @@ def test_damage_is_one_sentence(damage: bytes, sentence: str, tmp_path: Path) ->
 def test_a_file_of_another_kind_or_version_is_refused(tmp_path: Path) -> None:
     run = RunDirectory.create(tmp_path, "run")
     run.events_dir.mkdir()
-    for header, sentence in ((["x", 1, "w", 0, 0], "no events of swarmproof"), ([MAGIC, 2, "w", 0, 0], "format 2")):
+    for header, sentence in ((["x", 1, "w", 0, 0], "not a swarmproof history"), ([MAGIC, 2, "w", 0, 0], "format 2")):
         (run.events_dir / "w.msgpack").write_bytes(msgpack.packb(header))
         with pytest.raises(HistoryError, match=sentence):
             list(read_events(run))

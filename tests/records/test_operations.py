@@ -216,7 +216,7 @@ GOOD = {"id": 1, "client": 0, "op": "get", "key": "k", "out": None, "call": 1, "
     [
         ({"op": "frob"}, "op must be one of"),
         ({"status": "fine"}, "status must be one of"),
-        ({"key": 3}, "key must be a text"),
+        ({"key": 3}, "key must be a string"),
         ({"call": -1}, "call must be a whole number"),
         ({"call": 1.5}, "call must be a whole number"),
         ({"call": True}, "call must be a whole number"),

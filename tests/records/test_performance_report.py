@@ -198,5 +198,5 @@ def test_a_message_that_is_none_has_no_samples(message: Any) -> None:
 def test_what_is_no_report_is_refused_with_a_sentence(tmp_path: Path, text: str) -> None:
     path = tmp_path / "other.json"
     path.write_text(text)
-    with pytest.raises(PerformanceReportError, match="is no performance report"):
+    with pytest.raises(PerformanceReportError, match="is not a performance report"):
         read_report(path)

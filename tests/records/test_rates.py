@@ -32,7 +32,7 @@ def test_a_rate_is_a_list_of_stages_and_can_be_written_again(text: str, stages: 
 @pytest.mark.parametrize(
     ("text", "sentence"),
     [
-        ("fast", "'fast' is not a rate; write it such as 2000/s"),
+        ("fast", "'fast' is not a rate; use a value such as 2000/s"),
         ("", "is not a rate"),
         ("-5", "is not a rate"),
         ("nan", "is not a rate"),
@@ -42,7 +42,7 @@ def test_a_rate_is_a_list_of_stages_and_can_be_written_again(text: str, stages: 
         ("5/d", "is not a rate"),
         ("0..5000", "needs a duration"),
         ("0..5000 in soon", "'soon' in the rate '0..5000 in soon' is not a duration"),
-        ("5 for 0s", "lasts no time"),
+        ("5 for 0s", "has zero duration"),
         ("5 then 10 for 1s", "only the last stage may be without a duration"),
         ("99999999", "above 10,000,000 a second"),
         (" then ".join(["5 for 1s"] * (MAX_STAGES + 1)), "stages is too long"),

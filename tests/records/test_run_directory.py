@@ -48,7 +48,7 @@ def test_a_missing_run_is_said_so(tmp_path: Path) -> None:
 
 
 def test_some_other_folder_is_not_taken_for_a_run(tmp_path: Path) -> None:
-    with pytest.raises(RunDirectoryError, match="holds no run"):
+    with pytest.raises(RunDirectoryError, match="is not a run directory"):
         RunDirectory.open(tmp_path)
 
 

@@ -45,10 +45,10 @@ def test_a_history_is_read_however_it_was_saved(tmp_path: Path, how: str) -> Non
 @pytest.mark.parametrize(
     ("data", "why"),
     [
-        (gzip.compress(LINES.encode())[:-20], "damaged or cut off"),
+        (gzip.compress(LINES.encode())[:-20], "damaged or truncated"),
         (b"\x28\xb5\x2f\xfd1234", "unpack it first: zstd -d history"),
         (b"PK\x03\x04" + bytes(20), "unpack it first: unzip history"),
-        (LINES.encode("utf-16")[:-1], "it is no text"),
+        (LINES.encode("utf-16")[:-1], "it is not a text file"),
     ],
 )
 def test_what_cannot_be_read_is_refused_with_the_remedy(tmp_path: Path, data: bytes, why: str) -> None:

@@ -116,7 +116,7 @@ def test_what_is_no_run_is_refused_with_a_sentence(
     link.symlink_to("gone")
     words = [str(whole) if word == "{whole}" else word for word in arguments]
     for path, sentence in (
-        (empty, "holds no run"),
+        (empty, "is not a run directory"),
         (tmp_path / "nowhere", "there is no"),
         (link, "there is no"),
         (file, ""),

@@ -51,7 +51,7 @@ def check(path: Path) -> tuple[int, str, float]:
     [
         (json.dumps(GET)[:40], "not JSON"),
         (json.dumps(GET | {"call": -30}), "call must be a whole number"),
-        (json.dumps(GET | {"key": ["k"]}), "key must be a text"),
+        (json.dumps(GET | {"key": ["k"]}), "key must be a string"),
         (json.dumps(GET | {"id": 1}), "id 1 was used before"),
     ],
     ids=["cut off", "negative time", "wrong type", "repeated id"],

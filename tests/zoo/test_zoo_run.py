@@ -56,4 +56,4 @@ def test_a_lie_of_the_store_is_caught(tmp_path: Path) -> None:
         if done.returncode == 0:
             break
     assert done.returncode == 0, done.stdout + done.stderr
-    assert "a reply of another key" in done.stdout
+    assert "a reply for another key" in done.stdout

@@ -26,7 +26,7 @@ def checks(case: Case, workload: str | None = None) -> list[Check]:
         found = checker.check_run(case.events, asked)
     except (HistoryError, TypeError, ValueError, AttributeError, OverflowError) as error:
         # A user's own store may return anything.
-        return [Check(workload, UNKNOWN, f"the answers are not what {workload} has: {error}")]
+        return [Check(workload, UNKNOWN, f"unexpected results for the {workload} workload: {error}")]
     except MemoryError:
         raise
     except Exception as error:  # a plugin's bug must not cost the run its other checks and its report

@@ -24,7 +24,7 @@ def check(case: Case) -> Check:
     appends = int(np.count_nonzero(writes & (history.kind == APPEND)))
     swaps = int(np.count_nonzero(writes & (history.kind == CAS)))
     if not appends and not swaps:
-        return Check(NAME, NOT_APPLICABLE, "no append or cas in this run: nothing shows a request applied twice")
+        return Check(NAME, NOT_APPLICABLE, "no append or cas in this run: duplicates cannot be detected")
     examined = case.examined(writes & np.isin(history.kind, (APPEND, CAS)), "appends and cas")
     return replace(_answer(case, appends, swaps), examined=examined)
 

@@ -84,7 +84,7 @@ def _answer(case: Case, acknowledged: Ints) -> Check:
         reason = (
             f"{', '.join(late)} had not caught up with the others before the final reads, which lack "
             f"{grouped(sum(len(rows) for rows, _ in absent.values()))} of "
-            f"{plural(len(acknowledged), 'acknowledged write')}: that proves no loss"
+            f"{plural(len(acknowledged), 'acknowledged write')}: the result is inconclusive"
         )
         return Check(NAME, UNKNOWN, reason, evidence)
     if not len(final):

@@ -58,7 +58,7 @@ def check(case: Case) -> Check:
         if gap:
             gaps.append(f"{_title(case, fault)} {gap}")
     if planned > len(case.faults):
-        gaps.append(f"only {len(case.faults)} of {planned} planned faults were carried out")
+        gaps.append(f"only {len(case.faults)} of {planned} planned faults were injected")
     evidence: dict[str, Any] = {
         "planned": max(planned, len(faults)),
         "recorded": len(faults),
@@ -111,11 +111,11 @@ def _judge(case: Case, fault: FaultRecord) -> tuple[str, dict[str, Any]]:
         return f"did not take effect{': ' + fault.error if fault.error else ''}", detail
     if case.clients.misses(fault):
         detail["succeeded_before"] = 0
-        return "met no load: neither the users nor another target use that cluster", detail
+        return "was injected without load: neither the users nor another target use that cluster", detail
     succeeded = _successes_before(case, fault.requested_ns)
     detail["succeeded_before"] = succeeded
     if not succeeded:
-        return f"met no load: nothing succeeded in the {LOAD_BEFORE_S} s before it", detail
+        return f"was injected without load: nothing succeeded in the {LOAD_BEFORE_S} s before it", detail
     if (fault.is_deadly or fault.kind in DEADLY) and _hits_recorded_users(case, fault):
         # Only in a cluster can the supervisor wait for a commit before it kills.
         is_direct = is_on_cluster(fault) and not case.clients.is_elsewhere(fault)
@@ -125,7 +125,7 @@ def _judge(case: Case, fault: FaultRecord) -> tuple[str, dict[str, Any]]:
         needed = case.required("writes_before_kill", MIN_WRITES_AT_RISK)
         if at_risk < needed:
             seen = f"{at_risk} writes were" if at_risk else "no write was"
-            why = f"met too little load: {seen} acknowledged in the {within_ms} ms before it ({needed:g} needed)"
+            why = f"had too little load: {seen} acknowledged in the {within_ms} ms before it ({needed:g} needed)"
             return why, detail
         if read_back < at_risk:
             return (

@@ -50,7 +50,7 @@ def check(case: "Case") -> Check | None:
     if isinstance(lag_s, int | float) and lag_s > MAX_HUB_LAG_S:
         troubles.append(f"the generator itself was the bottleneck: its event loop woke up to {lag_s:.2f} s late")
     if lost:
-        troubles.append(f"{len(lost)} workers were lost; what they had not yet written is missing from the percentiles")
+        troubles.append(f"{len(lost)} workers were lost; their unsaved samples are missing from the percentiles")
     not_checked = []
     if surplus := _surplus(load):
         evidence["surplus_arrivals"] = surplus
@@ -100,5 +100,5 @@ def _shortages(case: "Case", evidence: dict[str, Any]) -> list[str]:
     if known.refused:
         evidence["refused_by_this_machine"] = dict(known.refused)
         what = " and ".join(f"{name} {grouped(count)} times" for name, count in known.refused.most_common())
-        sentences.append(f"the load generator ran out of {what}: its users could not do what they were to do")
+        sentences.append(f"the load generator ran out of {what}: its users could not run their tasks")
     return sentences

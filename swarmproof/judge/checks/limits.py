@@ -101,16 +101,20 @@ def read_limit(left: str, right: str) -> Limit:
     if subject is None:
         raise ThresholdError(f'cannot read "{left}": write a metric and an operation, such as "p99{{kv append}}"')
     if bound is None:
-        raise ThresholdError(f'cannot read the limit "{right}" of {left}: write a sign and a number, such as "< 50ms"')
+        raise ThresholdError(
+            f'cannot read the limit "{right}" of {left}: write an operator and a number, such as "< 50ms"'
+        )
     metric = subject["metric"]
     if metric not in METRICS:
         raise ThresholdError(f"there is no metric {metric}; there are {', '.join(METRICS)}")
     value, unit = _amount(bound["amount"], left, is_time=metric not in _NOT_TIMES)
     window_s = _window_s(subject["window"], left) if subject["window"] else None
     if metric == RECOVERY and (subject["operation"] or subject["phase"] or window_s or bound["abort"]):
-        raise ThresholdError("recovery is of the whole run: it has no operation, phase or window, and cannot abort")
+        raise ThresholdError(
+            "recovery applies to the whole run: it has no operation, phase or window, and cannot abort"
+        )
     if bound["abort"] and subject["phase"]:
-        raise ThresholdError(f"{left.strip()}: a phase is known when the run is over, so it cannot abort it")
+        raise ThresholdError(f"{left.strip()}: a phase is evaluated after the run, so it cannot abort the run")
     operation = subject["operation"].strip() if subject["operation"] is not None else None
     return Limit(
         left.strip(),
@@ -137,7 +141,7 @@ def _amount(text: str, left: str, *, is_time: bool) -> tuple[float, str | None]:
         with suppress(ValueError):
             return parse_duration_s(text), next(filter(text.endswith, UNITS_S), None)
     example = '"< 50ms" or "< 1m30s"' if is_time else '"< 1%" or "> 100/s"'
-    raise ThresholdError(f'cannot read the limit "{text}" of {left}: write a sign and a number, such as {example}')
+    raise ThresholdError(f'cannot read the limit "{text}" of {left}: write an operator and a number, such as {example}')
 
 
 def _window_s(text: str, left: str) -> int:
@@ -146,7 +150,7 @@ def _window_s(text: str, left: str) -> int:
     except ValueError as error:
         raise ThresholdError(f'cannot read "{left}": {error}') from None
     if not (1 <= window_s <= MAX_WINDOW_S and window_s.is_integer()):
-        raise ThresholdError(f"the window of {left.strip()} must be of 1s to {MAX_WINDOW_S}s, in whole seconds")
+        raise ThresholdError(f"the window of {left.strip()} must be from 1s to {MAX_WINDOW_S}s, in whole seconds")
     return int(window_s)
 
 

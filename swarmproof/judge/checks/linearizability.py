@@ -36,7 +36,7 @@ def check(case: Case) -> Check:
     skipped = int(case.history.stale.sum())
     left_out = [f"the order of {plural(skipped, 'read')} that asked for possibly stale data"] if skipped else []
     if undecided := len(case.linearizability.unknown):
-        left_out.append(f"linearizability of {plural(undecided, 'key')}: the search did not reach an answer")
+        left_out.append(f"linearizability of {plural(undecided, 'key')}: the search was inconclusive")
     examined = case.examined((case.history.status == STATUS_OK) & ~case.history.stale)
     return replace(_answer(case), examined=examined, not_checked=tuple(left_out))
 

@@ -104,7 +104,7 @@ def _answer(names: dict[State, list[str]], bound_s: float, watched_s: float) -> 
         when = when if watched_s > 0 else "before the fault was healed"
         return UNKNOWN, f"{_listed(undecided)} had not recovered when the load ended, {when}"
     if not names[State.WORKS]:
-        return UNKNOWN, "no request that worked before the last fault ended after it"
+        return UNKNOWN, "no previously successful request completed after the last fault"
     return VALID, f"{plural(len(names[State.WORKS]), 'request name')} worked again after the faults"
 
 

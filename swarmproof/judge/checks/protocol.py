@@ -62,7 +62,7 @@ def check(case: Case) -> Check | None:
         ranked = sorted(broken.items(), key=lambda item: -item[1])
         named = ", ".join(f"{count} × {kind}" for kind, count in ranked[:_KINDS_NAMED])
         more = f" and {len(ranked) - _KINDS_NAMED} more kinds" if len(ranked) > _KINDS_NAMED else ""
-        crossed = f" (crossed: {_replies(len(others))} came with what another request had asked for)" if others else ""
+        crossed = f" (crossed: {_replies(len(others))} matched a different request)" if others else ""
         chosen = next((number for number in others if others[number] in others), next(iter(others), 0))
         shown = _counterexample(case, examples, chosen, others) if examples else None
         return answer(INVALID, f"{named}{more}, in {grouped(came)} replies{crossed}", evidence, shown)
@@ -104,7 +104,7 @@ def _waiting(case: Case) -> tuple[int, str]:
         return 0, ""
     were = "was" if count == 1 else "were"
     longest_s = max(longest_us for _, longest_us in waits) / 1e6
-    return count, f"; {plural(count, 'request')} {were} unanswered in the end, after up to {longest_s:.2f} s"
+    return count, f"; {plural(count, 'request')} {were} still unanswered at the end, after up to {longest_s:.2f} s"
 
 
 def _example(case: Case, violation: Violation) -> dict[str, Any]:
@@ -138,7 +138,7 @@ def crossed_replies(examples: Sequence[Violation]) -> dict[int, int]:
 
 
 def _replies(count: int) -> str:
-    return "one of the replies kept" if count == 1 else f"{count} of the replies kept"
+    return "one of the sampled replies" if count == 1 else f"{count} of the sampled replies"
 
 
 def _counterexample(
@@ -155,5 +155,5 @@ def _counterexample(
         other = examples[crossed[number]]
         sentence += f": it is the reply to request {other.request_id}"
         swapped = crossed.get(crossed[number]) == number
-        sentence += ", which got that of this one: replies swapped" if swapped else ": replies crossed"
+        sentence += ", which received this request's reply: replies swapped" if swapped else ": replies crossed"
     return {"kind": violation.kind, "sentence": sentence, "operations": [], "violation": example, "fault": None}

@@ -17,7 +17,7 @@ from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, plural, sha
 
 NAME = "sequential"
 #: What was observed, for kinds whose code names only one of the possible causes.
-_OBSERVED = {SPLIT_BRAIN: "two writes followed from the same version"}
+_OBSERVED = {SPLIT_BRAIN: "two writes were based on the same version"}
 
 
 def check(case: Case) -> Check | None:

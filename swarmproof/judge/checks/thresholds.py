@@ -60,11 +60,11 @@ def check(case: "Case") -> Check:
     aborted = case.load.get("aborted")
     if isinstance(aborted, str) and aborted:
         evidence["aborted"] = aborted
-        missed.append(f"the run was ended because {aborted}")
-    verdict, reason = VALID, f"{len(limits)} of {len(limits)} thresholds kept"
+        missed.append(f"the run was aborted because {aborted}")
+    verdict, reason = VALID, f"{len(limits)} of {len(limits)} thresholds passed"
     if missed:
         number = sum(result["holds"] is False for result in results) or 1
-        verdict, reason = MISSED, f"{number} of {len(results)} thresholds missed: {'; '.join(missed)}"
+        verdict, reason = MISSED, f"{number} of {len(results)} thresholds failed: {'; '.join(missed)}"
     elif undecided:
         verdict, reason = UNKNOWN, "; ".join(undecided)
     examined = Examined(sum(case.latency.measured().outcomes()[:3]) if case.latency else 0, "requests")
@@ -109,7 +109,7 @@ def _recovery(case: "Case", limit: Limit) -> tuple[float | None, bool, str]:
     times = [seconds for impact in impacts if (seconds := impact.recovery_s) is not None]
     if not times or len(times) < len(impacts):
         return None, False, f"{limit.left} was not measured"
-    rounded = "" if all(impact.is_exact for impact in impacts) else " (measured up to a second too long)"
+    rounded = "" if all(impact.is_exact for impact in impacts) else " (overestimated by up to a second)"
     return max(times), limit.holds(max(times)), limit.show(max(times)) + rounded
 
 

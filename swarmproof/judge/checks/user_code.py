@@ -44,7 +44,7 @@ def check(case: Case) -> Check | None:
     }
     examined = Examined(sum(what.count for what in raised.values()), "exceptions")
     if not found:
-        reason = f"what the scenario's code raised ({grouped(excused)} times) followed from planned faults"
+        reason = f"the scenario's exceptions ({grouped(excused)}) were caused by planned faults"
         return Check(NAME, VALID, reason, evidence, examined=examined)
     asserts = [item for item in found if item[0].is_check]
     if asserts:

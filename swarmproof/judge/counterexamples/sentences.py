@@ -111,13 +111,13 @@ class Wording:
                 )
             case findings.SPLIT_BRAIN:
                 return (
-                    f"{self.write(rows[0])} and {self.write(rows[1])} both followed from the same version of key "
+                    f"{self.write(rows[0])} and {self.write(rows[1])} both were based on the same version of key "
                     f"{self.key}: {self.why_branched(rows[0], rows[1])}"
                 )
             case findings.REFUSED_MATCH:
-                return f"{self.read(rows[0])}, the very value that it demanded: it cannot have failed"
+                return f"{self.read(rows[0])}, the value that it expected: it should have succeeded"
             case findings.CYCLE:
-                return f"{self.write(rows[0])} followed, through other cas, from its own result, which is a cycle"
+                return f"{self.write(rows[0])} depends, through other cas, on its own result, which is a cycle"
             case findings.APPLIED_TWICE:
                 return f"{self.write(rows[-1])} occurs twice in what was read ({self.read(rows[0])}): applied twice"
             case findings.DISAGREEING:
@@ -132,7 +132,7 @@ class Wording:
     def of_one_read(self, read: int, writes: list[int]) -> str:
         """A read that shows what had been replaced, lacks what had been written, or comes before its write."""
         if not writes:
-            return f"{self.read(read)}, which no order of the writes to that key can have made"
+            return f"{self.read(read)}, which no order of the writes to that key could produce"
         saw = int(self.history.before[read])
         same = [row for row in writes if int(self.history.wrote[row]) == saw and self.history.kind[row] != APPEND]
         others = [row for row in writes if row not in same]
@@ -146,7 +146,7 @@ class Wording:
             return self.of_repeated_appends(read, writes)
         if len(writes) == 1 and self.history.kind[writes[0]] != CAS and self.returned(read) < self.called(writes[0]):
             # A write can always come last. That this one cannot, says that what was read needs it.
-            return f"{self.read(read)} before {self.write(writes[0])} had begun, and nothing else can have made that"
+            return f"{self.read(read)} before {self.write(writes[0])} had begun, and no other write could produce that"
         if len(others) == 2 and not same and self.history.values[saw] is not None:
             return self.of_a_derived_value(read, *sorted(others, key=self.called))
         return ""
@@ -203,12 +203,12 @@ class Wording:
             return ""
         demanded = self.shown(self.history.values[int(self.history.before[maker])])
         told = (
-            f"{self.read(read)}, which only {self.write(maker)} can have written; but {demanded}, which that demanded, "
+            f"{self.read(read)}, which only {self.write(maker)} can have written; but {demanded}, which it expected, "
             f"had been replaced by {self.write(second)}"
         )
         if self.returned(second) < self.called(maker):
             return f"{told}, which had ended by then: it cannot have taken effect"
-        return f"{told}, which had ended before the read began: whatever that cas wrote was gone"
+        return f"{told}, which had ended before the read began: that cas had been overwritten"
 
     def of_two_reads(self, first: int, second: int, writes: list[int]) -> str:
         """Two reads that show different values, though nothing was written any more, or in the wrong order."""
@@ -251,14 +251,14 @@ class Wording:
             ):
                 return (
                     f"{self.read(first)} and {self.read(second)}: both hold {self.shown(as_text(part))}, which was "
-                    "appended only once, but not after the same"
+                    "appended only once, but after different prefixes"
                 )
         deleted = bool((writes & (self.history.kind == DELETE)).any())
         begun = any(other.startswith(value) for value in self.written(writes & ~appends))
         if one and not deleted and not begun and not other.startswith(one):
             return (
                 f"{self.read(first)}; {self.read_at(second)}, which began later, returned {self.saw(second)}. An "
-                "append keeps what was there, and no put, cas or delete can have begun the second value anew: a stale "
+                "append keeps what was there, and no put, cas or delete could have reset the value: a stale "
                 "read"
             )
         return ""
@@ -275,10 +275,10 @@ class Wording:
         if len(rows) > MOST_NAMED:
             return (
                 f"{self.name(last)}: no order of it and the {len(rows) - 1} operations shown with it explains every "
-                "reply, whenever all other writes took effect"
+                "reply, however the other writes are ordered"
             )
         named = "; ".join(f"{self.name(row)}{self.until(row)}" for row in rows)
-        return f"{named}: no order of these {len(rows)} explains every reply, whenever all other writes took effect"
+        return f"{named}: no order of these {len(rows)} explains every reply, however the other writes are ordered"
 
     def fate(self, write: int) -> str:
         """Lost, or only overlooked by one reader? Final reads of the key tell; else whether anybody saw that write."""
@@ -333,7 +333,7 @@ class Wording:
 
     def read(self, row: int) -> str:
         if self.history.before[row] == NONE:
-            return f"{self.read_at(row)} of key {self.key} found something else than {self.saw(row)}"
+            return f"{self.read_at(row)} of key {self.key} found a value other than {self.saw(row)}"
         return f"{self.read_at(row)} of key {self.key} returned {self.saw(row)}"
 
     def saw(self, row: int) -> str:
@@ -371,10 +371,10 @@ class Wording:
         if refused is None:
             return self.other_key(row, value)
         if refused == row:
-            return "the very value that it was to write itself: it got the reply of another request (replies crossed)"
+            return "the value that it was trying to write: it got the reply of another request (replies crossed)"
         return (
-            f"which only the cas by client {int(self.history.client[refused])} at {self.at(self.called(refused))} was "
-            "to write, and that was reported as failed: replies crossed, or a refused write became visible"
+            f"which only the cas by client {int(self.history.client[refused])} at {self.at(self.called(refused))} "
+            "tried to write, and that failed: replies crossed, or a refused write became visible"
         )
 
     def other_key(self, row: int, value: str | bytes) -> str:
@@ -395,5 +395,5 @@ class Wording:
                     f"a value that had not been written yet (to key {where} only at {self.at(first_ns)}): "
                     "left from an earlier run?"
                 )
-            return f"which no client wrote to that key; it was written to key {where}: a reply of another key"
+            return f"which no client wrote to that key; it was written to key {where}: a reply for another key"
         return ""

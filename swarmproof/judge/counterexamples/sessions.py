@@ -25,8 +25,8 @@ def counterexample_of_session(case: Case, finding: Finding) -> dict[str, Any]:
         one, other = (f"client {int(case.history.client[first])}" for first in (rows[0], rows[2]))
         sentence = (
             f"{one} had {words.name(rows[0])} before {words.name(rows[1])}, but {other} had {words.name(rows[2])} "
-            f"before {words.name(rows[3])}: no one order explains both"
+            f"before {words.name(rows[3])}: no single order explains both"
         )
     else:
-        sentence = f"no one order of the writes to key {words.key} explains what each client saw in turn"
+        sentence = f"no single order of the writes to key {words.key} explains what each client saw in turn"
     return counterexample_of_rows(case, finding, sentence, rows)

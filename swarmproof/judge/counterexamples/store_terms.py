@@ -155,7 +155,7 @@ def _sentence(loss: Loss, words: Mapping[str, str]) -> str:
             return f"{gone}: {they} not on the disk of {after}, which took over after the power failure."
         case why if why == EMPTIED:
             return (
-                f"{gone} without any fault: keys lost all that they held. Check whether the store evicts or expires "
+                f"{gone} without any fault: keys lost all their data. Check whether the store evicts or expires "
                 "keys, or another program deletes them."
             )
         case why if why == NOT_SYNCED:
@@ -196,9 +196,9 @@ def _with_advice(case: Case, sentence: str, *findings: str, what: str = "it") ->
 def _remedy(advice: Mapping[str, Any], what: str) -> str:
     setting = f"`{advice['setting']}`"
     if advice.get("known_bug_with"):
-        return f"Versions before {setting} have a known bug with this symptom; this run does not prove it the cause."
+        return f"Versions before {setting} have a known bug with this symptom; this run does not confirm the cause."
     if advice.get("in_force") is True:
-        return f"{setting} was in force, but is only best effort."
+        return f"{setting} was enabled, but is only best effort."
     if advice.get("best_effort") is True:
         return f"{setting} is best effort: it makes {what} rarer, but does not rule it out."
     return f"{setting} prevents {what}."

@@ -115,10 +115,10 @@ class _Parser:
     def close(self) -> Iterator[dict[Any, Any]]:
         yield from self._parse(is_partial=False)
         if self._pending:
-            raise HistoryError(f"line {self._line}: no EDN: a text that does not end")
+            raise HistoryError(f"line {self._line}: invalid EDN: unterminated string")
         if self._stack:
             missing = _CLOSES[self._stack[-1][1]]
-            raise HistoryError(f"line {self._line}: no EDN: the file ends before its {missing}: it is cut off")
+            raise HistoryError(f"line {self._line}: invalid EDN: the file ends before its {missing}: it is truncated")
 
     def _parse(self, *, is_partial: bool) -> Iterator[dict[Any, Any]]:
         text = "".join(self._pending)
@@ -137,7 +137,7 @@ class _Parser:
             if len(text) - entry_at > MAX_ENTRY_CHARS:
                 raise ValueError(f"an entry is longer than {MAX_ENTRY_CHARS >> 20} MiB: is a quote or bracket missing?")
         except ValueError as error:
-            raise HistoryError(f"line {self._line + text.count(chr(10), 0, at)}: no EDN: {error}") from error
+            raise HistoryError(f"line {self._line + text.count(chr(10), 0, at)}: invalid EDN: {error}") from error
         self._line += text.count("\n", 0, at)
         self._chars = at - entry_at
         self._pending = [text[at:]] if at < len(text) else []
@@ -191,7 +191,7 @@ def _as_map(forms: list[Any]) -> dict[Any, Any]:
 
 def _hashable(key: Any) -> Any:
     if isinstance(key, dict):
-        raise ValueError("a map cannot be the key of a map: write that key as a vector or a text")
+        raise ValueError("a map cannot be the key of a map: write that key as a vector or a string")
     return tuple(map(_hashable, key)) if isinstance(key, list) else key
 
 

@@ -98,7 +98,7 @@ def mixed(read: Any, written: Container[Any]) -> str:
         other = str(read) if type(read) is int else None
     if other is None or other not in written:
         return ""
-    return f"{other!r} was written and {read!r} read: write numbers as numbers everywhere, or as texts"
+    return f"{other!r} was written and {read!r} read: write numbers as numbers everywhere, or as strings"
 
 
 def moment_ns(time: Any) -> int | None:
@@ -171,7 +171,7 @@ def paired(entries: Iterable[Entry]) -> Iterator[Event]:
                 else:
                     raise HistoryError(
                         f"entry {number}: process {process} calls {entry.what} while its {under_way[process][0].what} "
-                        "is still open: a process does one thing at a time"
+                        "is still in flight: a process runs one operation at a time"
                     )
             under_way[process] = entry, now_ns
             has_calls = True
@@ -258,7 +258,7 @@ def _named(process: Any) -> str:
 
 def _call_is_missing(outcome: str) -> str:
     """Nobody knows when it began, so it might convict an honest store."""
-    return f"{outcome} and has not called it: the beginning of the history is cut off, or an entry is missing"
+    return f"{outcome} without invoking it: the start of the history is truncated, or an entry is missing"
 
 
 def _without_outcome(call: Entry, call_ns: int) -> Event:

@@ -38,7 +38,7 @@ def with_whole_steps(events: Iterator[Event], *, lists: bool = False) -> Iterato
             what, _, value = step
             kind = type(value)
             if lists and what == "r" and value is not None and kind is not list:
-                raise HistoryError(f"{step!r:.100}: a read of appends must give a list, or nil for an empty one")
+                raise HistoryError(f"{step!r:.100}: a list-append read must return a list, or nil for an empty one")
             if kind is bool:
                 step[2] = _BOOLEANS[value]
             elif kind is list and bool in map(type, value):

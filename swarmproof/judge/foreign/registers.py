@@ -72,7 +72,7 @@ def operations(
     for identity, event in enumerate(events, 1):
         op = OPERATIONS.get(event.what)
         if op is None:
-            raise HistoryError(f"a store of keys has no operation {event.what!r}; --model names another model")
+            raise HistoryError(f"the keys model has no operation {event.what!r}; --model names another model")
         key, value = event.key, event.value
         if keys_in_values:
             if not is_pair(value):
@@ -103,11 +103,13 @@ def operations(
                 nil_reads += 1
                 continue
             elif name in appended and isinstance(value, list):
-                raise HistoryError(f"{name!r} is read as a list, but append joins texts: record lists as transactions")
+                raise HistoryError(
+                    f"{name!r} is read as a list, but append joins strings: record lists as transactions"
+                )
             made.out = text(value, name)
         elif op == "cas":
             if not is_pair(value):
-                raise HistoryError(f"cas {value!r}: a cas needs the value that it requires and the one that it writes")
+                raise HistoryError(f"cas {value!r}: a cas needs an expected value and a new value")
             made.expect, made.value = text(value[0], name), text(value[1], name)
             made.ok = True if event.status == OK else None
             if COMPARED.fullmatch(error) or (found_absent and made.expect is not None):

@@ -101,7 +101,7 @@ class _Resolver:
             lineage.undecided.setdefault(self.key, "the same value was written more than once")
             return
         if self.parts.ambiguous:
-            lineage.undecided.setdefault(self.key, "some written values are empty or beginnings of others")
+            lineage.undecided.setdefault(self.key, "some written values are empty or prefixes of others")
             return
         self.resolve_all(self.authoritative(seen))
         self.apply(seen, taken)

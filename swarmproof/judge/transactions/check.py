@@ -47,7 +47,7 @@ def _answer(found: Isolation, claimed: str) -> Check:
     if claimed in found.unsettled:
         return Check(NAME, UNKNOWN, f"{claimed}: {found.why_unsettled}", evidence)
     if claimed in levels.OF_REAL_TIME and not found.timed:
-        return Check(NAME, UNKNOWN, f"{claimed} is about real time, and the history has none", evidence)
+        return Check(NAME, UNKNOWN, f"{claimed} requires timestamps, and the history has none", evidence)
     more = "" if claimed in stands else f"; {_stand(stands)} too"
     return Check(NAME, VALID, f"{claimed}: {grouped(found.transactions)} transactions{more}", evidence)
 

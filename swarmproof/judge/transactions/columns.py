@@ -163,7 +163,7 @@ def read_transactions(events: Iterable[Event]) -> Transactions:
                     put_value(-1 - elements.setdefault(step[2], len(elements)))
                     put_key(key)
                 elif what != "r":
-                    raise HistoryError(f"a transaction of appends has no {what!r}: its steps are append and r")
+                    raise HistoryError(f"a list-append transaction has no {what!r}: its steps are append and r")
                 elif is_ok and told:
                     seen = step[2] or []
                     best = longest[key]

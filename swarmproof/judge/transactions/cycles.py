@@ -253,7 +253,7 @@ def _cycle_in_time(edges: Edges, wanted: Class, rank: Ints, moments: Moments) ->
         best = search.path(start, had_returned, len(best[1]) if best else None) or best
         if best and search.steps > _STEPS:
             break
-    assert best is not None, "whoever gave its colour leads there"
+    assert best is not None, "a node is reachable from the source of its colour"
     return _without_joints(graph, wanted.refutes, best[0], [*best[1], REAL_TIME])
 
 

@@ -101,7 +101,7 @@ def _lost_appends(history: Transactions, versions: Versions) -> Iterator[Anomaly
         element = history.element(int(appends.value[row]))
         return (writer, who), (
             f"T{writer}'s append of {element!r} to {history.keys[key]} had been acknowledged before T{who} began, "
-            "which did not read it, nor did anybody else"
+            "which did not read it, nor did any other transaction"
         )
 
     yield from _made(MISSING, lost, tell)

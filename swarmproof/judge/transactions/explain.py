@@ -25,9 +25,9 @@ _LISTED: Final = 8
 
 #: What a cycle says, by its name.
 _MEANING: Final = {
-    DIRTY_WRITE: "two transactions wrote over each other in different orders",
-    CIRCULAR_FLOW: "transactions saw one another's writes in a circle",
-    READ_SKEW: "one saw a part of what another did, and missed the rest",
+    DIRTY_WRITE: "two transactions overwrote each other in different orders",
+    CIRCULAR_FLOW: "transactions saw one another's writes in a cycle",
+    READ_SKEW: "one transaction saw only some of another's writes",
     LONG_FORK: "two writes were seen in different orders",
     WRITE_SKEW: "each missed the other's write",
 }
@@ -56,7 +56,7 @@ def anomaly_of(cycle: Cycle, moments: Moments, step: Callable[[int, int, int], s
     ]
     meaning = next((text for known, text in _MEANING.items() if known == name), None)
     if meaning is None:
-        meaning = "what a transaction did was missed by one that began later"
+        meaning = "a transaction's writes were missed by one that began later"
     elif name == WRITE_SKEW and len(cycle.transactions) > 2:
         meaning = "there is no order of these transactions that explains what each read"
     kinds = tuple(KINDS[kind] for kind in cycle.kinds)

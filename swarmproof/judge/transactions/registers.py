@@ -113,7 +113,7 @@ def read_registers(events: Iterable[Event], initial: Any = None) -> Registers:
                         replaced[key, own[key]] = number
                     own[key] = now[key] = value
                 elif what != "r":
-                    raise HistoryError(f"a transaction of registers has no {what!r}: its steps are r and w")
+                    raise HistoryError(f"an rw-register transaction has no {what!r}: its steps are r and w")
                 elif event.status == OK and event.told:
                     value = 0 if step[2] is None else values.setdefault(step[2], len(values))
                     if key not in now:

@@ -37,7 +37,7 @@ def check(
     first: tuple[Event, ...] = ()
     for read in reads:
         if not isinstance(read.value, dict) or not all(type(one) in (int, float) for one in read.value.values()):
-            raise HistoryError(f"a read of a bank gives the balance of each account, not {read.value!r}")
+            raise HistoryError(f"a bank read must return the balance of each account, not {read.value!r}")
         held = sum(read.value.values())
         if total is None:
             total, first = held, (read,)

@@ -31,7 +31,7 @@ def check(events: Sequence[Event], initial: float = 0, *, monotonic: bool = True
     reads = [event for event in events if event.what == "read" and event.status == OK and event.told]
     for event in (*adds, *reads):
         if type(event.value) not in (int, float):
-            raise HistoryError(f"a counter holds a number, not {event.value!r}")
+            raise HistoryError(f"a counter value must be a number, not {event.value!r}")
     done = [event for event in adds if event.status == OK]
     rises, falls = (_sums(adds, sign) for sign in (1, -1))
     sure_rises, sure_falls = (_sums(done, sign, ended=True) for sign in (1, -1))
@@ -45,17 +45,19 @@ def check(events: Sequence[Event], initial: float = 0, *, monotonic: bool = True
                 highest, risen = ended[number], proven
             number += 1
         if monotonic and highest is not None and read.value < risen + falls(end_ns(read)) - slack:
-            sentence = f"the read {answers.at(read.call_ns)} gave {read.value}, after one had given {highest.value}"
+            sentence = f"the read {answers.at(read.call_ns)} returned {read.value} after {highest.value} was read"
             return answers.wrong("stale read", sentence, highest, read)
         least = initial + sure_rises(read.call_ns) + falls(end_ns(read))
         most = initial + rises(end_ns(read)) + sure_falls(read.call_ns)
         if not least - slack <= read.value <= most + slack:
             one = least == most
             wanted = f"it must be {as_said(least)}" if one else f"it must be from {as_said(least)} to {as_said(most)}"
-            return answers.wrong("wrong sum", f"the read {answers.at(read.call_ns)} gave {read.value}; {wanted}", read)
+            return answers.wrong(
+                "wrong sum", f"the read {answers.at(read.call_ns)} returned {read.value}; {wanted}", read
+            )
     if not reads:
         return answers.undecided("the counter was never read")
-    return answers.right(f"{plural(len(reads), 'read')} of {plural(len(adds), 'add')} gave a possible sum")
+    return answers.right(f"{plural(len(reads), 'read')} of {plural(len(adds), 'add')} returned a possible sum")
 
 
 def losses(events: Sequence[Event], initial: float = 0) -> Losses:

@@ -47,7 +47,7 @@ def check(events: Sequence[Event], *, start_ns: int | None = None) -> Check:
         return wrong
     if not writes:
         return answers.undecided("no write with a token was accepted, so fencing was not tested")
-    reason = f"{plural(len(grants), 'token')} rose, and {plural(len(writes), 'write')} followed them"
+    reason = f"{plural(len(grants), 'token')} increased, and {plural(len(writes), 'write')} respected them"
     if any(grant.lease_end_ns == LARGEST for grant in grants):
         return answers.right(reason, "whether two clients held a lock at once (its lease is not known)")
     return answers.right(reason)
@@ -65,7 +65,7 @@ def _grant(event: Event) -> _Grant:
     if lease_s is None:
         return _Grant(event, LARGEST)
     if type(lease_s) not in (int, float) or not lease_s >= 0:
-        raise HistoryError(f"a lease lasts so many seconds, not {lease_s!r}")
+        raise HistoryError(f"a lease must be a number of seconds, not {lease_s!r}")
     return _Grant(event, min(event.call_ns + round(min(lease_s * _NS_PER_S, LARGEST)), LARGEST))
 
 
@@ -112,7 +112,7 @@ def _wrong_token(answers: Answers, grants: Sequence[Event], writes: Sequence[Eve
     first: dict[Any, Event] = {}
     for event in (*grants, *writes):
         if type(event.value) is not int:
-            raise HistoryError(f"a fencing token is a whole number, not {event.value!r}")
+            raise HistoryError(f"a fencing token must be an integer, not {event.value!r}")
     for event in grants:
         if event.value in first:
             return answers.wrong("token twice", f"token {event.value} was granted twice", first[event.value], event)

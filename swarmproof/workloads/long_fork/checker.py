@@ -36,7 +36,7 @@ def check(events: Sequence[Event], *, start_ns: int | None = None) -> Check:
         try:
             seen = {key: value for what, key, value in event.value if what == "r"}
         except (TypeError, ValueError) as error:
-            raise HistoryError(f"a read of a group is a list of [r, key, value], not {event.value!r}") from error
+            raise HistoryError(f"a group read must be a list of [r, key, value], not {event.value!r}") from error
         if len(seen) < 2:
             continue
         reads += 1

@@ -37,7 +37,7 @@ def check(events: Sequence[Event], *, monotonic: bool = True, start_ns: int | No
     expected: set[Any] = set()
     for number, read in enumerate(reads):
         if not isinstance(read.value, list):
-            raise HistoryError(f"a read of a set gives a list, not {read.value!r}")
+            raise HistoryError(f"a set read must return a list, not {read.value!r}")
         seen = {element(one) for one in read.value}
         where = f"the read {answers.at(read.call_ns)}"
         if len(seen) < len(read.value):
@@ -62,7 +62,7 @@ def check(events: Sequence[Event], *, monotonic: bool = True, start_ns: int | No
     if not reads:
         return answers.undecided("the set was never read")
     return answers.right(
-        f"{plural(len(reads), 'read')} had all that was known before, of {plural(len(adds), 'element')}"
+        f"{plural(len(reads), 'read')} missed no confirmed element, out of {plural(len(adds), 'element')}"
     )
 
 
@@ -113,8 +113,8 @@ def _missing(answers: Answers, known_from: dict[Any, Event], gone: set[Any], rea
     name = min(gone, key=lambda one: end_ns(known_from[one]))
     later = any(name in map(element, other.value) for other in others if isinstance(other.value, list))
     more = f", and {len(gone) - 1} more" if len(gone) > 1 else ""
-    fate = "a later one has it" if later else "no later one has it"
-    sentence = f"{name!r} was known before the read {answers.at(read.call_ns)} and is not in it{more}; {fate}"
+    fate = "a later read has it" if later else "no later read has it"
+    sentence = f"{name!r} was confirmed before the read {answers.at(read.call_ns)} and is not in it{more}; {fate}"
     return answers.wrong("stale read" if later else "lost element", sentence, known_from[name], read)
 
 

@@ -423,7 +423,7 @@ def test_the_next_test_has_a_run_directory_and_a_verdict_of_its_own(story: Story
     assert story.second["run"] != story.judged["run"]
     assert story.second["faults"] == []
     because = {name: because for name, _, because, _ in story.second["standing"]["checks"]}
-    assert because["thresholds"] == "2 of 2 thresholds kept"  # those of the form, judged by the supervisor
+    assert because["thresholds"] == "2 of 2 thresholds passed"  # those of the form, judged by the supervisor
     assert story.runs == ["valid", "valid"]
     assert story.code == 0, story.log
 

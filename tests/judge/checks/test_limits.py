@@ -49,12 +49,12 @@ def test_a_limit_is_read_with_everything_in_it() -> None:
         ("p42", "< 1s", "there is no metric p42; there are p50"),
         ("p99{", "< 1s", "cannot read"),
         ("p99 sometimes", "< 1s", "cannot read"),
-        ("p99", "50ms", "write a sign and a number"),
+        ("p99", "50ms", "write an operator and a number"),
         ("p99", "< 1.2.3s", "is not a number"),
-        ("rate over 0s", "> 1", "must be of 1s to 3600s"),
-        ("recovery over 10s", "< 1s", "recovery is of the whole run"),
-        ("recovery", "< 1s abort", "recovery is of the whole run"),
-        ("p99 after faults", "< 1s abort", "so it cannot abort it"),
+        ("rate over 0s", "> 1", "must be from 1s to 3600s"),
+        ("recovery over 10s", "< 1s", "recovery applies to the whole run"),
+        ("recovery", "< 1s abort", "recovery applies to the whole run"),
+        ("p99 after faults", "< 1s abort", "so it cannot abort the run"),
     ],
 )
 def test_what_cannot_be_read_or_done_is_a_sentence(left: str, right: str, words: str) -> None:

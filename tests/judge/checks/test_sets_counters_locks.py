@@ -79,7 +79,7 @@ def test_a_lock_that_nobody_used_leaves_the_others_decided(tmp_path: Path) -> No
     path = tmp_path / "history.jsonl"
     for lines, verdict, reason in (
         (taken, UNKNOWN, "a: no write with a token was accepted"),
-        ([*taken, line(2, "write", "b", 1)], VALID, "1 of 2 keys passed; b: 1 token rose"),
+        ([*taken, line(2, "write", "b", 1)], VALID, "1 of 2 keys passed; b: 1 token increased"),
         ([*taken, line(2, "write", "b", 1), line(3, "acquire", "a", 1)], INVALID, "token twice"),
     ):
         path.write_text("\n".join(lines))

@@ -31,21 +31,21 @@ SENTENCES = [
     (
         [put("a", 0, 1 * S, key="other"), get("a", 2 * S, 3 * S)],
         'the read at 2.000 s of key k returned "a", which no client wrote to that key; it was written to key other: '
-        "a reply of another key",
+        "a reply for another key",
     ),
     (
         [put("a", 0, 1 * S), failed_cas("a", "b", "b", 2 * S, 3 * S, client=4)],
-        'the failed cas at 2.000 s of key k returned "b", the very value that it was to write itself: it got the reply '
+        'the failed cas at 2.000 s of key k returned "b", the value that it was trying to write: it got the reply '
         "of another request (replies crossed)",
     ),
     (
         [put("a", 0, 1 * S), failed_cas("a", "b", "a", 2 * S, 3 * S, client=4), get("b", 4 * S, 5 * S)],
-        'the read at 4.000 s of key k returned "b", which only the cas by client 4 at 2.000 s was to write, and that '
-        "was reported as failed: replies crossed, or a refused write became visible",
+        'the read at 4.000 s of key k returned "b", which only the cas by client 4 at 2.000 s tried to write, and that '
+        "failed: replies crossed, or a refused write became visible",
     ),
     (
         [put("a", 0, 1 * S), failed_cas("a", "b", "a", 2 * S, 3 * S, node=2), get("a", 4 * S, 5 * S)],
-        'the failed cas at n2 at 2.000 s of key k returned "a", the very value that it demanded: it cannot have failed',
+        'the failed cas at n2 at 2.000 s of key k returned "a", the value that it expected: it should have succeeded',
     ),
     (
         [put("a", 0, 1 * S, status="fail", client=5), get("a", 2 * S, 3 * S)],
@@ -54,13 +54,13 @@ SENTENCES = [
     ),
     (
         [put("a", 0, 1 * S), cas("a", "b", 2 * S, 3 * S, client=1), cas("a", "c", 2 * S, 3 * S, client=2)],
-        'the cas "a" to "b" by client 1 at 2.000 s and the cas "a" to "c" by client 2 at 2.000 s both followed from '
+        'the cas "a" to "b" by client 1 at 2.000 s and the cas "a" to "c" by client 2 at 2.000 s both were based on '
         "the same version of key k: the cas is not atomic",
     ),
     (
         [cas(None, "b", 0, 3 * S, client=1, node=1), cas(None, "c", 0, 3 * S, client=2, node=2)],
         'the cas nothing (absent) to "b" by client 1 at 0.000 s and the cas nothing (absent) to "c" by client 2 at '
-        "0.000 s both followed from the same version of key k: two leaders accepted a write each (split brain)",
+        "0.000 s both were based on the same version of key k: two leaders accepted a write each (split brain)",
     ),
     (
         [append("1;", 0, 1 * S), append("2;", 2 * S, 3 * S), get("1;2;1;", 4 * S, 5 * S)],
@@ -91,7 +91,7 @@ SENTENCES = [
     (
         [put("a", 0, 1 * S), put("c", 2 * S, 3 * S), cas("a", "b", 4 * S, client=7), get("b", 5 * S, 6 * S)],
         'the read at 5.000 s of key k returned "b", which only the cas "a" to "b" by client 7 at 4.000 s (never '
-        'answered) can have written; but "a", which that demanded, had been replaced by the put "c" by client 1 at '
+        'answered) can have written; but "a", which it expected, had been replaced by the put "c" by client 1 at '
         "2.000 s, which had ended by then: it cannot have taken effect",
     ),
     (  # a list that nothing can have begun again, read after another one
@@ -102,7 +102,7 @@ SENTENCES = [
             get("2;1;", 7 * S, 8 * S),
         ],
         'the read at 5.000 s of key k returned "3;"; the read at 7.000 s, which began later, returned "2;1;". An '
-        "append keeps what was there, and no put, cas or delete can have begun the second value anew: a stale read",
+        "append keeps what was there, and no put, cas or delete could have reset the value: a stale read",
     ),
     (
         [append("a", 0, 1 * S), append("a", 0, 1 * S), get("a", 2 * S, 3 * S)],
@@ -111,12 +111,12 @@ SENTENCES = [
     ),
     (
         [append("a", 0, 1 * S), append("a", 0, 1 * S), get("aaa", 2 * S, 3 * S)],
-        'the read at 2.000 s of key k returned "aaa", which no order of the writes to that key can have made',
+        'the read at 2.000 s of key k returned "aaa", which no order of the writes to that key could produce',
     ),
     (
         [append("a", 5 * S, 6 * S), put("b", 0, 1 * S), put("b", 0, 1 * S), get("ba", 2 * S, 3 * S)],
         'the read at 2.000 s of key k returned "ba" before the append "a" by client 1 at 5.000 s had begun, and '
-        "nothing else can have made that",
+        "no other write could produce that",
     ),
     (  # times that are no nanoseconds
         [put("a", 0, 1), put("b", 2, 3), get("a", 4, 5)],

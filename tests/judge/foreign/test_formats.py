@@ -125,15 +125,15 @@ def test_keys_within_values_are_told_apart(tmp_path: Path) -> None:
     ("text", "why"),
     [
         ("hello\n", "'hello'"),
-        (EDN[:-30], "no EDN: .*cut off"),
-        (EDN.replace("[1 2]", "[1 2)"), "line 4: no EDN: .* closes nothing"),
+        (EDN[:-30], "invalid EDN: .*truncated"),
+        (EDN.replace("[1 2]", "[1 2)"), "line 4: invalid EDN: .* closes nothing"),
         (EDN.replace(":write, :value 1, :time 10", ":write, :value 1, :time 10000000000"), "sort the entries by time"),
         (EDN.replace(":time 10}", ':time "noon"}'), "'noon'"),
-        (EDN.replace(":type :ok, :process 0, :f :write", ":type :invoke, :process 0, :f :write"), "still open"),
+        (EDN.replace(":type :ok, :process 0, :f :write", ":type :invoke, :process 0, :f :write"), "still in flight"),
         (EDN.replace(":type :ok, :process 0, :f :write", ":type :done, :process 0, :f :write"), "type must be invoke"),
         # Taken for instantaneous, an operation whose call is missing could convict an honest store.
-        (EDN.partition("\n")[2].partition("\n")[2], "entry 1: process 0 ends a write and has not called it: the begin"),
-        (EDN.replace(":ok, :process 1", ":ok, :process 7"), "entry 7: process 7 ends a read and has not called it"),
+        (EDN.partition("\n")[2].partition("\n")[2], "entry 1: process 0 ends a write without invoking it: the start"),
+        (EDN.replace(":ok, :process 1", ":ok, :process 7"), "entry 7: process 7 ends a read without invoking it"),
         (EDN.replace(":ok, :process 1, :f :read", ":ok, :process 1, :f :cas"), "ends a cas, but had called read"),
         (
             '{"client": 0, "op": null, "value": 1, "call": 0, "return": 1, "status": "ok"}',

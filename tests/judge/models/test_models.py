@@ -108,10 +108,10 @@ def test_a_good_history_is_valid_and_known_by_its_operations(tmp_path: Path, lin
 @pytest.mark.parametrize(
     ("lines", "sentence"),
     [
-        (but(COUNTER, 3, value=2), "gave 2; it must be 3"),
-        (but(COUNTER, 2, value=4), "gave 4; it must be from 1 to 3"),
-        (but(SET, 3, value=[8]), "7 was known before the read at 40 ns and is not in it; no later one has it"),
-        (but(SET, 2, value=[]), "7 was known before the read at 12 ns and is not in it; a later one has it"),
+        (but(COUNTER, 3, value=2), "returned 2; it must be 3"),
+        (but(COUNTER, 2, value=4), "returned 4; it must be from 1 to 3"),
+        (but(SET, 3, value=[8]), "7 was confirmed before the read at 40 ns and is not in it; no later read has it"),
+        (but(SET, 2, value=[]), "7 was confirmed before the read at 12 ns and is not in it; a later read has it"),
         (but(SET, 3, value=[7, 9]), "has 9, which no client added"),
         (but(SET, 3, value=[7, 7]), "has 7 twice"),
         (but(SET, 1, status="fail"), "has 8, whose add had failed"),
@@ -205,7 +205,7 @@ def test_jepsen_writes_the_key_into_the_value(tmp_path: Path) -> None:
         VALID,
     )
     _, verdict, said = judged(tmp_path, [*adds, op("read", ["a", [1]], 6, 7), op("read", ["b", [2]], 6, 7)])
-    assert (verdict, said[:22]) == (INVALID, "a: 3 was known before ")
+    assert (verdict, said[:22]) == (INVALID, "a: 3 was confirmed bef")
     sums = [op("read", ["a", 4], 6, 7), op("read", ["b", 2], 6, 7)]
     assert judged(tmp_path, [*adds, *sums], model="counter")[1] == VALID
     pairs = [*adds[:2], op("read", [["a", 1], ["b", 2]], 6, 7)]
@@ -245,7 +245,7 @@ def test_an_initial_value_that_cannot_be_is_refused(
 
 def test_numbers_with_a_point_are_still_counted(tmp_path: Path) -> None:
     rounded = [op("add", 0.5, 0, 1), op("read", 0.8, 2, 3)]
-    assert judged(tmp_path, rounded)[1:] == (INVALID, "the read at 2 ns gave 0.8; it must be 0.5")
+    assert judged(tmp_path, rounded)[1:] == (INVALID, "the read at 2 ns returned 0.8; it must be 0.5")
     assert judged(tmp_path, rounded, initial="0.3")[1] == VALID
 
 

@@ -127,7 +127,7 @@ def test_what_no_user_can_issue_in_time_is_dropped_counted_and_told(tmp_path: Pa
 def test_a_wrong_rate_is_one_sentence_and_no_run(tmp_path: Path) -> None:
     result = run_locust("envelope", tmp_path, "--rate", "fast")
     assert result.exit_code == 2
-    assert "'fast' is not a rate; write it such as 2000/s" in result.log
+    assert "'fast' is not a rate; use a value such as 2000/s" in result.log
     assert "Traceback" not in result.log
 
 

@@ -84,8 +84,8 @@ def test_an_honest_server_is_believed(run: RunDirectory, workload: str) -> None:
 @pytest.mark.parametrize(
     ("workload", "bug", "sentence"),
     [
-        ("set", "lost-element", "is not in it; no later one has it"),
-        ("set", "stale-members", "is not in it; a later one has it"),
+        ("set", "lost-element", "is not in it; no later read has it"),
+        ("set", "stale-members", "is not in it; a later read has it"),
         ("counter", "counted-twice", "; it must be"),
         ("queue", "lost-message", "never received"),
         ("queue", "newest-first", "had sent later"),
