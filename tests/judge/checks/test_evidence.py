@@ -14,7 +14,7 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.violations import ViolationLog
 from tests.judge.synthetic import S, fault, write_run
 
-NOW = time.monotonic_ns()
+NOW = time.monotonic_ns() // S * S  # a fault must take effect in the second in which it is requested
 
 
 def a_run(
