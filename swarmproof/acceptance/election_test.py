@@ -33,23 +33,17 @@ class _StepFailed(Exception):
     """The script cannot go on; the text is why."""
 
 
-class _Script:
-    """Prints `Doing something... OK`: what is done before it is done, its outcome after."""
-
-    def __init__(self, write: Callable[[str], None]) -> None:
-        self._write = write
-
-    @contextlib.contextmanager
-    def step(self, what: str) -> Iterator[list[str]]:
-        """Put the outcome's text into the list; `OK` when it stays empty."""
-        self._write(f"{what}... ")
-        outcome: list[str] = []
-        try:
-            yield outcome
-        except BaseException as error:
-            self._write("FAILED\n" if isinstance(error, (_StepFailed, TargetError, KvUnavailable)) else "\n")
-            raise
-        self._write((outcome[0] if outcome else "OK") + "\n")
+@contextlib.contextmanager
+def _step(write: Callable[[str], None], what: str) -> Iterator[list[str]]:
+    """Print `what... `, then the outcome that the block has put into the list, or `OK`."""
+    write(f"{what}... ")
+    outcome: list[str] = []
+    try:
+        yield outcome
+    except BaseException as error:
+        write("FAILED\n" if isinstance(error, (_StepFailed, TargetError, KvUnavailable)) else "\n")
+        raise
+    write((outcome[0] if outcome else "OK") + "\n")
 
 
 def election_test(
@@ -67,9 +61,12 @@ def election_test(
         if directory is None:
             directory = Path(tempfile.mkdtemp(prefix="swarmproof-"))
             guard.protect(directory)
-        cluster = RaftTarget(NODES, Context(guard, directory), ports=ports or _ports())
+        usual = list(range(FIRST_PORT, FIRST_PORT + NODES))
+        cluster = RaftTarget(
+            NODES, Context(guard, directory), ports=ports or (usual if all(map(is_free, usual)) else None)
+        )
         try:
-            _run(cluster, _Script(write))
+            _run(cluster, write)
         except (_StepFailed, TargetError, KvUnavailable) as error:
             write(f"FAIL: {error}\n")
             return False
@@ -89,58 +86,51 @@ def _must_be_new(directory: Path) -> None:
         raise TargetError(f"cannot use {directory}: {error.strerror}; give --keep another folder") from None
 
 
-def _run(cluster: RaftTarget, script: _Script) -> None:
+def _run(cluster: RaftTarget, write: Callable[[str], None]) -> None:
+    session, numbers = secrets.randbits(64), itertools.count(1)  # within a session, a retry is applied once
+
+    def put_all(leader: Leadership, pairs: tuple[tuple[str, str], ...]) -> None:
+        with KvConnection(LOOPBACK, cluster.member_of(leader.node).port, STEP_WITHIN_S) as connection:
+            for key, value in pairs:
+                with _step(write, f"Writing {key}={value}"):
+                    request = KvRequest(PUT, key, value, client_id=session, seq=next(numbers))
+                    reply = _until_definite(connection, request)
+                    if reply.result != OK:
+                        raise _StepFailed(f"node {leader.node} answered {reply.result} {reply.error}".rstrip())
+
     cluster.prepare()
     for member in cluster.members:
         if not is_free(member.port):
             raise _StepFailed(f"port {member.port} is in use; stop the program that uses it or choose other ports")
-        with script.step(f"Starting node {member.node_id} on port {member.port}"):
+        with _step(write, f"Starting node {member.node_id} on port {member.port}"):
             member.start(NODE_WITHIN_S)
-    writer = _Writer(cluster, script)
-    with script.step("Waiting for leader") as outcome:
-        leader = _elected(cluster)
+    with _step(write, "Waiting for leader") as outcome:
+        leader = cluster.start_watching().wait_for_leader(ELECTION_WITHIN_S)
+        if leader is None:
+            raise _StepFailed(f"no leader within {ELECTION_WITHIN_S:g} s")
         outcome.append(f"node {leader.node} elected (term {leader.term})")
-    writer.write_all(leader, BEFORE_THE_KILL)
-    with script.step(f"Killing leader (node {leader.node})"):
+    put_all(leader, BEFORE_THE_KILL)
+    with _step(write, f"Killing leader (node {leader.node})"):
         killed_ns = time.monotonic_ns()
         victim = cluster.member_of(leader.node)
         victim.process.terminate()  # SIGTERM
         watch = cluster.start_watching()
         if not victim.process.wait_for_exit(STEP_WITHIN_S):
             raise _StepFailed(f"node {leader.node} did not end within {STEP_WITHIN_S:g} s of SIGTERM")
-    with script.step("Waiting for new leader") as outcome:
+    with _step(write, "Waiting for new leader") as outcome:
         found = watch.wait_for_leader(ELECTION_WITHIN_S, after_ns=killed_ns, not_node=leader.node)
         if found is None:
             raise _StepFailed(f"no new leader within {ELECTION_WITHIN_S:g} s")
         outcome.append(f"node {found.node} elected (term {found.term})")
-    writer.write_all(found, AFTER_THE_KILL)
+    put_all(found, AFTER_THE_KILL)
     follower = next(m for m in cluster.members if m.node_id not in (leader.node, found.node))
     with KvConnection(LOOPBACK, follower.port, STEP_WITHIN_S) as connection:
         for key, value in (*BEFORE_THE_KILL, *AFTER_THE_KILL):
-            with script.step(f"Reading {key} from follower") as outcome:
+            with _step(write, f"Reading {key} from follower") as outcome:
                 reply = _until_definite(connection, KvRequest("get", key))
                 if reply.result != OK or reply.value != value:
                     raise _StepFailed(f"{key} reads {reply.value!r} ({reply.result}) where {value!r} was written")
                 outcome.append(f"{value} OK")
-
-
-class _Writer:
-    """Writes through a leader, all in one session: a retry is applied once."""
-
-    def __init__(self, cluster: RaftTarget, script: _Script) -> None:
-        self._cluster = cluster
-        self._script = script
-        self._session = secrets.randbits(64)
-        self._numbers = itertools.count(1)
-
-    def write_all(self, leader: Leadership, pairs: tuple[tuple[str, str], ...]) -> None:
-        with KvConnection(LOOPBACK, self._cluster.member_of(leader.node).port, STEP_WITHIN_S) as connection:
-            for key, value in pairs:
-                with self._script.step(f"Writing {key}={value}"):
-                    request = KvRequest(PUT, key, value, client_id=self._session, seq=next(self._numbers))
-                    reply = _until_definite(connection, request)
-                    if reply.result != OK:
-                        raise _StepFailed(f"node {leader.node} answered {reply.result} {reply.error}".rstrip())
 
 
 def _until_definite(connection: KvConnection, request: KvRequest) -> KvReply:
@@ -156,15 +146,3 @@ def _until_definite(connection: KvConnection, request: KvRequest) -> KvReply:
             if reply.result in (OK, "NOT_FOUND", "ERROR") or time.monotonic() > deadline:
                 return reply
         time.sleep(0.02)
-
-
-def _elected(cluster: RaftTarget) -> Leadership:
-    found = cluster.start_watching().wait_for_leader(ELECTION_WITHIN_S)
-    if found is None:
-        raise _StepFailed(f"no leader within {ELECTION_WITHIN_S:g} s")
-    return found
-
-
-def _ports() -> list[int] | None:
-    wanted = [FIRST_PORT + number for number in range(NODES)]
-    return wanted if all(is_free(port) for port in wanted) else None

@@ -4,6 +4,7 @@ A client goes through the attacks of `protocols.hostile` in turn, the n-th clien
 *handled* when the server handled every attack that it began.
 """
 
+import contextlib
 import socket
 import threading
 import time
@@ -58,12 +59,10 @@ class HostileClients:
         for thread in self._threads:
             thread.start()
 
-    def await_begun(self, timeout_s: float) -> None:
-        """Until every hostile client stands before its first attack."""
-        try:
+    def await_begun(self, timeout_s: float | None) -> None:
+        """Wait until every hostile client is ready for its first attack."""
+        with contextlib.suppress(threading.BrokenBarrierError):
             self._begun.wait(timeout_s)
-        except threading.BrokenBarrierError:
-            pass
 
     def finish(self) -> list[HostileResult]:
         """No new attacks; wait for those under way (at most about the server's timeouts)."""
@@ -75,10 +74,7 @@ class HostileClients:
 
     def _attack(self, result: HostileResult) -> None:
         random = Random(result.client)
-        try:
-            self._begun.wait()
-        except threading.BrokenBarrierError:
-            pass  # somebody waited too long; the attack goes on
+        self.await_begun(None)
         turn = result.client - 1
         while True:
             kind = KINDS[turn % len(KINDS)]

@@ -1,21 +1,12 @@
-"""The integration test: N good clients at the same time, M envelopes each, nothing lost, altered or crossed.
+"""`swarmproof integration-test`: concurrent clients verify every echo, optionally beside `protocols.hostile` ones."""
 
-swarmproof integration-test --port 9000 --clients 20 --frames 50
-...
-20 clients, 1000 frames, 0 failures
-
-With `--bad-clients N` as many hostile clients (`swarmproof.protocols.hostile`) attack meanwhile, and the last line is
-
-good: 20/20 pass, bad: 8/8 handled, server healthy
-"""
-
+import contextlib
 import tempfile
 import threading
 from collections import Counter
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
-from typing import NamedTuple
 
 from swarmproof.acceptance.envelope_client import REPLY_TIMEOUT_S, ClientResult, EnvelopeClient
 from swarmproof.acceptance.hostile_clients import HostileClients, HostileResult
@@ -100,63 +91,43 @@ def integration_test(
                 f"nothing accepts connections at {host}:{port}; start the server there, "
                 "or leave out --port to test the reference server"
             )
-        idle_s = IDLE_TIMEOUT_S if idle_timeout_s is None else idle_timeout_s
-        return _test(host, port, _Shape(clients, frames, bad_clients, idle_s, codec, timeout_s), say)
-    idle_s = OWN_IDLE_TIMEOUT_S if idle_timeout_s is None else idle_timeout_s
-    with Guard() as guard:
-        directory = Path(tempfile.mkdtemp(prefix="swarmproof-"))
-        guard.protect(directory)
-        arguments = [] if clients <= SERVER_MAX_CLIENTS else ["--max-clients", str(clients)]
-        if bad_clients:
-            arguments = ["--max-clients", str(clients + 2 * bad_clients + CHURN_ROOM)]
-            arguments += ["--idle-timeout", f"{idle_s:g}", "--write-timeout", str(OWN_WRITE_TIMEOUT_S)]
-        server = ServerTarget("envelope", Context(guard, directory), arguments=arguments)
-        try:
-            server.start()
-            own_port = server.members[0].port
-            say(f"envelope server started on port {own_port}")
-            return _test(LOOPBACK, own_port, _Shape(clients, frames, bad_clients, idle_s, codec, timeout_s), say)
-        finally:
-            server.stop()
+    if idle_timeout_s is None:
+        idle_timeout_s = OWN_IDLE_TIMEOUT_S if port is None else IDLE_TIMEOUT_S
+    with contextlib.ExitStack() as stack:
+        if port is None:
+            host, port = LOOPBACK, _start_server(stack, clients, bad_clients, idle_timeout_s)
+            say(f"envelope server started on port {port}")
+        run = partial(run_clients, host, port, codec=codec, timeout_s=timeout_s)
+        hostile = HostileClients((host, port), bad_clients, patience_s=idle_timeout_s + PATIENCE_ROOM_S)
+
+        def attack() -> None:
+            hostile.start()
+            hostile.await_begun(BEGIN_TIMEOUT_S)
+
+        pause_s = min(UNDER_ATTACK_S / frames, LONGEST_PAUSE_S) if bad_clients else 0.0
+        good = run(clients=clients, frames=frames, pause_s=pause_s, all_connected=attack)
+        bad = hostile.finish()
+        for line in (*(result.describe() for result in good), summary(good), *_attacks(bad)):
+            say(line)
+        healthy = not bad or run(clients=1, frames=HEALTH_FRAMES)[0].ok
+        if bad:
+            say(attacked_summary(good, bad, healthy=healthy))
+        return healthy and all(result.ok for result in good) and all(result.handled for result in bad)
 
 
-class _Shape(NamedTuple):
-    """What is asked of the clients."""
-
-    clients: int
-    frames: int
-    bad_clients: int
-    idle_s: float  # the server's
-    codec: Codec
-    timeout_s: float
-
-
-def _test(host: str, port: int, shape: _Shape, say: Callable[[str], None]) -> bool:
-    run = partial(run_clients, host, port, codec=shape.codec, timeout_s=shape.timeout_s)
-    if not shape.bad_clients:
-        results = run(clients=shape.clients, frames=shape.frames)
-        for result in results:
-            say(result.describe())
-        say(summary(results))
-        return all(result.ok for result in results)
-    hostile = HostileClients((host, port), shape.bad_clients, patience_s=shape.idle_s + PATIENCE_ROOM_S)
-
-    def attack() -> None:
-        hostile.start()
-        hostile.await_begun(BEGIN_TIMEOUT_S)
-
-    pause_s = min(UNDER_ATTACK_S / shape.frames, LONGEST_PAUSE_S)
-    good = run(clients=shape.clients, frames=shape.frames, pause_s=pause_s, all_connected=attack)
-    bad = hostile.finish()
-    for result in good:
-        say(result.describe())
-    say(summary(good))
-    for line in _attacks(bad):
-        say(line)
-    (afterwards,) = run(clients=1, frames=HEALTH_FRAMES)
-    healthy = afterwards.ok
-    say(attacked_summary(good, bad, healthy=healthy))
-    return healthy and all(result.ok for result in good) and all(result.handled for result in bad)
+def _start_server(stack: contextlib.ExitStack, clients: int, bad_clients: int, idle_s: float) -> int:
+    """Run the reference server until `stack` is closed; returns its port."""
+    guard = stack.enter_context(Guard())
+    directory = Path(tempfile.mkdtemp(prefix="swarmproof-"))
+    guard.protect(directory)
+    arguments = [] if clients <= SERVER_MAX_CLIENTS else ["--max-clients", str(clients)]
+    if bad_clients:
+        arguments = ["--max-clients", str(clients + 2 * bad_clients + CHURN_ROOM)]
+        arguments += ["--idle-timeout", f"{idle_s:g}", "--write-timeout", str(OWN_WRITE_TIMEOUT_S)]
+    server = ServerTarget("envelope", Context(guard, directory), arguments=arguments)
+    stack.callback(server.stop)
+    server.start()
+    return server.members[0].port
 
 
 def _attacks(bad: list[HostileResult]) -> list[str]:

@@ -1,9 +1,7 @@
-"""Thresholds that end a run: looked at every second while it goes on, by whoever commands it.
+"""Thresholds that abort a run. They need a full window of reported seconds, so one early request cannot abort it."""
 
-Only seconds that all processes have reported are looked at, and none before there is a window's worth of them: a run
-is not ended by its first request.
-"""
-
+import contextlib
+from collections.abc import Iterator
 from typing import Any, Final
 
 from swarmproof.judge.checks.limits import Limit, ThresholdError, measure, read_limit
@@ -21,12 +19,10 @@ class Watch:
     """The limits of a run that abort it."""
 
     def __init__(self, facts: dict[str, Any]) -> None:
-        self.limits = [limit for limit in _readable(limits_of(facts)) if limit.aborts]
+        self.limits = [limit for limit in valid_limits(facts) if limit.aborts]
 
     def missed(self, store: LatencyStore, now_ns: int, start_ns: int, *, has_workers: bool) -> str:
         """Which limit is missed, as a clause; "" when none is."""
-        if not self.limits:
-            return ""
         first_s = start_ns // 1_000_000_000 + 1
         end_s = now_ns // 1_000_000_000 - (WORKERS_LAG_S if has_workers else 0)
         for limit in self.limits:
@@ -40,11 +36,8 @@ class Watch:
         return ""
 
 
-def _readable(limits: dict[str, str]) -> list[Limit]:
-    found = []
-    for left, right in limits.items():
-        try:
-            found.append(read_limit(left, right))
-        except ThresholdError:
-            continue  # the verdict will say so
-    return found
+def valid_limits(facts: dict[str, Any]) -> Iterator[Limit]:
+    """The thresholds in run.json that can be parsed; the verdict reports the others."""
+    for left, right in limits_of(facts).items():
+        with contextlib.suppress(ThresholdError):
+            yield read_limit(left, right)

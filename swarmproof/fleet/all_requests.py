@@ -1,10 +1,4 @@
-"""Every request that Locust hears of is recorded, whoever fired its event.
-
-Our own clients record their requests themselves, with full resolution, and say so. All others come in here: those of
-HttpUser and FastHttpUser, of other people's clients, events that a locustfile fires by hand, and what it writes
-straight into Locust's statistics. They are then in the same histograms, and so in thresholds, phases, outages and
-the live page.
-"""
+"""Records the requests of other clients in our histograms: `request` events and direct writes to Locust's stats."""
 
 import math
 import sys
@@ -20,7 +14,7 @@ from locust.runners import MasterRunner
 from swarmproof.fleet.blocked_users import note_activity
 from swarmproof.fleet.name_limit import renamed_error
 from swarmproof.locust_adapter.frames import STATISTICS_LISTENER, caught_by_locust
-from swarmproof.locust_adapter.in_flight import mark_reported, track_stock_clients
+from swarmproof.locust_adapter.in_flight import mark_reported, record_request, track_stock_clients
 from swarmproof.locust_adapter.statistics import intercept_logging
 from swarmproof.records.evidence import note_loss, shortage_in
 from swarmproof.records.latency import FAILED, OK
@@ -75,20 +69,10 @@ class OthersRequests:
             recorder.latency.cancelled(operation, now_ns - took_ns, now_ns - took_ns, now_ns)
             recorder.latency.newest = None
             return
-        if exception:
-            note_loss(getcurrent(), now_ns)
-            if isinstance(exception, BaseException) and (shortage := shortage_in(exception)):
-                recorder.evidence.refused[shortage] += 1
-        else:
-            note_loss(getcurrent(), None)
-        outcome = FAILED if exception else OK
-        if took_ns is None:
-            recorder.latency.record_untimed(operation, now_ns, outcome)
-            return
-        return_ns = _returned_ns(start_time, took_ns, now_ns)
-        call_ns = return_ns - took_ns
-        recorder.latency.record(operation, call_ns, call_ns, return_ns, outcome)
-        recorder.latency.newest = None
+        note_loss(getcurrent(), now_ns if exception else None)
+        if isinstance(exception, BaseException) and (shortage := shortage_in(exception)):
+            recorder.evidence.refused[shortage] += 1
+        record_request(operation, took_ns, _returned_ns(start_time, took_ns, now_ns), FAILED if exception else OK)
 
 
 class LoggedRequests:
@@ -131,14 +115,8 @@ class LoggedRequests:
         unpaired = errors - Counter(operation for operation, _, _ in requests)
         requests += [(operation, None, time.monotonic_ns()) for operation in unpaired.elements()]
         for operation, took_ns, return_ns in requests:
-            outcome = FAILED if errors[operation] > 0 else OK
+            record_request(operation, took_ns, return_ns, FAILED if errors[operation] > 0 else OK)
             errors[operation] -= 1
-            recorder.evidence.heard.add(operation)
-            if took_ns is None:
-                recorder.latency.record_untimed(operation, return_ns, outcome)
-            else:
-                recorder.latency.record(operation, return_ns - took_ns, return_ns - took_ns, return_ns, outcome)
-                recorder.latency.newest = None
 
 
 def _is_direct(caller: FrameType | None) -> bool:
@@ -157,10 +135,10 @@ def _was_recorded(operation: str, took_ns: int | None) -> bool:
     return newest is not None and newest[0] == operation and abs(newest[1] - (took_ns or 0)) <= _ROUNDING_NS
 
 
-def _returned_ns(start_time: Any, took_ns: int, now_ns: int) -> int:
+def _returned_ns(start_time: Any, took_ns: int | None, now_ns: int) -> int:
     """When the reply was there, on the monotonic clock."""
     start_ns = _ns(start_time, _NS_PER_S)
-    if start_ns is None:
+    if start_ns is None or took_ns is None:
         return now_ns
     ago_ns = time.time_ns() - start_ns - took_ns
     return now_ns - ago_ns if 0 <= ago_ns <= _TOLD_WITHIN_NS else now_ns

@@ -1,9 +1,4 @@
-"""Ctrl-C ends Locust, whichever greenlet it meets.
-
-Python raises KeyboardInterrupt wherever the process happens to be. Under load that is a user's greenlet, or the
-engine's, which then dies of it with a traceback while the run goes down around it. So the signal is left to the event
-loop, which raises KeyboardInterrupt where Locust waits for it: in the main greenlet.
-"""
+"""Raises KeyboardInterrupt in the main greenlet, where Locust expects it; any other would die with a traceback."""
 
 import signal
 from typing import Any
@@ -19,9 +14,5 @@ def interrupt_in_main_greenlet() -> None:
 
 
 def _on_init(**_: Any) -> None:
-    if signal.getsignal(signal.SIGINT) is signal.default_int_handler:  # who has a handler of his own keeps it
-        gevent.signal_handler(signal.SIGINT, _interrupt)
-
-
-def _interrupt() -> None:
-    get_hub().handle_system_error(KeyboardInterrupt, KeyboardInterrupt())
+    if signal.getsignal(signal.SIGINT) is signal.default_int_handler:  # a custom handler is left in place
+        gevent.signal_handler(signal.SIGINT, get_hub().handle_system_error, KeyboardInterrupt, KeyboardInterrupt())

@@ -7,6 +7,8 @@ process looks at the seconds in which the number of its users stood still; the m
 
 from typing import Any, Final
 
+import numpy as np
+
 from swarmproof.own_options import own_option
 from swarmproof.records.histogram import Histogram
 from swarmproof.records.recorder import recorder
@@ -19,6 +21,7 @@ WITHIN: Final = 0.02
 LEAST_CYCLES: Final = 50
 
 _CONNECT: Final = " connect"  # part of the request that it was made for
+_RESPONSE: Final = 1
 _US_PER_NS: Final = 1e-3
 
 
@@ -29,8 +32,8 @@ class LittlesLaw:
         self.start()
 
     def start(self) -> None:
-        self._lanes_us = self._response_us = self._think_us = self._watched_us = 0.0
-        self._count = 0
+        #: Lane time, response time, think time, observed time, and the number of requests.
+        self._sums = np.zeros(5)
         self._users = 0
         self._since_ns = 0
         self._think_ns = 0
@@ -57,15 +60,11 @@ class LittlesLaw:
         which is then `now_ns`."""
         if users and users == self._users:
             spent_us = (now_ns - self._since_ns) * _US_PER_NS
-            self._watched_us += spent_us
-            self._lanes_us += lanes * spent_us
-            self._think_us += (think_ns - self._think_ns) * _US_PER_NS
             count, response_us = self._gathered
-            self._count += count
-            self._response_us += response_us
+            self._sums += lanes * spent_us, response_us, (think_ns - self._think_ns) * _US_PER_NS, spent_us, count
         # Requests that were still unanswered when their users were stopped: they filled the seconds before this one.
         waiting, waited_us = self._waited
-        self._response_us += max(0.0, waited_us - waiting * (now_ns - self._since_ns) * _US_PER_NS)
+        self._sums[_RESPONSE] += max(0.0, waited_us - waiting * (now_ns - self._since_ns) * _US_PER_NS)
         self._gathered = self._waited = (0, 0)
         self._users, self._think_ns = users, think_ns
         if users:
@@ -73,31 +72,25 @@ class LittlesLaw:
 
     def take(self) -> list[float]:
         """What was added up since the last `take`, for the master."""
-        taken = [self._lanes_us, self._response_us, self._think_us, self._watched_us, self._count]
-        self._lanes_us = self._response_us = self._think_us = self._watched_us = 0.0
-        self._count = 0
-        return taken
+        taken, self._sums = self._sums, np.zeros(5)
+        return list(taken.tolist())
 
     def add(self, process: str, taken: list[float]) -> None:
         """What another process took. Errors: ValueError, TypeError when it is not that."""
-        lanes_us, response_us, think_us, watched_us, count = (float(number) for number in taken)
+        self._sums += np.reshape([float(number) for number in taken], 5)
         self._processes = (self._processes | {process}) - {""}
-        self._lanes_us += lanes_us
-        self._response_us += response_us
-        self._think_us += think_us
-        self._watched_us += watched_us
-        self._count += int(count)
 
     def facts(self) -> dict[str, Any]:
         """{"little": ...} for run.json, {} when there was nothing to look at."""
-        if not self._count or not self._lanes_us:
+        lanes_us, response_us, think_us, watched_us, count = self._sums.tolist()
+        if not count or not lanes_us:
             return {}
-        seconds = self._watched_us / 1e6 / len(self._processes)
-        lanes = self._lanes_us / 1e6 / seconds
-        rate = self._count / seconds
-        response_ms, think_ms = (total / self._count / 1e3 for total in (self._response_us, self._think_us))
+        seconds = watched_us / 1e6 / len(self._processes)
+        lanes = lanes_us / 1e6 / seconds
+        rate = count / seconds
+        response_ms, think_ms = (total / count / 1e3 for total in (response_us, think_us))
         found = rate * (response_ms + think_ms) / 1e3
-        cycles = self._count / lanes
+        cycles = count / lanes
         # Half a request of each user is cut off at either end on average, and they need not be equally long.
         holds = abs(found / lanes - 1) <= WITHIN + 1 / cycles if cycles >= LEAST_CYCLES else None
         little = {

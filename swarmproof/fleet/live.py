@@ -1,20 +1,16 @@
-"""What a run shows of itself while it goes on: for the web page, its tabs, and whoever exports figures.
-
-Everything here only reads: the extension's store in memory, the files of the run directory, and the supervisor over its
-control socket. Nothing is kept that those do not know, so a page that is opened late sees what one opened early saw.
-"""
+"""A read-only view of the current run for the web UI. It only caches, so a page opened late misses nothing."""
 
 import csv
 import time
 from collections import Counter
-from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Final, Generic, TypeVar
+from typing import Any, Final
 
 from swarmproof.fleet.abort import WORKERS_LAG_S
 from swarmproof.fleet.load_facts import user_errors
 from swarmproof.fleet.progress_line import recent_rate
+from swarmproof.fleet.run_files import RunFiles, T  # noqa: F401  (T is a released name)
 from swarmproof.own_options import own_option
 from swarmproof.records.faults import FaultRecord, read_faults
 from swarmproof.records.latency import RESPONSE, SERVICE, LatencyStore, Summary
@@ -28,23 +24,19 @@ from swarmproof.records.run_directory import (
     RUN_JSON,
     VERDICT_JSON,
     RunDirectory,
-    RunDirectoryError,
 )
 from swarmproof.records.violations import Violation, read_violations
 from swarmproof.report.failures import Failure, errors_of, failures_of
+from swarmproof.report.json_values import mapping, objects
+from swarmproof.report.table import names_with_total
 from swarmproof.runtime.control import ControlError, Reply, ask
-
-T = TypeVar("T")
 
 #: Several viewers, the tabs and the exporter ask within the same second; the supervisor is asked once.
 STATUS_FRESH_S: Final = 0.5
 #: A supervisor that is busy must not hold up a page for longer.
 STATUS_WITHIN_S: Final = 3.0
 
-NO_SUPERVISOR: Final = (
-    "no supervisor runs these targets, so nothing can be broken from here; start the test with "
-    "`swarmproof run PLAN --web`"
-)
+NO_SUPERVISOR: Final = "no supervisor manages these targets; to inject faults, use `swarmproof run PLAN --web`"
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,14 +67,12 @@ class Status:
     @property
     def nodes(self) -> list[dict[str, Any]]:
         """Rows of `name kind address pid state role term cluster elects`, one for each process of the targets."""
-        rows = (self.reply or {}).get("targets")
-        return [row for row in rows if isinstance(row, dict)] if isinstance(rows, list) else []
+        return objects(mapping(self.reply).get("targets"))
 
     @property
     def active(self) -> list[dict[str, Any]]:
         """The faults that are not healed yet: `id kind chosen observed`."""
-        faults = (self.reply or {}).get("faults")
-        return [fault for fault in faults if isinstance(fault, dict)] if isinstance(faults, list) else []
+        return objects(mapping(self.reply).get("faults"))
 
     @property
     def clusters(self) -> list[str]:
@@ -100,22 +90,6 @@ class Status:
         return name, term
 
 
-@dataclass(slots=True)
-class _File(Generic[T]):
-    """A file's content, read again only when the file has changed."""
-
-    read: Callable[[RunDirectory], T]
-    names: tuple[str, ...]
-    value: T
-    stamp: Any = field(default=None)
-
-    def of(self, run: RunDirectory) -> T:
-        stamp = (run.path, tuple(_stamp(run.path / name) for name in self.names))
-        if stamp != self.stamp:
-            self.value, self.stamp = self.read(run), stamp
-        return self.value
-
-
 class Live:
     """The present run of one commanding Locust process (`extension` is its RunExtension)."""
 
@@ -129,13 +103,7 @@ class Live:
         self._store: LatencyStore | None = None
         self._seconds: dict[int, Second] = {}
         self._progress: tuple[Path, ProgressReader, list[dict[str, Any]]] | None = None
-        self._faults = _File[list[FaultRecord]](read_faults, (FAULTS_JSONL,), [])
-        self._outages = _File[dict[int, dict[str, str]]](_read_outages, (OUTAGES_CSV,), {})
-        self._leaders = _File[list[Leader]](read_leaders, (LEADERSHIP_JSONL,), [])
-        self._violations: tuple[Counter[tuple[str, str]], list[Violation]] = (Counter(), [])
-        self._violations_stamp: tuple[Any, ...] = ()
-        self._verdict = _File[dict[str, Any]](_object_in(VERDICT_JSON), (VERDICT_JSON,), {})
-        self._facts = _File[dict[str, Any]](_object_in(RUN_JSON), (RUN_JSON,), {})
+        self._files = RunFiles()
 
     # -- which run ---------------------------------------------------------------------------------------------
 
@@ -198,10 +166,7 @@ class Live:
     def summaries(self) -> list[tuple[str, Summary]]:
         """(response | service, summary) per operation, and of all together when there are several."""
         store = self.store
-        names: list[str | None] = [*store.operations()]
-        if len(names) > 1:
-            names.append(None)
-        return [(kind, store.summary(name, kind)) for name in names for kind in (RESPONSE, SERVICE)]
+        return [(kind, store.summary(name, kind)) for name in names_with_total(store) for kind in (RESPONSE, SERVICE)]
 
     def total(self) -> Summary:
         """Everything so far, response time."""
@@ -239,16 +204,7 @@ class Live:
     def _read_seconds(self, store: LatencyStore, start_s: int | None) -> None:
         for at_s, histogram, (ok, failed, unknown, cancelled) in store.by_second(start_s=start_s):
             p50_us, p99_us = histogram.percentiles_us((50, 99))
-            self._seconds[at_s] = Second(
-                at_s,
-                ok,
-                failed,
-                unknown,
-                cancelled,
-                p50_us,
-                p99_us,
-                float(histogram.max_us),
-            )
+            self._seconds[at_s] = Second(at_s, ok, failed, unknown, cancelled, p50_us, p99_us, float(histogram.max_us))
 
     def progress(self) -> list[dict[str, Any]]:
         """The lines of progress.jsonl so far."""
@@ -264,32 +220,27 @@ class Live:
 
     def faults(self) -> list[FaultRecord]:
         """Each fault in its last recorded state, in order of time."""
-        return self._faults.of(self.run) if self.run else []
+        return self._files.read(self.run, FAULTS_JSONL, read_faults) if self.run else []
 
     def outages(self) -> dict[int, dict[str, str]]:
         """outages.csv by the id of the fault; {} before the run has been judged."""
-        return self._outages.of(self.run) if self.run else {}
+        return self._files.read(self.run, OUTAGES_CSV, _read_outages) if self.run else {}
 
     def leaders(self) -> list[Leader]:
         """Every change of leader that the supervisor saw."""
-        return self._leaders.of(self.run) if self.run else []
+        return self._files.read(self.run, LEADERSHIP_JSONL, read_leaders) if self.run else []
 
     def violations(self) -> tuple[Counter[tuple[str, str]], list[Violation]]:
         """Counts by (kind, operation), and the kept examples."""
-        if self.run is None:
-            return Counter(), []
-        stamp = (self.run.path, *((path, _stamp(path)) for path in sorted(self.run.violations_dir.glob("*.jsonl"))))
-        if stamp != self._violations_stamp:
-            self._violations, self._violations_stamp = read_violations(self.run), stamp
-        return self._violations
+        return self._files.read(self.run, "violations/*", read_violations) if self.run else (Counter(), [])
 
     def facts(self) -> dict[str, Any]:
         """run.json so far."""
-        return self._facts.of(self.run) if self.run else {}
+        return self._files.json(self.run, RUN_JSON) if self.run else {}
 
     def verdict(self) -> dict[str, Any]:
         """verdict.json; {} before the run has been judged."""
-        return self._verdict.of(self.run) if self.run else {}
+        return self._files.json(self.run, VERDICT_JSON) if self.run else {}
 
     # -- the supervisor -----------------------------------------------------------------------------------------
 
@@ -324,30 +275,9 @@ class Live:
         return ask(run, request)
 
 
-def _stamp(path: Path) -> tuple[int, int] | None:
-    try:
-        found = path.stat()
-    except OSError:
-        return None
-    return found.st_mtime_ns, found.st_size
-
-
 def _read_outages(run: RunDirectory) -> dict[int, dict[str, str]]:
     try:
         with run.file(OUTAGES_CSV).open(encoding="utf-8", newline="") as file:
             return {int(row["id"]): row for row in csv.DictReader(file)}
     except (OSError, ValueError, KeyError, TypeError):
         return {}
-
-
-def _object_in(name: str) -> Callable[[RunDirectory], dict[str, Any]]:
-    """Reads a JSON object; {} when there is none, or half of one."""
-
-    def read(run: RunDirectory) -> dict[str, Any]:
-        try:
-            value = run.read_json(name)
-        except (RunDirectoryError, OSError):
-            return {}
-        return value if isinstance(value, dict) else {}
-
-    return read

@@ -1,10 +1,6 @@
-"""Prometheus text of a whole run, from the process that commands it: what all workers reported, added up.
+"""Prometheus metrics of all workers, at the web UI's `/metrics` (behind its login) and on `--metrics-port`.
 
-    swarmproof_requests_total{operation="envelope echo",outcome="ok"} 48211.0
-
-Under the web UI it is at ``/metrics`` (behind the same login, if there is one); ``--metrics-port`` serves it on a port
-of its own, headless too. Nothing is counted twice for it: every scrape reads what the run keeps anyway. A new run in
-the same process starts the counters anew, which Prometheus takes for a restart.
+A scrape reads the run's own records. A new run resets the counters, which Prometheus treats as a restart.
 """
 
 import logging
@@ -23,15 +19,21 @@ from prometheus_client.registry import Collector
 
 from swarmproof.aliases import keep_released_names
 from swarmproof.fleet.health import Health
+from swarmproof.fleet.run_files import RunFiles
 from swarmproof.own_options import own_option
-from swarmproof.records.breakers import BREAKER_FILES, Breakers, read_breakers
+from swarmproof.records.breakers import BREAKER_FILES, read_breakers
 from swarmproof.records.faults import read_faults
 from swarmproof.records.histogram import Histogram, highest_equivalent_us
 from swarmproof.records.latency import RESPONSE, SERVICE, LatencyStore
 from swarmproof.records.leadership import Leader, read_leaders
 from swarmproof.records.offered import Offered
 from swarmproof.records.plain_text import printable
-from swarmproof.records.run_directory import VERDICT_JSON, RunDirectory, RunDirectoryError
+from swarmproof.records.run_directory import (
+    FAULTS_JSONL,
+    LEADERSHIP_JSONL,
+    VERDICT_JSON,
+    RunDirectory,
+)
 from swarmproof.records.violations import read_violations
 
 logger = logging.getLogger(__name__)
@@ -60,12 +62,8 @@ class Run(Protocol):
     environment: Any
     run: RunDirectory | None
     store: LatencyStore
-
-    @property
-    def health(self) -> Health: ...
-
-    @property
-    def offered(self) -> Offered: ...
+    health: Health
+    offered: Offered
 
     @property
     def lost_workers(self) -> set[str]: ...
@@ -76,10 +74,7 @@ class RunCollector(Collector):
 
     def __init__(self, of: Run) -> None:
         self._of = of
-        self._violations = _Cached(_count_violations)
-        self._faults = _Cached(read_faults)
-        self._leaders = _Cached(read_leaders)
-        self._breakers = _Cached(read_breakers)
+        self._files = RunFiles()
 
     def describe(self) -> Iterable[Metric]:
         """Nothing is known in advance; without this the registry would scrape once to find out."""
@@ -146,7 +141,9 @@ class RunCollector(Collector):
 
     def _load(self) -> Iterator[Metric]:
         of, runner = self._of, self._of.environment.runner
-        yield _gauge("swarmproof_users", "Users that run now.", runner.user_count if runner is not None else 0)
+        yield GaugeMetricFamily(
+            "swarmproof_users", "Users that run now.", runner.user_count if runner is not None else 0
+        )
         workers = GaugeMetricFamily(
             "swarmproof_workers", "Workers of this master by state; none when there is no fleet.", labels=["state"]
         )
@@ -155,23 +152,25 @@ class RunCollector(Collector):
             for state in WORKER_STATES:
                 workers.add_metric([state], states[state])
         yield workers
-        yield _counter("swarmproof_workers_lost", "Workers that went missing in this run.", len(of.lost_workers))
+        yield CounterMetricFamily(
+            "swarmproof_workers_lost", "Workers that went missing in this run.", len(of.lost_workers)
+        )
         arrivals = CounterMetricFamily("swarmproof_arrivals", "Open-loop arrivals, by outcome.", labels=["outcome"])
         for outcome in ("issued", "dropped", "unissued"):
             arrivals.add_metric([outcome], getattr(of.offered, outcome))
         yield arrivals
-        yield _gauge(
+        yield GaugeMetricFamily(
             "swarmproof_generator_lag_seconds",
             "How late the worst process's event loop wakes its users (p99 of the run).",
             of.health.lag_p99_s(),
         )
         if of.health.knows_unread:
-            yield _gauge(
+            yield GaugeMetricFamily(
                 "swarmproof_generator_unread_seconds",
                 "How long replies waited in the kernel until the worst process read them (p99 of the run).",
                 of.health.unread_p99_s(),
             )
-        yield _gauge(
+        yield GaugeMetricFamily(
             "swarmproof_generator_cpu_ratio", "Share of one core that the busiest process uses.", of.health.cpu_share()
         )
 
@@ -179,10 +178,10 @@ class RunCollector(Collector):
         violations = CounterMetricFamily(
             "swarmproof_violations", "Replies that violated the protocol.", labels=["kind", "operation"]
         )
-        for (kind, operation), count in self._violations.of(run, sorted(run.violations_dir.glob("*"))).items():
+        for (kind, operation), count in self._files.read(run, "violations/*", read_violations)[0].items():
             violations.add_metric([kind, operation], count)
         yield violations
-        records = self._faults.of(run, [run.file("faults.jsonl")])
+        records = self._files.read(run, FAULTS_JSONL, read_faults)
         faults = CounterMetricFamily(
             "swarmproof_faults", "Requested faults, by whether an effect was observed.", labels=["kind", "effect"]
         )
@@ -190,17 +189,17 @@ class RunCollector(Collector):
             faults.add_metric([kind, "seen" if seen else "none"], count)
         yield faults
         active = sum(one.took_effect and one.healed_ns is None for one in records)
-        yield _gauge("swarmproof_faults_active", "Faults that have taken effect and are not healed.", active)
+        yield GaugeMetricFamily("swarmproof_faults_active", "Faults that have taken effect and are not healed.", active)
         verdict = GaugeMetricFamily(
             "swarmproof_verdict", "1 for the verdict on this run; pending until it is judged.", labels=["verdict"]
         )
-        found = _verdict_of(run)
+        found = self._files.json(run, VERDICT_JSON).get("verdict")
         for name in VERDICTS:
-            verdict.add_metric([name], float(name == found))
+            verdict.add_metric([name], float(name == (found if found in VERDICTS else "pending")))
         yield verdict
 
     def _cluster(self, run: RunDirectory) -> Iterator[Metric]:
-        changes = self._leaders.of(run, [run.file("leadership.jsonl")])
+        changes = self._files.read(run, LEADERSHIP_JSONL, read_leaders)
         term = GaugeMetricFamily("swarmproof_cluster_term", "The term of the last known leader.", labels=["cluster"])
         leads = GaugeMetricFamily(
             "swarmproof_cluster_leader",
@@ -219,7 +218,7 @@ class RunCollector(Collector):
         yield from (term, leads, elected)
 
     def _circuit_breakers(self, run: RunDirectory) -> Iterator[Metric]:
-        found: Breakers = self._breakers.of(run, sorted(run.path.glob(BREAKER_FILES)))
+        found = self._files.read(run, BREAKER_FILES, read_breakers)
         standing, entered = found.standing(), found.entered()
         state = GaugeMetricFamily(
             "swarmproof_circuit_breaker_state",
@@ -245,52 +244,6 @@ class RunCollector(Collector):
                 counter.add_metric([address], entered[address, name])
             refused.add_metric([address], found.refused[address])
         yield from (state, *counters.values(), refused)
-
-
-class _Cached:
-    """What was read from files, until they have changed: a scrape must not read an hour's records anew."""
-
-    def __init__(self, read: Any) -> None:
-        self._read = read
-        self._seen: Any = None
-        self._value: Any = None
-
-    def of(self, run: RunDirectory, paths: Sequence[Any]) -> Any:
-        seen: list[Any] = [run.path]
-        for path in paths:
-            try:
-                state = path.stat()
-            except OSError:
-                continue
-            seen.append((path, state.st_size, state.st_mtime_ns))
-        if seen != self._seen:
-            self._value, self._seen = self._read(run), seen
-        return self._value
-
-
-def _count_violations(run: RunDirectory) -> Counter[tuple[str, str]]:
-    return read_violations(run)[0]
-
-
-def _verdict_of(run: RunDirectory) -> str:
-    try:
-        written = run.read_json(VERDICT_JSON)
-    except RunDirectoryError:
-        return "pending"
-    verdict = written.get("verdict") if isinstance(written, dict) else None
-    return verdict if verdict in VERDICTS else "pending"
-
-
-def _gauge(name: str, text: str, value: float) -> Metric:
-    family = GaugeMetricFamily(name, text)
-    family.add_metric([], value)
-    return family
-
-
-def _counter(name: str, text: str, value: float) -> Metric:
-    family = CounterMetricFamily(name, text)
-    family.add_metric([], value)
-    return family
 
 
 def _buckets(histogram: Histogram) -> list[tuple[str, float]]:
@@ -351,35 +304,25 @@ def serve(of: Run) -> MetricsServer | None:
     registry.register(RunCollector(of))
     environment = of.environment
     options = environment.parsed_options
-    if environment.web_ui is not None:
-        _add_route(environment.web_ui, getattr(options, "web_base_path", "") or "", registry)
+    if (web_ui := environment.web_ui) is not None:
+        path = f"{(getattr(options, 'web_base_path', '') or '').rstrip('/')}/metrics"
+        headers = {"Content-Type": CONTENT_TYPE_LATEST}
+        view = web_ui.auth_required_if_enabled(lambda: (generate_latest(registry), headers))
+        web_ui.app.add_url_rule(path, "metrics", view)
     text = str(own_option(options, "metrics_port") or "") if options is not None else ""
     if not text:
         return None
     if not text.isdecimal() or int(text) > 65_535:
         logger.error("--metrics-port %s is not a port; give a number from 0 to 65535", text)
         return None
+    host = own_option(options, "metrics_host")
     try:
-        server = MetricsServer(registry, own_option(options, "metrics_host"), int(text))
+        server = MetricsServer(registry, host, int(text))
     except OSError as error:
-        logger.error(
-            "cannot serve metrics at %s:%s: %s; choose another --metrics-port",
-            own_option(options, "metrics_host"),
-            text,
-            error.strerror,
-        )
+        logger.error("cannot serve metrics at %s:%s: %s; choose another --metrics-port", host, text, error.strerror)
         return None
-    logger.info("metrics at http://%s:%d/metrics", own_option(options, "metrics_host"), server.port)
+    logger.info("metrics at http://%s:%d/metrics", host, server.port)
     return server
-
-
-def _add_route(web_ui: Any, base: str, registry: CollectorRegistry) -> None:
-    from flask import Response
-
-    @web_ui.app.route(f"{base.rstrip('/')}/metrics")  # type: ignore[untyped-decorator]
-    @web_ui.auth_required_if_enabled  # type: ignore[untyped-decorator]
-    def metrics() -> Any:
-        return Response(generate_latest(registry), content_type=CONTENT_TYPE_LATEST)
 
 
 keep_released_names(__name__)

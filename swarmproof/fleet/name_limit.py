@@ -1,21 +1,18 @@
 """`--max-names`: applies the limit of `swarmproof.records.request_names` to each test, and to a master's statistics."""
 
 import argparse
-import contextlib
 import logging
-from collections.abc import Iterator
 from typing import Any
 
 from locust.runners import MasterRunner, WorkerRunner
 from locust.stats import StatsError
 
-from swarmproof.judge.checks.limits import ThresholdError, read_limit
-from swarmproof.judge.checks.thresholds import limits_of
+from swarmproof.fleet.abort import valid_limits
 from swarmproof.locust_adapter.listeners import prepend_listener
 from swarmproof.own_options import own_option
 from swarmproof.records.recorder import recorder
 from swarmproof.records.request_names import ADVICE, FLEET_FACTOR, MAX_NAMES, OTHER_NAMES, RequestNames
-from swarmproof.records.run_directory import RUN_JSON, RunDirectory
+from swarmproof.records.run_directory import RUN_JSON
 
 logger = logging.getLogger(__name__)
 
@@ -49,7 +46,9 @@ class NameLimit:
     def _on_test_start(self, **_: Any) -> None:
         runner, options = self._environment.runner, self._environment.parsed_options
         if not isinstance(runner, WorkerRunner):  # workers get it with the other options
-            options.run_protected_names = list(_named_in_thresholds(self._environment.swarmproof.run))
+            run = self._environment.swarmproof.run
+            limits = valid_limits(run.read_json(RUN_JSON) or {}) if run else ()
+            options.run_protected_names = [one.operation for one in limits if one.operation]
         limit, protected = int(own_option(options, "max_names", MAX_NAMES)), getattr(options, "run_protected_names", ())
         if isinstance(runner, MasterRunner):
             self._of_fleet = RequestNames(FLEET_FACTOR * limit, protected, _warn)
@@ -76,14 +75,6 @@ def renamed_error(error: Any, name: Any, row_name: Any) -> Any:
         return error
     text = StatsError.parse_error(error)
     return text.replace(str(name), row_name) if str(name) in text else error
-
-
-def _named_in_thresholds(run: RunDirectory | None) -> Iterator[str]:
-    facts = run.read_json(RUN_JSON) if run is not None else None
-    for left, right in limits_of(facts or {}).items():
-        with contextlib.suppress(ThresholdError):  # the verdict reports it
-            if operation := read_limit(left, right).operation:
-                yield operation
 
 
 def _warn(operation: str) -> None:

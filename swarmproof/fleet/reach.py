@@ -8,8 +8,8 @@ from pathlib import Path
 from typing import Any, Final
 
 from swarmproof.network.linked_hosts import port_of
+from swarmproof.targets.base import accepts
 
-CONNECT_WITHIN_S: Final = 1.0
 ADVICE: Final = "start the workers on the master's machine, or load an address that they can reach"
 
 
@@ -52,12 +52,4 @@ def unreachable_ports(environment: Any) -> list[int]:
     if getattr(options, "run_network", "") in ("", this_network()):
         return []
     ports = loopback_ports(hosts_of(environment))
-    return [] if any(map(_accepts, ports)) else ports
-
-
-def _accepts(port: int) -> bool:
-    try:
-        socket.create_connection(("localhost", port), CONNECT_WITHIN_S).close()
-    except OSError:
-        return False
-    return True
+    return [] if any(accepts("localhost", port) for port in ports) else ports

@@ -1,12 +1,6 @@
-"""What is made of a run's records when it is over: all histograms, and the files for the tools of others.
-
-Of a long run that is work for seconds and minutes, in the process whose event loop must answer heartbeats meanwhile:
-every other greenlet gets its turn between two deltas that are read and between two lines that are written. What has
-been made is made again only when more has arrived.
-"""
+"""The final histograms and export files of a run. Building them can take minutes, so it yields for heartbeats."""
 
 from collections.abc import Callable
-from pathlib import Path
 from typing import Any
 
 import gevent
@@ -22,7 +16,7 @@ class Results:
 
     def __init__(self) -> None:
         self._making = RLock()
-        self._pause: Callable[[], None] | None = _give_way
+        self._pause: Callable[[], None] | None = gevent.sleep
         self.forget()
 
     def hurry(self) -> None:
@@ -43,7 +37,8 @@ class Results:
     def store(self, run: RunDirectory, end_ns: int) -> LatencyStore:
         """What all processes have recorded; the load ended at `end_ns`. Errors: RunDirectoryError."""
         with self._making:
-            found = _state_of(run)
+            # The files only grow, so their sizes show whether anything has arrived.
+            found = [(path, path.stat().st_size) for path in sorted(run.latency_dir.glob("*.msgpack"))]
             if found != self._read:
                 self._store = LatencyStore.load(run, pause=self._pause)
                 self._read = found
@@ -60,12 +55,3 @@ class Results:
             store.measured().write_json(run.file(REQUESTS_JSON))
             write_hlog(store, run.file(LATENCY_HLOG), start_time_s, pause=self._pause)  # last: it takes longest
             self._written = (self._read, end_ns)
-
-
-def _state_of(run: RunDirectory) -> list[tuple[Path, int]]:
-    """The files of latencies and how long they are: they only grow."""
-    return [(path, path.stat().st_size) for path in sorted(run.latency_dir.glob("*.msgpack"))]
-
-
-def _give_way() -> None:
-    gevent.sleep(0)

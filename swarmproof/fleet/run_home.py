@@ -1,9 +1,4 @@
-"""Which run directory each test of a process writes into: a run directory holds one run.
-
-Without `--run-dir` each test makes one under `runs/`. With it the first test has that directory, and one that is
-started again from the web UI another beside it; where a supervisor is at work it makes that, for its faults go there,
-too.
-"""
+"""Chooses each test's run directory. A restart from the web UI gets a new one, from the supervisor if there is one."""
 
 import secrets
 from pathlib import Path

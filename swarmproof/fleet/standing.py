@@ -1,8 +1,4 @@
-"""How a run stands: the checks that can be made while it goes on, and the judge's once it has judged.
-
-Some answers cannot come early: whether a write was lost is known when everything has been read back. Others can only
-get worse: a reply that broke the protocol makes the run invalid, whatever comes after it.
-"""
+"""The provisional or final verdict. A protocol violation counts at once; lost writes show only in the final reads."""
 
 import time
 from collections.abc import Iterator, Sequence
@@ -15,7 +11,8 @@ from swarmproof.judge.checks.thresholds import limits_of
 from swarmproof.judge.claims import LINEARIZABLE, claim_in
 from swarmproof.judge.verdict import INVALID, MISSED, VALID, grouped
 from swarmproof.records.violations import INFORMATIONAL
-from swarmproof.report.result import result_of, texts
+from swarmproof.report.json_values import mapping, objects, texts
+from swarmproof.report.result import result_of
 
 #: What a run can be called that has no verdict.
 NO_RUN: Final = "no run yet"
@@ -61,13 +58,10 @@ def standing(live: Live) -> Standing:
         return _judged(judged, texts(live.facts().get("harness_problems")))
     checks = list(_checks_so_far(live))
     broken = any(says == INVALID for _, says, _ in checks)
+    if live.is_loading and broken:
+        return Standing(INVALID_ALREADY, "a reply violated the protocol; the other checks run after the load", checks)
     if live.is_loading:
-        text = (
-            "a reply broke the protocol; the verdict comes when the run is over"
-            if broken
-            else "the verdict comes when the run is over"
-        )
-        return Standing(INVALID_ALREADY if broken else RUNNING, text, checks)
+        return Standing(RUNNING, "the verdict is available after the run", checks)
     if live.is_judging or (live.status().reply or {}).get("stage") in SETTLING_STAGES:
         return Standing(JUDGING, "healing faults, running final reads and checking the history", checks)
     if live.status().reply is not None:
@@ -78,23 +72,14 @@ def standing(live: Live) -> Standing:
 def _judged(verdict: dict[str, Any], problems: Sequence[str] = ()) -> Standing:
     checks: list[tuple[str, str, str]] = []
     example = None
-    for check in verdict.get("checks") or []:
-        if isinstance(check, dict):
-            name, says, reason = (str(check.get(name, "")) for name in ("name", "verdict", "reason"))
-            told = check.get("explanation")
-            if isinstance(told, dict) and told.get("sentence"):
-                reason += f". {told['sentence']}"
-            checks.append((name, says, reason))
-            example = example or check.get("counterexample")
+    for check in objects(verdict.get("checks")):
+        name, outcome, reason = (str(check.get(name, "")) for name in ("name", "verdict", "reason"))
+        explanation = mapping(check.get("explanation")).get("sentence")
+        checks.append((name, outcome, f"{reason}. {explanation}" if explanation else reason))
+        example = example or mapping(check.get("counterexample")) or None
     result = result_of(verdict, problems)
     checks += [("not checked", "note", text) for text in result.not_checked]
-    return Standing(
-        result.headline.lower(),
-        result.reason,
-        checks,
-        example if isinstance(example, dict) else None,
-        result.colour,
-    )
+    return Standing(result.headline.lower(), result.reason, checks, example, result.colour)
 
 
 def _checks_so_far(live: Live) -> Iterator[tuple[str, str, str]]:

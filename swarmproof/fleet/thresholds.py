@@ -1,9 +1,6 @@
-"""Thresholds of a plain Locust run: `--threshold 'p99{envelope echo}<5ms'`, as often as needed, or in the start form.
+"""`--threshold` and `--junit-xml` for plain Locust runs, evaluated like the thresholds of a plan.
 
-They are those of plans, read and measured by the same code (`swarmproof.judge.checks.limits`): over the run, a phase
-of its faults or a sliding window; with `abort` the run ends as soon as one is missed. What came of each is printed, is
-in run.json, is a case of `--junit-xml FILE`, and a missed one makes the exit code 4: unless a reply broke the protocol
-(1, as for all failures), for a server that lied has more to answer for than one that was slow.
+A missed threshold gives exit code 4, unless a protocol violation, which is more serious, gives 1.
 """
 
 import argparse

@@ -1,12 +1,11 @@
-"""Exceptions of the scenario's own code: counted by where they were raised, for the verdict.
+"""Counts the scenario's exceptions by location. A failed `assert` is a check of the server; others are script errors.
 
-Locust fires `user_error` for what a task or `on_start` raises, our clients for what a codec or `check` raises where no
-task is, and we for `__init__` and `on_stop`, which Locust leaves out. A failed `assert` is how a scenario judges the
-server; anything else is a mistake of the scenario's.
+Locust fires `user_error` for tasks and `on_start`, our clients for codecs and `check`, and this module for the rest.
 """
 
 import functools
 import sysconfig
+import traceback
 from collections.abc import Callable
 from pathlib import Path
 from types import FrameType, TracebackType
@@ -41,7 +40,7 @@ def on_user_error(user_instance: Any = None, exception: Any = None, tb: Any = No
 
 def place_of(exception: Exception, tb: TracebackType | None) -> Place:
     """Where in the scenario's own code it was raised."""
-    steps = _steps(tb)
+    steps = list(traceback.walk_tb(tb))
     own = [index for index, (frame, _) in enumerate(steps) if is_users(frame)]
     line = task = ""
     in_codec = False
@@ -66,14 +65,6 @@ def _second_of_loss(user_instance: Any) -> int | None:
     return lost_ns // _NS_PER_S
 
 
-def _steps(tb: TracebackType | None) -> list[tuple[FrameType, int]]:
-    steps = []
-    while tb is not None:
-        steps.append((tb.tb_frame, tb.tb_lineno))
-        tb = tb.tb_next
-    return steps
-
-
 def is_ours(frame: FrameType) -> bool:
     """Whether it runs code of swarmproof."""
     return frame.f_code.co_filename.startswith(_OURS)
@@ -90,7 +81,7 @@ def watch_user_code(environment: Any) -> None:
     environment.events.user_error.add_listener(on_user_error)
     seen: set[type] = set()
     for user_class in environment.user_classes:
-        _tell_what_raises(user_class, "__init__", environment)
+        _report_errors(user_class, "__init__", environment)
         _watch_stopping(user_class, environment, seen)
 
 
@@ -100,18 +91,18 @@ def _watch_stopping(owner: type, environment: Any, seen: set[type]) -> None:
         return
     seen.add(owner)
     if getattr(owner, "on_stop", None) not in (User.on_stop, TaskSet.on_stop):
-        _tell_what_raises(owner, "on_stop", environment)
+        _report_errors(owner, "on_stop", environment)
     for task in getattr(owner, "tasks", None) or ():
         if isinstance(task, type) and issubclass(task, TaskSet):
             _watch_stopping(task, environment, seen)
 
 
-def _tell_what_raises(owner: type, name: str, environment: Any) -> None:
-    """Have what this method raises told as Locust tells what tasks raise."""
+def _report_errors(owner: type, name: str, environment: Any) -> None:
+    """Fire `user_error` for exceptions in this method, as Locust does for tasks."""
     method: Callable[..., Any] = getattr(owner, name)
 
     @functools.wraps(method)
-    def method_that_tells(self: Any, *arguments: Any, **named: Any) -> Any:
+    def reporting(self: Any, *arguments: Any, **named: Any) -> Any:
         try:
             return method(self, *arguments, **named)
         except ENDINGS:
@@ -122,4 +113,4 @@ def _tell_what_raises(owner: type, name: str, environment: Any) -> None:
                 environment.events.user_error.fire(user_instance=self, exception=error, tb=error.__traceback__)
             raise
 
-    setattr(owner, name, method_that_tells)
+    setattr(owner, name, reporting)

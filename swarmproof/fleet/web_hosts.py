@@ -1,9 +1,6 @@
-"""Under which names the web UI may be used: nobody else's page can start a test or break a server.
+"""Protects the web UI from DNS rebinding, where `Origin` equals `Host` although the page is another site's.
 
-A page of another site can have its own name lead to this machine (DNS rebinding). For a browser it is then the same
-site as the web UI: `Origin` and `Host` are equal, and nothing but the name tells them apart. So whatever changes
-something is taken only from pages that were opened under a name of this machine, or under one that was allowed. An
-address is always taken: nobody can have it lead elsewhere.
+State-changing requests must use a name of this machine, an allowed name, or an IP address, which cannot be rebound.
 """
 
 import ipaddress

@@ -109,11 +109,17 @@ def _on_user_error(exception: Any = None, **_: Any) -> None:
 def _record(response: Any, outcome: int) -> None:
     event = response.request_meta
     operation = recorder.names.operation(event["request_type"], event["name"])
-    now_ns = time.monotonic_ns()
-    call_ns = now_ns - int((event["response_time"] or 0) * 1e6)
+    record_request(operation, int((event["response_time"] or 0) * 1e6), time.monotonic_ns(), outcome)
+
+
+def record_request(operation: str, took_ns: int | None, return_ns: int, outcome: int) -> None:
+    """Record a request of a client that does not record its own."""
     recorder.evidence.heard.add(operation)
-    recorder.latency.record(operation, call_ns, call_ns, now_ns, outcome)
-    recorder.latency.newest = None
+    if took_ns is None:
+        recorder.latency.record_untimed(operation, return_ns, outcome)
+    else:
+        recorder.latency.record(operation, return_ns - took_ns, return_ns - took_ns, return_ns, outcome)
+        recorder.latency.newest = None
 
 
 @functools.cache

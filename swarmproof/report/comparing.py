@@ -8,6 +8,7 @@ from swarmproof.aliases import keep_released_names
 from swarmproof.outages.recovery import WORDS
 from swarmproof.records.latency import LatencyStore
 from swarmproof.report.contents import Contents
+from swarmproof.report.json_values import is_number, mapping
 from swarmproof.report.variation import difference
 
 #: Percentiles that are compared, and the share of 100 that each is.
@@ -117,11 +118,8 @@ def plan_name(contents: Contents) -> str:
 
 def start_time(contents: Contents) -> float | None:
     """Seconds since the epoch, None when the run does not say."""
-    for facts in (contents.facts, contents.load):
-        value = facts.get("start_time")
-        if isinstance(value, int | float) and not isinstance(value, bool):
-            return float(value)
-    return None
+    times = (facts.get("start_time") for facts in (contents.facts, contents.load))
+    return next((float(at_s) for at_s in times if is_number(at_s)), None)
 
 
 def differences(a: Contents, b: Contents) -> Iterator[Difference]:
@@ -184,12 +182,9 @@ def _recovery(a: Contents, b: Contents) -> list[dict[str, Any]]:
 
 def recovery_of(contents: Contents, figure: str) -> dict[str, float] | None:
     """``{"min", "median", "max", "count"}`` in seconds, None when the run has none; and ``whole_seconds`` if it has."""
-    recovery = contents.facts.get("recovery")
-    value = recovery.get(figure) if isinstance(recovery, dict) else None
-    if not isinstance(value, dict):
-        return None
+    value = mapping(mapping(contents.facts.get("recovery")).get(figure))
     numbers = {name: value.get(name) for name in ("min", "median", "max", "count")}
-    if not all(isinstance(number, int | float) and not isinstance(number, bool) for number in numbers.values()):
+    if not all(map(is_number, numbers.values())):
         return None
     if isinstance(value.get("whole_seconds"), int):
         numbers["whole_seconds"] = value["whole_seconds"]

@@ -1,8 +1,4 @@
-"""The end of a run as a terminal shows it: percentiles, one line per fault, and the verdict.
-
-Plain lines of text; on a terminal rich adds weight and colour, and nothing else changes, so that what is read on
-a screen and what a CI log holds are the same.
-"""
+"""The console summary of a run. A terminal adds only colour, so it shows the same text as a CI log."""
 
 import sys
 
@@ -27,7 +23,7 @@ from swarmproof.report.lines import (
     reply_lines,
     threshold_lines,
 )
-from swarmproof.report.table import table_lines
+from swarmproof.report.table import names_with_total, table_lines
 from swarmproof.report.terminal import printable
 from swarmproof.report.wording import encodable, fault_line
 
@@ -62,10 +58,7 @@ def _writable(text: str, encoding: str) -> str:
 
 
 def report_lines(contents: Contents) -> list[Line]:
-    names = contents.latency.operations()
-    summaries = [contents.latency.summary(name) for name in names]
-    if len(names) > 1:
-        summaries.append(contents.latency.summary())
+    summaries = [contents.latency.summary(name) for name in names_with_total(contents.latency)]
     lines: list[Line] = [("", text) for text in table_lines(summaries)]
     if lines:
         lines[0] = "bold", lines[0][1]
@@ -109,6 +102,5 @@ def _coloured(style: str, text: str) -> Text:
     label, rest = text[:LABEL], text[LABEL:]
     if label.strip() in _LABELS:
         word, gap, tail = rest.partition("   ")
-        head = (word, style) if label.strip() == "verdict" else (word, style or "")
-        return Text.assemble((label, "dim"), head, gap, tail)
+        return Text.assemble((label, "dim"), (word, style), gap, tail)
     return Text(text, style=style)

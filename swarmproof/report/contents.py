@@ -27,8 +27,9 @@ from swarmproof.records.run_directory import (
 from swarmproof.records.violations import Violation, read_violations
 from swarmproof.redaction import redact_data
 from swarmproof.report.failures import Failure, failures_of
+from swarmproof.report.json_values import mapping, objects, texts
 from swarmproof.report.numbers import count, times_of
-from swarmproof.report.result import Result, result_of, texts
+from swarmproof.report.result import Result, result_of
 
 NS_PER_S = 1_000_000_000
 
@@ -88,8 +89,7 @@ class Contents:
 
     @property
     def load(self) -> dict[str, Any]:
-        load = self.facts.get("load")
-        return load if isinstance(load, dict) else {}
+        return mapping(self.facts.get("load"))
 
     @property
     def failures(self) -> list[Failure]:
@@ -133,8 +133,7 @@ class Contents:
 
     @property
     def checks(self) -> list[dict[str, Any]]:
-        checks = self.verdict.get("checks")
-        return [check for check in checks if isinstance(check, dict)] if isinstance(checks, list) else []
+        return objects(self.verdict.get("checks"))
 
 
 def read_contents(run: RunDirectory) -> Contents:
@@ -161,10 +160,8 @@ def read_contents(run: RunDirectory) -> Contents:
     contents.leaders = _read(contents, "leaders", lambda: read_leaders(run), [])
     contents.outages = _read(contents, "outages", lambda: redact_data(_read_outages(run)), [])
     contents.breakers = _read(contents, "circuit breakers", lambda: read_breakers(run), Breakers())
-    problems = contents.facts.get("harness_problems")
-    contents.notes += [f"harness error: {text}" for text in (problems if isinstance(problems, list) else [])]
-    ending = _how_it_stands(contents)
-    if ending:
+    contents.notes += [f"harness error: {text}" for text in texts(contents.facts.get("harness_problems"))]
+    if ending := _why_unfinished(contents):
         contents.notes.insert(0, ending)
     return contents
 
@@ -200,7 +197,7 @@ def _leave_out_warm_up(contents: Contents) -> None:
         )
 
 
-def _how_it_stands(contents: Contents) -> str:
+def _why_unfinished(contents: Contents) -> str:
     """One sentence about a run that has not ended as runs do, "" for all others."""
     facts, run = contents.facts, contents.run
     supervised = "start_ns" in facts
@@ -244,11 +241,8 @@ def _read_object(contents: Contents, name: str, missing: str) -> dict[str, Any]:
     except (RunDirectoryError, UnicodeDecodeError, RecursionError) as error:
         contents.notes.append(str(error))
         return {}
-    if value is None:
-        if missing:
-            contents.notes.append(missing)
-        return {}
-    if not isinstance(value, dict):
+    if value is None and missing:
+        contents.notes.append(missing)
+    elif not isinstance(value, dict | None):
         contents.notes.append(f"{name} does not contain a JSON object")
-        return {}
-    return value
+    return mapping(value)

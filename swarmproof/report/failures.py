@@ -1,8 +1,6 @@
-"""What failed, and why: the texts of Locust's table of errors, and what the scenario's own code raised.
+"""Failures by reason, from Locust's errors and the scenario's exceptions. Callers must escape the messages.
 
-Texts that differ in an id or a time only are one reason: a number that takes more than a few values in otherwise equal
-texts is shown as `#`. A number of few values (a status, an error code) says something, and stays. What users and
-servers wrote is text: whoever shows it escapes it for the place, `printable` does it for a terminal.
+Numbers with many values (ids, times) are folded into `#`; those with few (status codes) are retained.
 """
 
 import re
@@ -12,6 +10,7 @@ from dataclasses import dataclass
 from heapq import nlargest
 from typing import Any, Final
 
+from swarmproof.report.json_values import objects
 from swarmproof.report.terminal import printable
 
 #: So many reasons are told where people read; all of them stand in run.json.
@@ -44,13 +43,18 @@ class Failure:
 
 def failures_of(load: dict[str, Any]) -> list[Failure]:
     """Of run.json's `load`, one for each reason, the most frequent first. What cannot be read is left out."""
-    found = [_read(error) for error in _objects(load.get("errors"))]
-    found += [_read_raised(error) for error in _objects(load.get("user_errors"))]
-    return folded(failure for failure in found if failure is not None)
+    rows = [
+        (_joined(error, " ", "type", "operation"), str(error.get("error", "")), error.get("count"))
+        for error in objects(load.get("errors"))
+    ] + [
+        (_joined(error, ", ", "task", "line"), _joined(error, ": ", "exception", "message"), error.get("count"))
+        for error in objects(load.get("user_errors"))
+    ]
+    return folded(Failure(where, text, count) for where, text, count in rows if isinstance(count, int))
 
 
-def _objects(value: Any) -> list[dict[str, Any]]:
-    return [item for item in value if isinstance(item, dict)] if isinstance(value, list) else []
+def _joined(error: dict[str, Any], separator: str, *keys: str) -> str:
+    return separator.join(str(error[key]) for key in keys if error.get(key))
 
 
 def errors_of(runner: Any) -> list[dict[str, Any]]:
@@ -69,21 +73,6 @@ def errors_of(runner: Any) -> list[dict[str, Any]]:
     ]
     rest = sum(error.occurrences for error in errors) - sum(error.occurrences for error in kept)
     return [*found, {"type": "", "operation": "", "error": OTHERS, "count": rest}] if rest else found
-
-
-def _read(error: dict[str, Any]) -> Failure | None:
-    return _failure(error, " ", ("type", "operation"), str(error.get("error", "")))
-
-
-def _read_raised(error: dict[str, Any]) -> Failure | None:
-    text = ": ".join(str(error[name]) for name in ("exception", "message") if error.get(name))
-    return _failure(error, ", ", ("task", "line"), text)
-
-
-def _failure(error: dict[str, Any], between: str, names: Iterable[str], text: str) -> Failure | None:
-    count = error.get("count")
-    where = between.join(str(error[name]) for name in names if error.get(name))
-    return Failure(where, text, count) if isinstance(count, int) else None
 
 
 def folded(failures: Iterable[Failure]) -> list[Failure]:
@@ -122,5 +111,5 @@ def failure_lines(failures: Sequence[Failure]) -> list[str]:
     ]
 
 
-def cut(text: str) -> str:
-    return text if len(text) <= MOST_CHARS else text[: MOST_CHARS - 1] + "…"
+def cut(text: str, chars: int = MOST_CHARS) -> str:
+    return text if len(text) <= chars else text[: chars - 1] + "…"

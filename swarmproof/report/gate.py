@@ -10,6 +10,7 @@ import math
 import re
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass
+from statistics import median
 from typing import Any, Final
 
 from swarmproof.exit_codes import EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
@@ -72,6 +73,11 @@ class Outcome:
     base: float | None = None
     run: float | None = None
 
+    @property
+    def label(self) -> str:
+        """For display; `outcome` is the value in JSON."""
+        return "passed" if self.outcome == KEPT else self.outcome
+
     def to_json(self) -> dict[str, Any]:
         return asdict(self)
 
@@ -110,19 +116,22 @@ def _judge(change: Change, base: Contents, run: Contents) -> Outcome:
             which, outcome = ("base", UNKNOWN) if stuck[0] else ("run", FAILED)
             return Outcome(change.text, outcome, f"{change.text}: the {which} had not recovered when its load ended")
         before, after = _recoveries(base, run)
-        whole = [_median(values) if values else None for values in (before, after)]
+        whole = [median(values) if values else None for values in (before, after)]
         blur = 1.0 if any(row.get("source") == SECONDS for row in (*base.outages, *run.outages)) else 0.0
         needed = f"this requires {LEAST_STRETCHES} faults in each run that it recovered from"
         return _decide(change, whole, [before, after], needed, blur)
-    names = [_find(change, contents.latency) for contents in (base, run)]
+    stores, operation = (base.latency, run.latency), change.operation
+    names = [None if operation is None else find_operation(store.operations(), operation) for store in stores]
     if change.operation is not None and None in names:
         if names == [None, None]:
             known = ", ".join(sorted({*base.latency.operations(), *run.latency.operations()})) or "none"
             raise GateError(f"{change.text!r}: neither run has that operation; there are: {known}")
         lacking = "base" if names[0] is None else "run"
         return Outcome(change.text, UNKNOWN, f"{change.text}: the {lacking} has no such operation")
-    stores = [contents.latency for contents in (base, run)]
-    whole = [_figure(change.metric, *_whole(store, name)) for store, name in zip(stores, names, strict=True)]
+    whole = [
+        _figure(change.metric, store.histogram(name), store.outcomes(name), store.span().end_s - store.span().begin_s)
+        for store, name in zip(stores, names, strict=True)
+    ]
     parts = [_stretches(change.metric, store, name) for store, name in zip(stores, names, strict=True)]
     needed = f"this requires {LEAST_STRETCHES * LEAST_STRETCH_S} s or more of load in each run"
     if change.metric in PERCENTILES:
@@ -164,16 +173,8 @@ def _noise(change: Change, base: float, stretches: Sequence[float], sizes: Seque
     """One standard deviation of the figure. Medians keep an outage in the base from excusing a longer one."""
     if change.metric in _SHARES:
         return math.sqrt(base * (1 - base) * sum(1 / size for size in sizes))
-    middle = _median(stretches)
-    return _DEVIATIONS_PER_MAD * _median([abs(value - middle) for value in stretches])
-
-
-def _find(change: Change, store: LatencyStore) -> str | None:
-    return None if change.operation is None else find_operation(store.operations(), change.operation)
-
-
-def _whole(store: LatencyStore, name: str | None) -> tuple[Histogram, Sequence[int], float]:
-    return store.histogram(name), store.outcomes(name), store.span().end_s - store.span().begin_s
+    middle = median(stretches)
+    return _DEVIATIONS_PER_MAD * median([abs(value - middle) for value in stretches])
 
 
 def _stretches(metric: str, store: LatencyStore, name: str | None) -> list[float]:
@@ -226,11 +227,6 @@ def _recoveries(*runs: Contents) -> list[list[float]]:
         if all(found):
             return [[float(text) for text in texts if re.fullmatch(r"[0-9.]+(e-?[0-9]+)?", text)] for texts in found]
     return [[] for _ in runs]
-
-
-def _median(values: Sequence[float]) -> float:
-    ordered, middle = sorted(values), len(values) // 2
-    return ordered[middle] if len(values) % 2 else (ordered[middle - 1] + ordered[middle]) / 2
 
 
 def _shown(change: Change, value: float) -> str:

@@ -2,6 +2,7 @@
 
 from typing import Any
 
+from swarmproof.report.json_values import mapping, objects
 from swarmproof.report.numbers import count, in_words, some
 
 #: Seconds in which the generator was too busy that are named.
@@ -104,8 +105,7 @@ def _about(number: float) -> str:
 
 def clock_text(load: dict[str, Any]) -> str:
     """How far apart the clocks of the workers' machines are; "" when they share one."""
-    clocks = load.get("clocks")
-    known = [clock for clock in clocks.values() if isinstance(clock, dict)] if isinstance(clocks, dict) else []
+    known = objects(list(mapping(load.get("clocks")).values()))
     apart = [clock for clock in known if not clock.get("shared")]
     if not apart:
         return ""

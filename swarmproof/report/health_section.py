@@ -4,6 +4,7 @@ from collections.abc import Iterable
 from typing import Any, Final
 
 from swarmproof.report.contents import Contents
+from swarmproof.report.json_values import mapping, objects, texts
 from swarmproof.report.lines import generator_texts
 from swarmproof.report.numbers import count, some
 from swarmproof.report.page import render
@@ -14,25 +15,23 @@ _MOST_CHANGES: Final = 100
 
 def targets_section(contents: Contents) -> str:
     """The systems under test, "" when nobody started any."""
-    targets = _objects(contents.facts.get("targets"))
+    targets = objects(contents.facts.get("targets"))
     if not targets:
         return ""
-    reads = contents.facts.get("final_reads")
-    rows = [_target_row(contents, target, reads if isinstance(reads, dict) else {}) for target in targets]
     return render(
         "targets.html",
-        rows=rows,
+        rows=[_target_row(contents, target) for target in targets],
         monitored="unexpected_deaths" in contents.facts,
-        crashes=_texts(contents.facts.get("unexpected_deaths")),
-        problems=_texts(contents.facts.get("harness_problems")),
+        crashes=texts(contents.facts.get("unexpected_deaths")),
+        problems=texts(contents.facts.get("harness_problems")),
     )
 
 
-def _target_row(contents: Contents, target: dict[str, Any], reads: dict[str, Any]) -> list[str]:
+def _target_row(contents: Contents, target: dict[str, Any]) -> list[str]:
     name = str(target.get("name", "?"))
-    members = ", ".join(str(member.get("name", "?")) for member in _objects(target.get("members")))
+    members = ", ".join(str(member.get("name", "?")) for member in objects(target.get("members")))
     cells = [name, str(target.get("kind", "")), str(target.get("address", "")), members]
-    return [*cells, _leaders(contents, name), _final_read(reads.get(name))]
+    return [*cells, _leaders(contents, name), _final_read(mapping(contents.facts.get("final_reads")).get(name))]
 
 
 def _leaders(contents: Contents, cluster: str) -> str:
@@ -55,16 +54,15 @@ def generator_section(contents: Contents) -> str:
     last = contents.progress[-1] if contents.progress else {}
     # Of a run that still goes on, the arrivals so far stand in its progress.
     load = {name: last[name] for name in ("issued", "dropped", "unissued") if name in last} | contents.load
-    rows = list(_generator_rows(contents, load))
+    rows = list(_generator_rows(contents, last))
     words = generator_texts(load)
     if not rows and not words:
         return ""
     return render("generator.html", rows=rows, lines=words)
 
 
-def _generator_rows(contents: Contents, load: dict[str, Any]) -> Iterable[tuple[str, str]]:
-    last = contents.progress[-1] if contents.progress else {}
-    users = load.get("users")
+def _generator_rows(contents: Contents, last: dict[str, Any]) -> Iterable[tuple[str, str]]:
+    users = contents.load.get("users")
     peak = max((line["users"] for line in contents.progress if isinstance(line.get("users"), int)), default=None)
     workers = max((line["workers"] for line in contents.progress if isinstance(line.get("workers"), int)), default=0)
     if peak is not None:
@@ -92,11 +90,3 @@ def breaker_section(contents: Contents) -> str:
         for change in changes[:_MOST_CHANGES]
     ]
     return render("breakers.html", rows=rows, changes=len(changes), refused=refused.total())
-
-
-def _objects(value: Any) -> list[dict[str, Any]]:
-    return [item for item in value if isinstance(item, dict)] if isinstance(value, list) else []
-
-
-def _texts(value: Any) -> list[str]:
-    return [str(item) for item in value] if isinstance(value, list) else []

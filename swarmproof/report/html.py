@@ -1,25 +1,23 @@
-"""report.html: one self-contained page. The verdict first, then what a person asks next.
+"""report.html: one self-contained page, with the verdict first.
 
-The charts are drawn by plotly.js, which is put into the page from the installed ``plotly`` package when the page
-is written: it can be zoomed and read off by hover, needs no network, and nothing of it lies in this repository.
-The price is 4.8 MB a page. The counterexample is plain SVG, and every number also stands in a table.
+plotly.js (4.8 MB) is embedded from the installed package, so the interactive charts need no network.
 """
 
 import re
 import shlex
-import time
 from pathlib import Path
 from typing import Any
 
 from swarmproof.records.run_directory import REPORT_HTML, RunDirectory, write_atomically
+from swarmproof.report.comparing import start_time
 from swarmproof.report.contents import Contents, read_contents
 from swarmproof.report.failures import failure_rows
 from swarmproof.report.health_section import breaker_section, generator_section, targets_section
+from swarmproof.report.json_values import objects, texts
 from swarmproof.report.key_history import key_history
-from swarmproof.report.numbers import count, times_of
+from swarmproof.report.numbers import count, local_time, times_of
 from swarmproof.report.outage_section import faults_section
 from swarmproof.report.page import render
-from swarmproof.report.result import texts
 from swarmproof.report.series import (
     arrivals,
     fault_bands,
@@ -55,7 +53,7 @@ def render_html(contents: Contents) -> str:
     return render(
         "run.html",
         contents=contents,
-        started=_when(contents),
+        started=local_time(start_time(contents)),
         summary=verdict_sentence(contents),
         explanations=_explanations(contents),
         headline=_headline(contents),
@@ -109,18 +107,6 @@ def _check(check: dict[str, Any]) -> dict[str, str]:
     return fields | {"colour": _COLOURS.get(fields["verdict"], "none"), "examined": _examined(check.get("examined"))}
 
 
-def _when(contents: Contents) -> str:
-    """When it began, in this machine's time."""
-    for facts in (contents.facts, contents.load):
-        at_s = facts.get("start_time")
-        if isinstance(at_s, int | float) and not isinstance(at_s, bool):
-            try:
-                return " · " + time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(at_s))
-            except (ValueError, OverflowError, OSError):
-                return ""
-    return ""
-
-
 def _headline(contents: Contents) -> str:
     """Duration, load and faults in one line under the verdict."""
     parts = []
@@ -150,8 +136,7 @@ def _counterexample(contents: Contents) -> dict[str, object]:
             operation_times(operation, after_fault=False),
             *([operation_times(operation, after_fault=True)] if fault else []),
         ]
-        for operation in example.get("operations") or []
-        if isinstance(operation, dict)
+        for operation in objects(example.get("operations"))
     ]
     return {
         "sentence": example.get("sentence", ""),
@@ -182,16 +167,10 @@ def reproduction(contents: Contents) -> str:
     """The command that runs the same plan with the same seed."""
     facts = contents.facts
     seed = facts.get("seed")
-    arguments = facts.get("arguments")
-    if isinstance(arguments, list) and arguments:
-        words = ["swarmproof", *(str(word) for word in arguments)]
-        if seed is not None and "--seed" not in words:
-            words += ["--seed", str(seed)]
-        return shlex.join(words)
-    load_arguments = contents.load.get("arguments")
-    if isinstance(load_arguments, list) and load_arguments:
-        return shlex.join(["locust", *(str(word) for word in load_arguments)])
+    seeded = [] if seed is None else ["--seed", str(seed)]
+    if arguments := texts(facts.get("arguments")):
+        return shlex.join(["swarmproof", *arguments, *([] if "--seed" in arguments else seeded)])
+    if arguments := texts(contents.load.get("arguments")):
+        return shlex.join(["locust", *arguments])
     name = facts.get("plan") if isinstance(facts.get("plan"), str) else facts.get("name")
-    if not name:
-        return ""
-    return shlex.join(["swarmproof", "run", str(name), *(["--seed", str(seed)] if seed is not None else [])])
+    return shlex.join(["swarmproof", "run", str(name), *seeded]) if name else ""

@@ -1,10 +1,4 @@
-"""junit.xml: one test case per check, so that a CI server shows the verdict without knowing us.
-
-``invalid`` and a missed threshold are failures, ``unknown`` and a harness error are errors, a check
-that does not apply or that the plan does not claim is skipped. What failed, and why, stands with the suite, and in each
-case that is not green and has no counterexample to show. Names are the same in every run of a plan or a locustfile: CI
-servers follow a case by them.
-"""
+"""junit.xml: one test case per check. Names are stable across runs, because CI servers track cases by name."""
 
 from pathlib import Path
 from typing import Any, Final
@@ -13,6 +7,7 @@ from xml.etree import ElementTree
 from swarmproof.records.run_directory import JUNIT_XML, RunDirectory, write_atomically
 from swarmproof.report.contents import Contents, read_contents
 from swarmproof.report.failures import failure_lines
+from swarmproof.report.json_values import mapping, objects
 from swarmproof.report.result import threshold_verdict
 from swarmproof.report.wording import encodable
 
@@ -62,11 +57,10 @@ def render_junit(contents: Contents) -> str:
 
 def _with_limits(check: dict[str, Any]) -> list[dict[str, Any]]:
     """A check; the one of thresholds as one for each of them, so that a CI server names the one that was missed."""
-    evidence = check.get("evidence")
-    results = evidence.get("results") if isinstance(evidence, dict) else None
-    if check.get("name") != "thresholds" or not isinstance(results, list) or not results:
+    evidence = mapping(check.get("evidence"))
+    results = objects(evidence.get("results"))
+    if check.get("name") != "thresholds" or not results:
         return [check]
-    aborted = evidence.get("aborted") if isinstance(evidence, dict) else None
     limits = [
         {
             "name": f"threshold {result.get('limit')}",
@@ -74,9 +68,8 @@ def _with_limits(check: dict[str, Any]) -> list[dict[str, Any]]:
             "reason": result.get("text", ""),
         }
         for result in results
-        if isinstance(result, dict)
     ]
-    if aborted:
+    if aborted := evidence.get("aborted"):
         limits.append({"name": "threshold not aborted", "verdict": "missed", "reason": str(aborted)})
     return limits
 

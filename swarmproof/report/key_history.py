@@ -15,6 +15,7 @@ from swarmproof.judge.order.lineage import Lineage
 from swarmproof.judge.order.linearizability import Limits, check
 from swarmproof.records.operations import HistoryError, Operation, read_operations
 from swarmproof.report.contents import BROKEN, Contents
+from swarmproof.report.json_values import is_number, objects
 from swarmproof.report.page import element, render, svg
 
 #: Around the counterexample, on both sides: as much as it lasts, and no less than this.
@@ -54,7 +55,7 @@ class Zone:
 
 def key_history(contents: Contents, example: dict[str, Any]) -> str:
     """The picture as SVG with a legend, or "" when the history cannot be read or holds nothing of this key."""
-    shown = [op for op in example.get("operations") or [] if isinstance(op, dict) and _is_time(op.get("call_s"))]
+    shown = [op for op in objects(example.get("operations")) if is_number(op.get("call_s"))]
     if not shown or not isinstance(example.get("key"), str):
         return ""
     try:
@@ -64,7 +65,7 @@ def key_history(contents: Contents, example: dict[str, Any]) -> str:
     except (HistoryError, *BROKEN):
         return ""
     calls = [op["call_s"] for op in shown]
-    times = calls + [op["return_s"] for op in shown if _is_time(op.get("return_s"))]
+    times = calls + [op["return_s"] for op in shown if is_number(op.get("return_s"))]
     margin_s = max(_LEAST_MARGIN_S, 0.15 * (max(times) - min(times)))
     begin_s, end_s = min(times) - margin_s, max(times) + margin_s
     near = [op for op in operations if _overlaps(contents, op, begin_s, end_s)]
@@ -111,10 +112,6 @@ def _short(value: Value) -> str:
         return "absent"
     text = value if isinstance(value, str) else value.decode("utf-8", "backslashreplace")
     return text if len(text) <= _VALUE_CHARS else "…" + text[1 - _VALUE_CHARS :]
-
-
-def _is_time(value: Any) -> bool:
-    return isinstance(value, int | float) and not isinstance(value, bool)
 
 
 def _overlaps(contents: Contents, op: Operation, begin_s: float, end_s: float) -> bool:

@@ -1,8 +1,4 @@
-"""What the end of a run says in a terminal or a log, the same words whoever prints them: a label, then a sentence.
-
-A line is its style for a terminal ("" for none) and its text. A plan's end (`console.py`), plain Locust's
-(`swarmproof.fleet.console`) and `swarmproof check` (`outcome.py`) are put together from these.
-"""
+"""Summary lines shared by plans, plain Locust and `swarmproof check`. Each is a terminal style and a text."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
@@ -10,6 +6,7 @@ from typing import Any, Final
 from swarmproof.outages.recovery import recovery_lines
 from swarmproof.report.failures import Failure, failure_lines
 from swarmproof.report.generator import generator_lines
+from swarmproof.report.json_values import mapping, objects
 from swarmproof.report.numbers import count
 from swarmproof.report.result import Result, result_of, threshold_verdict
 from swarmproof.report.wording import client_and_node, operation_line, operation_times
@@ -71,14 +68,13 @@ def reply_lines(violations: Mapping[tuple[str, str], int]) -> list[Line]:
 
 def threshold_lines(check: Mapping[str, Any]) -> list[Line]:
     """One for each limit of a thresholds check (as verdict.json has it), and why the run was ended if it was."""
-    evidence = check.get("evidence")
-    results = _objects(evidence.get("results")) if isinstance(evidence, dict) else []
+    evidence = mapping(check.get("evidence"))
     found = [
         ("" if result.get("holds") else STYLE_OF_VERDICT["missed"],
          labelled("threshold", f"{_THRESHOLD[threshold_verdict(result)]}  {result.get('text', '')}"))
-        for result in results
+        for result in objects(evidence.get("results"))
     ]  # fmt: skip
-    if isinstance(evidence, dict) and (aborted := evidence.get("aborted")):
+    if aborted := evidence.get("aborted"):
         found.append((STYLE_OF_VERDICT["missed"], labelled("threshold", f"the run was ended because {aborted}")))
     return found
 
@@ -111,7 +107,7 @@ def check_lines(verdict: Mapping[str, Any], *, label: bool = True) -> list[Line]
     room = " " * LABEL if label else ""
     lines: list[Line] = []
     apart = []
-    checks = _objects(verdict.get("checks"))
+    checks = objects(verdict.get("checks"))
     width = 13 if any(check.get("verdict") == "not claimed" for check in checks) else 9
     for check in checks:
         name, answer = str(check.get("name", "?")), str(check.get("verdict", ""))
@@ -128,7 +124,7 @@ def check_lines(verdict: Mapping[str, Any], *, label: bool = True) -> list[Line]
 def explanation_lines(verdict: Mapping[str, Any]) -> list[Line]:
     """Of verdict.json: what happened in the store's own words, and the page that says how to prevent it."""
     lines: list[Line] = []
-    for check in _objects(verdict.get("checks")):
+    for check in objects(verdict.get("checks")):
         told = check.get("explanation")
         if isinstance(told, dict) and told.get("sentence"):
             page = f" See {told['page']}" if told.get("page") else ""
@@ -142,7 +138,7 @@ def because_lines(example: object) -> list[Line]:
         return []
     lines = [("bold red", labelled("because", str(example["sentence"])))]
     fault = example.get("fault")
-    rows = _objects(example.get("operations"))
+    rows = objects(example.get("operations"))
     width = max((len(operation_line(operation)) for operation in rows), default=0)
     for operation in rows:
         relative = f"  (from the fault {operation_times(operation, after_fault=True)})" if fault else ""
@@ -153,7 +149,3 @@ def because_lines(example: object) -> list[Line]:
         nearest = f"nearest fault: {fault.get('kind')} {fault.get('chosen')} at {float(fault.get('at_s', 0)):.3f} s"
         lines.append(("", labelled("", nearest)))
     return lines
-
-
-def _objects(value: Any) -> list[dict[str, Any]]:
-    return [item for item in value if isinstance(item, dict)] if isinstance(value, list) else []

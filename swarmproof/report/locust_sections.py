@@ -4,6 +4,7 @@ from swarmproof.records.faults import FaultRecord, read_faults
 from swarmproof.records.latency import LatencyStore
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory
 from swarmproof.report.contents import BROKEN
+from swarmproof.report.json_values import mapping
 from swarmproof.report.page import render
 from swarmproof.report.result import result_of
 from swarmproof.report.table import COLUMNS, latency_tables
@@ -26,8 +27,7 @@ def _faults(run: RunDirectory) -> list[str]:
         facts = run.read_json(RUN_JSON)
     except BROKEN:
         return []
-    load = facts.get("load") if isinstance(facts, dict) else None
-    start_ns = load.get("start_ns") if isinstance(load, dict) else None
+    start_ns = mapping(mapping(facts).get("load")).get("start_ns")
     return [fault_line(fault, _at_s(fault, start_ns)) for fault in faults]
 
 

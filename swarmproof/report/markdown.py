@@ -57,10 +57,10 @@ def comparison_markdown(found: Comparison, outcomes: Sequence[Outcome]) -> str:
         f"### {inline(found.b['title'])}{asked}",
         table(
             ("limit", "outcome", "measured"),
-            [[one.limit, one.outcome, one.text.removeprefix(f"{one.limit}: ")] for one in outcomes],
+            [[one.limit, one.label, one.text.removeprefix(f"{one.limit}: ")] for one in outcomes],
         ),
         "  \n".join(runs),
-        table(("operation", "figure", "A", "B", "B / A", "B is"), rows),
+        table(("operation", "metric", "A", "B", "B / A", "B is"), rows),
         _left_out(len(pairs)),
         fenced(found.notes),
         HONESTY if rows else "",

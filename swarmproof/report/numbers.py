@@ -1,5 +1,6 @@
 """How numbers are written wherever people read them: durations, counts, one second and two seconds."""
 
+import time
 from collections.abc import Iterable
 
 from swarmproof.records.latency import Summary
@@ -40,3 +41,11 @@ def some(number: int, noun: str) -> str:
     """`1 second`, `2 seconds`, `1 200 requests`: of a noun with a plural in -s, or -ies."""
     plural = f"{noun[:-1]}ies" if noun.endswith("y") and noun[-2] not in "aeiou" else f"{noun}s"
     return f"{count(number)} {noun if number == 1 else plural}"
+
+
+def local_time(at_s: float | None) -> str:
+    """`2026-01-31 12:00:00`, or "" if the timestamp is missing or out of range."""
+    try:
+        return "" if at_s is None else time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(at_s))
+    except (ValueError, OverflowError, OSError):
+        return ""

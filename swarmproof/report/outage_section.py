@@ -8,6 +8,7 @@ from typing import Final
 from swarmproof.outages.recovery import SECONDS, WORDS, bound_of
 from swarmproof.records.faults import FaultRecord
 from swarmproof.report.contents import Contents
+from swarmproof.report.json_values import mapping, objects
 from swarmproof.report.numbers import count, duration
 from swarmproof.report.page import element, render, svg
 from swarmproof.report.wording import fault_line
@@ -46,8 +47,7 @@ def faults_section(contents: Contents) -> str:
 def _requests(contents: Contents) -> list[list[str]]:
     """The liveness check's table of request names, the worst first."""
     evidence = next((check.get("evidence") for check in contents.checks if check.get("name") == "liveness"), None)
-    found = evidence.get("requests") if isinstance(evidence, dict) else None
-    rows = [row for row in found if isinstance(row, dict)] if isinstance(found, list) else []
+    rows = objects(mapping(evidence).get("requests"))
     rows.sort(key=lambda row: (row.get("recovered") is not False, -(_number(row.get("outage_s", "")) or 0)))
     return [
         [

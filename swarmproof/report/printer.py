@@ -67,7 +67,7 @@ class Printer:
 def targets_table(rows: Iterable[dict[str, Any]]) -> Table:
     """Targets as `up` and `status` show them."""
     table = Table(box=None, pad_edge=False, header_style="bold")
-    for column in ("name", "kind", "address", "pid", "state", "role", "term"):
+    for column in row_keys():
         table.add_column(column, justify="right" if column in ("pid", "term") else "left", no_wrap=True)
     for row in rows:
         table.add_row(*("" if row.get(key) is None else redact(str(row.get(key))) for key in row_keys()))

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from swarmproof.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.report.json_values import objects, texts
 from swarmproof.report.numbers import count
 
 #: By exit code: the headline, and the verdict whose colour it has.
@@ -44,12 +45,7 @@ class Result:
 def result_of(verdict: Mapping[str, Any], problems: Sequence[str] = ()) -> Result:
     """Of a verdict.json, which may be damaged. `problems`: harness errors that happened after it was written."""
     harness = tuple(dict.fromkeys([*texts(verdict.get("harness_problems")), *problems]))
-    checks = verdict.get("checks")
-    missed = [
-        str(check.get("reason", ""))
-        for check in (checks if isinstance(checks, list) else ())
-        if isinstance(check, dict) and check.get("verdict") == "missed"
-    ]
+    missed = [str(one.get("reason", "")) for one in objects(verdict.get("checks")) if one.get("verdict") == "missed"]
     code = _CODES.get(str(verdict.get("verdict")))
     reason = str(verdict.get("summary") or "")
     if harness and code != EXIT_INVALID:
@@ -63,10 +59,6 @@ def threshold_verdict(result: Mapping[str, Any]) -> str:
     """Of one entry in the evidence of the thresholds check."""
     holds = result.get("holds")
     return "unknown" if holds is None else "valid" if holds else "missed"
-
-
-def texts(value: object) -> tuple[str, ...]:
-    return tuple(map(str, value)) if isinstance(value, list) else ()
 
 
 def _lost(verdict: Mapping[str, Any]) -> str:

@@ -13,6 +13,7 @@ from swarmproof.records.leadership import Leader
 from swarmproof.records.rates import Stages, parse_stages
 from swarmproof.records.steps import tracked
 from swarmproof.report.contents import NS_PER_S, Contents
+from swarmproof.report.json_values import is_number
 from swarmproof.report.wording import node
 
 #: More points than this on a time axis show nothing more; longer runs are shown in wider stretches.
@@ -49,12 +50,15 @@ def time_series(contents: Contents) -> dict[str, dict[str, list[float | None]]]:
     newest = store.by_second(start_s=max(first, last - _END_S))
     last = max((second + 1 for second, _, outcomes in newest if any(outcomes[:3])), default=last)
     width = max(1, -(-(last - first) // MAX_POINTS))
-    names: list[str | None] = [None, *store.operations()] if len(store.operations()) > 1 else [*store.operations()]
     zero_s = zero_of(contents)
     return {
         name or ALL: _series(store, name, range(first, last, width), width, zero_s)
-        for name in tracked("charting response times", names)
+        for name in tracked("charting response times", _names(store))
     }
+
+
+def _names(store: LatencyStore) -> list[str | None]:
+    return [None, *store.operations()] if len(store.operations()) > 1 else [*store.operations()]
 
 
 def zero_of(contents: Contents) -> float:
@@ -95,9 +99,8 @@ def slow_operations(contents: Contents) -> dict[str, dict[str, list[float]]]:
     From the histograms: the same for every protocol, and no more than a thousandth beside the truth.
     """
     store = contents.latency
-    names: list[str | None] = [None, *store.operations()] if len(store.operations()) > 1 else [*store.operations()]
     zero_s = zero_of(contents)
-    return {name or ALL: _slow(store, name, zero_s) for name in tracked("finding slow requests", names)}
+    return {name or ALL: _slow(store, name, zero_s) for name in tracked("finding slow requests", _names(store))}
 
 
 def _slow(store: LatencyStore, name: str | None, zero_s: float) -> dict[str, list[float]]:
@@ -127,9 +130,7 @@ def arrivals(contents: Contents) -> dict[str, list[float]]:
         stages = parse_stages(str(contents.load.get("rate") or ""))
     except ValueError:
         return {}
-    lines = [
-        line for line in contents.progress if _is_number(line.get("elapsed_s")) and _is_number(line.get("dropped"))
-    ]
+    lines = [line for line in contents.progress if is_number(line.get("elapsed_s")) and is_number(line.get("dropped"))]
     lines = lines[:: max(1, len(lines) // MAX_POINTS)]
     found: dict[str, list[float]] = {"t": [], "offered": [], "dropped": []}
     for before, line in itertools.pairwise([{"elapsed_s": 0.0, "dropped": 0}, *lines]):
@@ -158,10 +159,9 @@ def percentile_curves(contents: Contents) -> dict[str, dict[str, dict[str, list[
     """Per operation (and for all) and phase of the run: ``x`` = 1 / (1 - p), for a logarithmic axis, and ``ms``;
     as far as the samples reach. Without faults there is only the whole run."""
     store = contents.latency
-    names: list[str | None] = [None, *store.operations()] if len(store.operations()) > 1 else [*store.operations()]
     phases = phases_of(contents)
     curves: dict[str, dict[str, dict[str, list[float]]]] = {}
-    for name in tracked("charting percentiles", names):
+    for name in tracked("charting percentiles", _names(store)):
         found = {}
         for phase, stretches in phases.items():
             if phase == _WHOLE_RUN:
@@ -246,10 +246,6 @@ def _leaders_from_faults(contents: Contents) -> list[Leader]:
 def _term(state: dict[str, Any]) -> int:
     term = state.get("term")
     return term if isinstance(term, int) else 0
-
-
-def _is_number(value: Any) -> bool:
-    return isinstance(value, int | float) and not isinstance(value, bool)
 
 
 def fault_bands(contents: Contents) -> list[dict[str, Any]]:

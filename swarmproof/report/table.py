@@ -19,11 +19,15 @@ def cells(summary: Summary) -> list[str]:
     return [summary.operation, *counts, rate(summary.rate), *times_of(summary, (*percentiles, summary.max_us))]
 
 
+def names_with_total(store: LatencyStore) -> list[str | None]:
+    """The operations, followed by None for their total if there are several."""
+    names = store.operations()
+    return [*names, None] if len(names) > 1 else [*names]
+
+
 def latency_tables(store: LatencyStore) -> dict[str, list[list[str]]]:
     """The rows for response time and for service time, by title. Empty if nothing was recorded."""
-    names: list[str | None] = [*store.operations()]
-    if len(names) > 1:
-        names.append(None)
+    names = names_with_total(store)
     titles = {RESPONSE: "Response time: from when the request was due", SERVICE: "Service time: from when it was sent"}
     return {title: [cells(store.summary(name, kind)) for name in names] for kind, title in titles.items() if names}
 

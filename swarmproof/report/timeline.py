@@ -1,10 +1,9 @@
-"""A counterexample as a picture: one bar per operation from call to return, and the fault as a line.
-
-Plain SVG: it prints, it scales, and its colours are the page's.
-"""
+"""A counterexample as SVG: one bar per operation from call to return, and the fault as a line."""
 
 from typing import Any
 
+from swarmproof.report.failures import cut
+from swarmproof.report.json_values import is_number, objects
 from swarmproof.report.page import element, svg
 from swarmproof.report.wording import client_and_node, operation_line
 
@@ -25,11 +24,7 @@ _VALUE_CHARS = 24
 
 def timeline(example: dict[str, Any]) -> str:
     """The SVG, or "" when there is nothing to draw."""
-    operations = [
-        operation
-        for operation in example.get("operations") or []
-        if isinstance(operation, dict) and isinstance(operation.get("call_s"), int | float)
-    ]
+    operations = [op for op in objects(example.get("operations")) if is_number(op.get("call_s"))]
     if not operations:
         return ""
     times = [operation["call_s"] for operation in operations]
@@ -94,9 +89,7 @@ def _bar(scale: _Scale, number: int, operation: dict[str, Any]) -> list[str]:
     is_read = only_reads or operation.get("op") in ("get", "read") or operation.get("ok") is False
     kind = ("read" if is_read else "write") + ("" if answered else " open")
     text = f"{operation_line(operation, _VALUE_CHARS)}   {client_and_node(operation)}"
-    text += "" if answered else " …"
-    if len(text) > _LINE_CHARS:  # a transaction with all its steps
-        text = text[: _LINE_CHARS - 1] + "…"
+    text = cut(text if answered else f"{text} …", _LINE_CHARS)
     anchor, x = ("end", min(end, _WIDTH - _RIGHT)) if start > _WIDTH * 0.55 else ("start", start)
     if anchor == "start" and start + _CHAR * len(text) > _WIDTH - _RIGHT:
         anchor, x = "end", float(_WIDTH - _RIGHT)

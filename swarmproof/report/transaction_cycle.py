@@ -1,10 +1,8 @@
-"""Transactions that no order can explain, as a picture: each leads to the next, and the last one back to the first.
-
-Plain SVG, as `timeline.py`. Between two transactions stands what shows that the upper one came before the lower one.
-"""
+"""A dependency cycle as SVG. Each arrow is labelled with the reason why one transaction precedes the next."""
 
 from typing import Any, Final
 
+from swarmproof.report.failures import cut
 from swarmproof.report.page import element, svg
 from swarmproof.report.wording import client_and_node, operation_line, operation_times
 
@@ -38,7 +36,7 @@ def transaction_cycle(example: dict[str, Any]) -> str:
         if not is_last:
             parts.append(element("path", "arrow", d=f"M{_LEFT + 20} {below}v{_BETWEEN - 2}"))
         said = f"{reason}, so it came before {transactions[0].get('name')}" if is_last else str(reason)
-        parts.append(element("text", "why", _short(said), x=_LEFT + 32, y=below + 21))
+        parts.append(element("text", "why", cut(said, _CHARS), x=_LEFT + 32, y=below + 21))
     first, last = _TOP + _BOX // 2, _TOP + step * (len(transactions) - 1) + _BOX // 2
     parts.append(element("path", "arrow", d=f"M{_LEFT} {last}H{_BACK}V{first}H{_LEFT - 2}"))
     label = "Dependency cycle: each transaction precedes the next, and the last precedes the first"
@@ -52,9 +50,5 @@ def _box(transaction: dict[str, Any], top: int) -> list[str]:
     return [
         element("rect", "box", x=_LEFT, y=top, width=_WIDTH - _LEFT - 2, height=_BOX, rx=4),
         element("text", "time", who, x=_LEFT + 10, y=top + 17),
-        element("text", "op", _short(did), x=_LEFT + 10, y=top + 36),
+        element("text", "op", cut(did, _CHARS), x=_LEFT + 10, y=top + 36),
     ]
-
-
-def _short(text: str) -> str:
-    return text if len(text) <= _CHARS else text[: _CHARS - 1] + "…"

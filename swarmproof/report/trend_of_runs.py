@@ -1,14 +1,13 @@
 """`swarmproof report RUN...`: several runs in the order in which they happened, and where they lead."""
 
 import statistics
-import time
 from collections.abc import Callable, Sequence
 from dataclasses import asdict, dataclass
 from typing import Any, Final
 
 from swarmproof.report.comparing import plan_name, recovery_of, start_time
 from swarmproof.report.contents import Contents
-from swarmproof.report.numbers import rate
+from swarmproof.report.numbers import local_time, rate
 
 #: Fewer earlier runs than this have no range that a newer one could fall out of.
 LEAST_EARLIER: Final = 4
@@ -43,12 +42,7 @@ class RunRow:
     @property
     def when(self) -> str:
         """``2026-01-31 12:00:00``, "?" when the run does not say."""
-        if self.start_time is None:
-            return "?"
-        try:
-            return time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(self.start_time))
-        except (ValueError, OverflowError, OSError):
-            return "?"
+        return local_time(self.start_time) or "?"
 
 
 @dataclass(slots=True)

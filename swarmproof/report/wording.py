@@ -5,6 +5,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any, Final
 
 from swarmproof.records.faults import FaultRecord
+from swarmproof.report.failures import cut
 from swarmproof.report.numbers import count, duration, times_of
 
 if TYPE_CHECKING:
@@ -157,8 +158,7 @@ def operation_line(operation: dict[str, Any], value_chars: int = 60) -> str:
             left_out = operation.get("left_out")
             text += f" (and {left_out} with other keys)" if left_out else ""
         case _ if "key" not in operation:  # a queue, a set, a counter: the whole store is one thing
-            value = _plain(operation.get("value"))
-            text = f"{name} {value if len(value) <= value_chars else f'{value[: value_chars - 1]}…'}".rstrip()
+            text = f"{name} {cut(_plain(operation.get('value')), value_chars)}".rstrip()
         case _:
             text = f"{name} {key} {_value(operation.get('value'), value_chars)}"
     return f"final {text}" if operation.get("final") else text
@@ -212,9 +212,8 @@ def operation_times(operation: dict[str, Any], *, after_fault: bool) -> str:
     call_s, return_s = operation.get(call_name), operation.get(return_name)
     if not isinstance(call_s, int | float):
         return ""
-    if not after_fault and 0 <= max(call_s, return_s or 0) < _TICKS_S:
-        end = f"{return_s * 1e9:.0f} ns" if isinstance(return_s, int | float) else "never answered"
-        return f"{call_s * 1e9:.0f} to {end}" if isinstance(return_s, int | float) else f"{call_s * 1e9:.0f} ns, {end}"
-    sign = "+" if after_fault else ""
-    end = f"{return_s:{sign}.3f} s" if isinstance(return_s, int | float) else "never answered"
-    return f"{call_s:{sign}.3f} to {end}" if isinstance(return_s, int | float) else f"{call_s:{sign}.3f} s, {end}"
+    in_ticks = not after_fault and 0 <= max(call_s, return_s or 0) < _TICKS_S
+    scale, form, unit = (1e9, ".0f", "ns") if in_ticks else (1, "+.3f" if after_fault else ".3f", "s")
+    if not isinstance(return_s, int | float):
+        return f"{call_s * scale:{form}} {unit}, never answered"
+    return f"{call_s * scale:{form}} to {return_s * scale:{form}} {unit}"

@@ -1,11 +1,6 @@
-"""The routes beside Locust's own, under the same base path and behind the same login.
+"""The live page's routes, under Locust's base path and behind its login.
 
-    GET  /swarmproof              the page                GET  /swarmproof/live      what it shows, as JSON
-    GET  /swarmproof/asset/NAME   its style and script    GET  /swarmproof/standing  the verdict, in a word
-    POST /swarmproof/act          a fault, or healing     GET  /swarmproof/report, /swarmproof/percentiles.csv
-
-A POST is only taken from a page of this very UI: another site's page can send neither the header nor our origin. And
-whatever changes something, here or in Locust's own routes, is only taken under a name that is ours (`web_hosts`).
+A POST needs our header and origin, which another site cannot send. `web_hosts` guards against DNS rebinding.
 """
 
 import functools
@@ -142,35 +137,34 @@ def _unused_host(environment: Any) -> str:
 def _blueprint(guarded_by_login: Callable[[Any], Any], live: Live, base: str) -> Blueprint:
     blueprint = Blueprint("swarmproof", __name__, url_prefix=base or None)
 
-    def guarded(view_function: Callable[..., Response]) -> Any:
-        return guarded_by_login(_answering(view_function))
+    def route(path: str, method: str = "GET") -> Callable[[Callable[..., Response]], None]:
+        def add(handler: Callable[..., Response]) -> None:
+            guarded = guarded_by_login(functools.partial(_respond, handler))
+            blueprint.add_url_rule(path, handler.__name__, guarded, methods=[method])
 
-    @blueprint.get("/swarmproof")
-    @guarded
+        return add
+
+    @route("/swarmproof")
     def page() -> Response:
         return _asset("page.html", "text/html")
 
-    @blueprint.get("/swarmproof/asset/<name>")
-    @guarded
+    @route("/swarmproof/asset/<name>")
     def asset(name: str) -> Response:
         if name not in ASSETS:
             raise BadRequest("there is no such file", 404)
         return _asset(name, ASSETS[name])
 
-    @blueprint.get("/swarmproof/live")
-    @guarded
+    @route("/swarmproof/live")
     def live_data() -> Response:
         return _fresh(jsonify(view(live, time.monotonic_ns())))
 
-    @blueprint.get("/swarmproof/standing")
-    @guarded
+    @route("/swarmproof/standing")
     def standing_data() -> Response:
         now = standing(live)
         verdict = "" if now.verdict == NO_RUN else now.verdict
         return _fresh(jsonify({"verdict": verdict, "final": now.is_final, "class": now.colour}))
 
-    @blueprint.get("/swarmproof/report")
-    @guarded
+    @route("/swarmproof/report")
     def report() -> Response:
         path = live.run.file(REPORT_HTML) if live.run else None
         if path is None or not path.exists():
@@ -179,8 +173,7 @@ def _blueprint(guarded_by_login: Callable[[Any], Any], live: Live, base: str) ->
         page = path.read_bytes().replace(b"<head>", b'<head><link rel="icon" href="data:,">', 1)
         return _fresh(Response(page, mimetype="text/html"))
 
-    @blueprint.get("/swarmproof/percentiles.csv")
-    @guarded
+    @route("/swarmproof/percentiles.csv")
     def percentiles() -> Response:
         text = io.StringIO()
         columns = COLUMNS[PERCENTILES]
@@ -189,8 +182,7 @@ def _blueprint(guarded_by_login: Callable[[Any], Any], live: Live, base: str) ->
         response.headers["Content-Disposition"] = "attachment; filename=percentiles.csv"
         return _fresh(response)
 
-    @blueprint.post("/swarmproof/act")
-    @guarded
+    @route("/swarmproof/act", "POST")
     def act() -> Response:
         _check_origin()
         body = request.get_json(silent=True)
@@ -201,22 +193,17 @@ def _blueprint(guarded_by_login: Callable[[Any], Any], live: Live, base: str) ->
     return blueprint
 
 
-def _answering(view: Callable[..., Response]) -> Callable[..., Response]:
-    """Errors as answers. Inside the login's guard, which would take them for its own and show them as a page."""
-
-    @functools.wraps(view)
-    def answer(*arguments: Any, **named: Any) -> Response:
-        try:
-            return view(*arguments, **named)
-        except BadRequest as error:
-            return _sentence(str(error), error.status)
-        except ControlError as error:
-            return _sentence(str(error), 409)
-        except Exception as error:
-            logger.exception("internal error in the page /swarmproof")
-            return _sentence(f"internal error ({type(error).__name__}); see the log", 500)
-
-    return answer
+def _respond(handler: Callable[..., Response], **arguments: str) -> Response:
+    """Turn errors into responses before Locust's login guard, which would show them as its own, can catch them."""
+    try:
+        return handler(**arguments)
+    except BadRequest as error:
+        return _error_response(str(error), error.status)
+    except ControlError as error:
+        return _error_response(str(error), 409)
+    except Exception as error:
+        logger.exception("internal error in the page /swarmproof")
+        return _error_response(f"internal error ({type(error).__name__}); see the log", 500)
 
 
 def carry_out(live: Live, body: dict[str, Any]) -> str:
@@ -288,7 +275,7 @@ def _asset(name: str, kind: str) -> Response:
     return _fresh(response)
 
 
-def _sentence(text: str, status: int) -> Response:
+def _error_response(text: str, status: int) -> Response:
     """A refusal: for the page as JSON, for a person who typed the address as a line of text."""
     if request.path.endswith(("/live", "/act")):
         response = jsonify({"error": text})

@@ -89,7 +89,8 @@ def percentile_rows(live: Live) -> list[Row]:
         }
         for kind, summary in live.summaries()
     ]
-    return rows or [_only(PERCENTILES, "no operation has ended yet" if live.run else "no test has been started yet")]
+    reason = "no operation has ended yet" if live.run else "no test has been started yet"
+    return rows or [dict.fromkeys(COLUMNS[PERCENTILES], "") | {"operation": reason}]
 
 
 def fault_rows(live: Live) -> list[Row]:
@@ -175,9 +176,3 @@ def _node(row: dict[str, Any]) -> str:
 def _seconds(figure: float | None, bound: str = "") -> str:
     text = "" if figure is None else f"{bound}{figure:.2f} s"
     return text.replace(" ", "\u00a0")  # a narrow column must not part them
-
-
-def _only(tab: str, text: str) -> Row:
-    """A row that says why there are no others."""
-    columns = dict.fromkeys(COLUMNS[tab], "")
-    return columns | {next(iter(columns)): text}

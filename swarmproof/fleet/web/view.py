@@ -98,17 +98,7 @@ def _series(live: Live, now_ns: int) -> dict[str, Any]:
     """Columns of equal length: middle of each stretch, p50 p99 max (None where nothing ended), rates per second."""
     found = {second.at_s: second for second in live.seconds()}
     if not found or not live.start_ns:
-        return {
-            "width": 1,
-            "t": [],
-            "p50": [],
-            "p99": [],
-            "max": [],
-            "ok": [],
-            "failed": [],
-            "unknown": [],
-            "dropped": [],
-        }
+        return {"width": 1} | {name: [] for name in ("t", "p50", "p99", "max", "ok", "failed", "unknown", "dropped")}
     first = min(found)
     last = max(found) + 1
     if live.is_loading:  # a second in which nothing ended is an outage, not the end; the present one is not over

@@ -1,0 +1,33 @@
+"""Files of a run in progress, cached so that a page view or a scrape does not read an hour of records again."""
+
+import contextlib
+from collections.abc import Callable
+from typing import Any, TypeVar, cast
+
+from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
+from swarmproof.report.json_values import mapping
+
+T = TypeVar("T")
+
+
+class RunFiles:
+    def __init__(self) -> None:
+        self._cache: dict[str, tuple[object, object]] = {}
+
+    def read(self, run: RunDirectory, pattern: str, read: Callable[[RunDirectory], T]) -> T:
+        """`read(run)`, called again only when a file that matches `pattern` has changed."""
+        stamp: list[object] = [run.path]
+        for path in sorted(run.path.glob(pattern)):
+            with contextlib.suppress(OSError):
+                state = path.stat()
+                stamp.append((path, state.st_size, state.st_mtime_ns))
+        if pattern not in self._cache or self._cache[pattern][0] != stamp:
+            self._cache[pattern] = stamp, read(run)
+        return cast("T", self._cache[pattern][1])
+
+    def json(self, run: RunDirectory, name: str) -> dict[str, Any]:
+        """{} if the file is missing or incomplete."""
+        try:
+            return mapping(self.read(run, name, lambda run: run.read_json(name)))
+        except (RunDirectoryError, OSError):
+            return {}
