@@ -81,9 +81,9 @@ def _must_be_new(directory: Path) -> None:
     try:
         directory.mkdir(parents=True, exist_ok=True)
         if any(directory.iterdir()):
-            raise TargetError(f"{directory} is not empty; give --keep a new folder, or empty it")
+            raise TargetError(f"{directory} is not empty; use a new or empty directory for --keep")
     except OSError as error:
-        raise TargetError(f"cannot use {directory}: {error.strerror}; give --keep another folder") from None
+        raise TargetError(f"cannot use {directory}: {error.strerror}; use another directory for --keep") from None
 
 
 def _run(cluster: RaftTarget, write: Callable[[str], None]) -> None:
@@ -116,7 +116,7 @@ def _run(cluster: RaftTarget, write: Callable[[str], None]) -> None:
         victim.process.terminate()  # SIGTERM
         watch = cluster.start_watching()
         if not victim.process.wait_for_exit(STEP_WITHIN_S):
-            raise _StepFailed(f"node {leader.node} did not end within {STEP_WITHIN_S:g} s of SIGTERM")
+            raise _StepFailed(f"node {leader.node} did not exit within {STEP_WITHIN_S:g} s of SIGTERM")
     with _step(write, "Waiting for new leader") as outcome:
         found = watch.wait_for_leader(ELECTION_WITHIN_S, after_ns=killed_ns, not_node=leader.node)
         if found is None:
@@ -129,7 +129,7 @@ def _run(cluster: RaftTarget, write: Callable[[str], None]) -> None:
             with _step(write, f"Reading {key} from follower") as outcome:
                 reply = _until_definite(connection, KvRequest("get", key))
                 if reply.result != OK or reply.value != value:
-                    raise _StepFailed(f"{key} reads {reply.value!r} ({reply.result}) where {value!r} was written")
+                    raise _StepFailed(f"{key} reads {reply.value!r} ({reply.result}), expected {value!r}")
                 outcome.append(f"{value} OK")
 
 

@@ -127,7 +127,7 @@ class EnvelopeClient:
                     return
                 missing += sum(name == MISSING for name, _, _ in result.failures[before:])
                 if missing >= MISSING_LIMIT:
-                    self._give_up_after(frame, f"{missing} replies were missing before")
+                    self._give_up_after(frame, f"{missing} earlier replies were missing")
                     return
             self._look_for_extra_replies()
 
@@ -186,7 +186,7 @@ class EnvelopeClient:
                 return None
             if self._codec.error is not None:
                 self.result.fail(SHAPE, frame, str(self._codec.error))
-                raise _Gone("the stream cannot be read any further")
+                raise _Gone("the stream is corrupt")
             if time.monotonic() >= deadline:
                 self._given_up[request_id] = (frame, sent_s)
                 self.result.fail(MISSING, frame, f"none within {self._timeout_s:g} s")

@@ -36,7 +36,7 @@ class HostileResult:
 
     def describe(self) -> str:
         """One line: `hostile   3  NOT HANDLED  partial header: held open beyond the server's timeouts`."""
-        kind, how = self.unhandled[0] if self.unhandled else ("no attack", "begun")
+        kind, how = self.unhandled[0] if self.unhandled else ("no attack", "started")
         more = f"; and {len(self.unhandled) - 1} more" if len(self.unhandled) > 1 else ""
         return f"hostile {self.client:>3}  NOT HANDLED  {kind}: {how}{more}"
 

@@ -197,7 +197,7 @@ class Commander(RunExtension):
         missed = self._watch.missed(store, time.monotonic_ns(), begin_ns, has_workers=self.is_master)
         if missed:
             self._aborted = missed
-            logger.error("the run is ended because %s", missed)
+            logger.error("aborting the run because %s", missed)
             self._end_early()
 
     def _end_early(self) -> None:
@@ -234,7 +234,7 @@ class Commander(RunExtension):
             self.offered.add(report["offered"])
             self._little.add(client_id, report["little"])
         except (ValueError, KeyError, TypeError, OSError) as error:
-            logger.error("a report of worker %s could not be used: %s", client_id, error)
+            logger.error("invalid report from worker %s: %s", client_id, error)
 
     def _on_spawned(self, **_: Any) -> None:
         super()._on_spawned()

@@ -39,7 +39,7 @@ def _lines(run: RunDirectory, store: LatencyStore) -> Iterator[str]:
         yield labelled("breaker", text)
     yield from (text for _, text in load_lines(load))
     yield from (text for _, text in reply_lines(read_violations(run)[0]))
-    yield labelled("records", f"{run.path} (`swarmproof check {run.path}` judges them)")
+    yield labelled("records", f"{run.path} (`swarmproof check {run.path}` checks them)")
 
 
 keep_released_names(__name__)

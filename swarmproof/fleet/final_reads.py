@@ -74,7 +74,9 @@ def _read_store(environment: Any, run: RunDirectory, store: Written, log: Operat
     if store.writer is not None:
         able = [one for one in able if one.__name__ == store.writer.user_class]
     if len(able) != 1:
-        return failed(store, "the class that wrote is not known" if able else "no class of the locustfile can read it")
+        return failed(
+            store, "the user class that wrote the data is unknown" if able else "no class of the locustfile can read it"
+        )
     if store.isolated and able[0].store_group(environment) is not None:
         return failed(
             store,

@@ -83,7 +83,7 @@ def _job(options: Any, users: Sequence[Any]) -> dict[str, Any]:
 def _check(options: Any, users: Sequence[Any]) -> None:
     names = [user.__name__ for user in users]
     if unknown := sorted(set(options.user_classes) - set(names)):
-        _refuse(f"there is no user class {unknown[0]}; there are: {', '.join(names)}")
+        _refuse(f"unknown user class {unknown[0]}; choose from {', '.join(names)}")
     if options.json:
         _refuse("the main job prints its verdict to standard output; use --json-file instead of --json")
     if "," in options.locustfile:

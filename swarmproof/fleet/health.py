@@ -160,7 +160,7 @@ class Health:
         if self.cpu_share() > CPU_SHARE_LIMIT:
             limits.append(f"used {self.cpu_share():.0%} of a core")
         if self.lag_p99_s() > MAX_HUB_LAG_S:
-            limits.append(f"woke its users up to {self.lag_p99_s() * 1000:.0f} ms late (p99)")
+            limits.append(f"had an event loop lag of {self.lag_p99_s() * 1000:.0f} ms (p99)")
         if not limits:
             return ""
         return (

@@ -62,7 +62,7 @@ def wait_for_last_reports(runner: Any) -> set[str]:
         # Not a read that waits: the master's own reader was stopped in one, and its socket takes that for going on.
         if not runner.server.socket.get(zmq.EVENTS) & zmq.POLLIN:
             if now - heard > silence_s:
-                logger.warning("%d workers have not sent their last report", len(waited_for))
+                logger.warning("%d workers did not send a final report", len(waited_for))
                 break
             gevent.sleep(LOOK_EVERY_S)
             continue
@@ -70,7 +70,7 @@ def wait_for_last_reports(runner: Any) -> set[str]:
         try:
             client_id, message = runner.server.recv_from_client()
         except RPCError as error:
-            logger.warning("a last report could not be read: %s", error)
+            logger.warning("cannot read a final report: %s", error)
             continue
         if message.type == "stats":
             runner.environment.events.worker_report.fire(client_id=client_id, data=message.data)

@@ -264,7 +264,7 @@ class Live:
         try:
             return Status(ask(run, {"command": "status"}, STATUS_WITHIN_S))
         except (ControlError, OSError) as error:
-            return Status(None, f"the supervisor does not answer: {error}")
+            return Status(None, f"the supervisor is not responding: {error}")
 
     def command(self, request: dict[str, Any]) -> Reply:
         """Have the supervisor do something. Errors: ControlError, one sentence."""

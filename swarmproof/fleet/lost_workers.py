@@ -45,9 +45,7 @@ class LostWorkers:
         for client in clients.missing:
             if client.id not in self.lost:
                 self.lost.add(client.id)
-                logger.warning(
-                    "worker %s is lost; what it had not yet reported is missing from Locust's table", client.id
-                )
+                logger.warning("worker %s is lost; its unreported requests are missing from Locust's table", client.id)
         for client in clients.ready + clients.spawning + clients.running:
             if client.id in self.lost:
                 self.lost.remove(client.id)

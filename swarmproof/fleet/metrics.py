@@ -97,7 +97,7 @@ class RunCollector(Collector):
     def _requests(self) -> Iterator[Metric]:
         store = self._of.store
         requests = CounterMetricFamily(
-            "swarmproof_requests", "Requests that ended, by operation and outcome.", labels=["operation", "outcome"]
+            "swarmproof_requests", "Completed requests, by operation and outcome.", labels=["operation", "outcome"]
         )
         families = {
             RESPONSE: HistogramMetricFamily(
@@ -129,7 +129,7 @@ class RunCollector(Collector):
             quantiles.add_sample(f"{quantiles.name}_sum", {"operation": operation}, histogram.sum_us / 1e6)
             quantiles.add_sample(f"{quantiles.name}_count", {"operation": operation}, histogram.total)
         errors = CounterMetricFamily(
-            "swarmproof_errors", "Failures by their text, as in Locust's table.", labels=["operation", "error"]
+            "swarmproof_errors", "Failures by message, as in Locust's table.", labels=["operation", "error"]
         )
         of_locust = self._of.environment.runner.errors if self._of.environment.runner is not None else {}
         by_labels: Counter[tuple[str, str]] = Counter()  # GET and POST of one name are one series
@@ -141,11 +141,9 @@ class RunCollector(Collector):
 
     def _load(self) -> Iterator[Metric]:
         of, runner = self._of, self._of.environment.runner
-        yield GaugeMetricFamily(
-            "swarmproof_users", "Users that run now.", runner.user_count if runner is not None else 0
-        )
+        yield GaugeMetricFamily("swarmproof_users", "Running users.", runner.user_count if runner is not None else 0)
         workers = GaugeMetricFamily(
-            "swarmproof_workers", "Workers of this master by state; none when there is no fleet.", labels=["state"]
+            "swarmproof_workers", "Workers by state; empty in a standalone run.", labels=["state"]
         )
         if isinstance(runner, MasterRunner):
             states = Counter(client.state for client in runner.clients.values())
@@ -161,7 +159,7 @@ class RunCollector(Collector):
         yield arrivals
         yield GaugeMetricFamily(
             "swarmproof_generator_lag_seconds",
-            "How late the worst process's event loop wakes its users (p99 of the run).",
+            "Event loop lag of the worst process (p99).",
             of.health.lag_p99_s(),
         )
         if of.health.knows_unread:
@@ -191,7 +189,7 @@ class RunCollector(Collector):
         active = sum(one.took_effect and one.healed_ns is None for one in records)
         yield GaugeMetricFamily("swarmproof_faults_active", "Faults that have taken effect and are not healed.", active)
         verdict = GaugeMetricFamily(
-            "swarmproof_verdict", "1 for the verdict on this run; pending until it is judged.", labels=["verdict"]
+            "swarmproof_verdict", "1 for the run's verdict; pending until it is checked.", labels=["verdict"]
         )
         found = self._files.json(run, VERDICT_JSON).get("verdict")
         for name in VERDICTS:
@@ -203,11 +201,11 @@ class RunCollector(Collector):
         term = GaugeMetricFamily("swarmproof_cluster_term", "The term of the last known leader.", labels=["cluster"])
         leads = GaugeMetricFamily(
             "swarmproof_cluster_leader",
-            "1 for the node that leads, 0 for the others.",
+            "1 for the leader, 0 for other nodes.",
             labels=["cluster", "node"],
         )
         elected = CounterMetricFamily(
-            "swarmproof_cluster_elections", "Leaders that were seen, one for each term.", labels=["cluster"]
+            "swarmproof_cluster_elections", "Observed leaders, one per term.", labels=["cluster"]
         )
         for cluster in sorted({change.cluster for change in changes}):
             of_it: Sequence[Leader] = [change for change in changes if change.cluster == cluster]
@@ -222,7 +220,7 @@ class RunCollector(Collector):
         standing, entered = found.standing(), found.entered()
         state = GaugeMetricFamily(
             "swarmproof_circuit_breaker_state",
-            "Processes whose circuit breaker for an address is in this state, of those in which it ever changed.",
+            "Circuit breakers by address and state, excluding those that never changed state.",
             labels=["address", "state"],
         )
         refused = CounterMetricFamily(
@@ -280,7 +278,9 @@ class MetricsServer:
 
 def add_options(parser: Any) -> None:
     """`--metrics-port` and `--metrics-host`: of the process that commands the run."""
-    group = parser.add_argument_group("swarmproof metrics", "Prometheus text of the whole run, from its master")
+    group = parser.add_argument_group(
+        "swarmproof metrics", "Prometheus metrics for the whole run, served by the master"
+    )
     group.add_argument(
         "--metrics-port",
         default="",

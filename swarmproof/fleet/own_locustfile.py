@@ -46,7 +46,7 @@ def suit(environment: Any, told: Told, refuse: Callable[[str], None]) -> None:
     worker = isinstance(environment.runner, WorkerRunner)
     without = [] if worker or environment.host else [one.__name__ for one in environment.user_classes if _lacks(one)]
     if without and environment.web_ui is None:
-        refuse(f"{' and '.join(without)} without a host: give one with --host, in [load] or in the class")
+        refuse(f"no host for {' and '.join(without)}: set one with --host, in [load] or in the class")
     for host in {environment.host or one.host for one in environment.user_classes if _is_http(one)}:
         if host and "://" not in host:
             refuse(f"the host {host} has no scheme: write http://{host}")
@@ -112,6 +112,6 @@ def why_unrecognized(message: str) -> str | None:
     if ours:
         return (
             f"{ours[0]} is for swarmproof's own users, and this locustfile has none; for HTTP, write `from swarmproof "
-            "import FastHttpUser` in place of Locust's, and the rest stays"
+            "import FastHttpUser` instead of Locust's; no other change is needed"
         )
     return f"this locustfile has no option {' '.join(names) or message.removeprefix(UNRECOGNIZED)}"

@@ -46,12 +46,12 @@ def unused_directory(path: Path) -> RunDirectory:
     """The directory of `--run-dir`, created if necessary. Errors: RunDirectoryError."""
     run = RunDirectory(path.absolute())
     if any(run.latency_dir.glob("*")):
-        raise RunDirectoryError(f"--run-dir {path} holds a run already; name another")
+        raise RunDirectoryError(f"--run-dir {path} already contains a run; choose another directory")
     try:
         run.path.mkdir(parents=True, exist_ok=True)
         run.prepare()
     except OSError as error:
-        raise RunDirectoryError(f"cannot use --run-dir {path}: {error.strerror}; name another") from error
+        raise RunDirectoryError(f"cannot use --run-dir {path}: {error.strerror}; choose another directory") from error
     return run
 
 
@@ -61,7 +61,7 @@ def _next_of_supervisor(home: Path, options: Any) -> RunDirectory:
     try:
         return RunDirectory(Path(ask(RunDirectory(home), {"command": "next-run"})["run"]))
     except (ControlError, KeyError) as error:
-        raise RunDirectoryError(f"the test cannot begin: {error}") from error
+        raise RunDirectoryError(f"cannot start the test: {error}") from error
 
 
 def mark(run: RunDirectory) -> str:

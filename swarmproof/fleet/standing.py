@@ -66,7 +66,7 @@ def standing(live: Live) -> Standing:
         return Standing(JUDGING, "healing faults, running final reads and checking the history", checks)
     if live.status().reply is not None:
         return Standing(NOT_JUDGED, "the supervisor will check this run once the load has ended", checks)
-    return Standing(NOT_JUDGED, f"`swarmproof check {live.run.path}` judges this run", checks)
+    return Standing(NOT_JUDGED, f"`swarmproof check {live.run.path}` checks this run", checks)
 
 
 def _judged(verdict: dict[str, Any], problems: Sequence[str] = ()) -> Standing:
@@ -104,7 +104,7 @@ def _checks_so_far(live: Live) -> Iterator[tuple[str, str, str]]:
     yield "durability", LATER, "every acknowledged write is verified when the run is over"
     claim = claim_in(live.facts().get("claims"))
     by = "" if claim == LINEARIZABLE else f", against the plan's consistency model: {claim}"
-    yield "linearizability", LATER, f"the history is judged when the run is over{by}"
+    yield "linearizability", LATER, f"the history is checked after the run{by}"
 
 
 def _thresholds(live: Live) -> Iterator[tuple[str, str, str]]:

@@ -54,7 +54,7 @@ def add_options(parser: Any) -> None:
         help="a condition that must hold, or the exit code is 4: 'p99{envelope echo}<5ms', 'fail_ratio over "
         "9s<0.05 abort' (ends the run); repeat the option or separate conditions with ;",
     )
-    group = parser.add_argument_group("swarmproof", "what comes of a run")
+    group = parser.add_argument_group("swarmproof", "run results")
     group.add_argument(
         "--junit-xml",
         default="",
@@ -93,7 +93,7 @@ def problem(text: str) -> str:
 
 def _writable(text: str) -> str:
     if text and (Path(text).is_dir() or not Path(text).absolute().parent.is_dir()):
-        raise argparse.ArgumentTypeError(f"{text!r} cannot be written: its folder does not exist; name another")
+        raise argparse.ArgumentTypeError(f"{text!r} cannot be written: it must be a file in an existing directory")
     return text
 
 

@@ -73,7 +73,7 @@ class Worker(RunExtension):
 
     def _tick(self) -> Iterator[None]:
         if self._master_watch.has_died():
-            logger.error("the master has died: this worker stops its users, writes its records and ends")
+            logger.error("the master has died: stopping users, writing records and exiting")
             gevent.spawn(self.environment.runner.quit)  # not from the ticker, which the end of the run kills
         yield from self.loading.reckon()
 

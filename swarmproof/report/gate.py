@@ -118,14 +118,14 @@ def _judge(change: Change, base: Contents, run: Contents) -> Outcome:
         before, after = _recoveries(base, run)
         whole = [median(values) if values else None for values in (before, after)]
         blur = 1.0 if any(row.get("source") == SECONDS for row in (*base.outages, *run.outages)) else 0.0
-        needed = f"this requires {LEAST_STRETCHES} faults in each run that it recovered from"
+        needed = f"this requires {LEAST_STRETCHES} faults with a measured recovery in each run"
         return _decide(change, whole, [before, after], needed, blur)
     stores, operation = (base.latency, run.latency), change.operation
     names = [None if operation is None else find_operation(store.operations(), operation) for store in stores]
     if change.operation is not None and None in names:
         if names == [None, None]:
             known = ", ".join(sorted({*base.latency.operations(), *run.latency.operations()})) or "none"
-            raise GateError(f"{change.text!r}: neither run has that operation; there are: {known}")
+            raise GateError(f"{change.text!r}: neither run has that operation; choose from {known}")
         lacking = "base" if names[0] is None else "run"
         return Outcome(change.text, UNKNOWN, f"{change.text}: the {lacking} has no such operation")
     whole = [
@@ -236,7 +236,7 @@ def _shown(change: Change, value: float) -> str:
 
 
 def _compared(change: Change, base: float, measured: float) -> str:
-    was = f"it was {_shown(change, base)}"
+    was = f"baseline {_shown(change, base)}"
     if change.metric in _SHARES or not base:
         return was
     return f"{was} ({measured / base - 1:+.1%})"

@@ -75,7 +75,7 @@ def threshold_lines(check: Mapping[str, Any]) -> list[Line]:
         for result in objects(evidence.get("results"))
     ]  # fmt: skip
     if aborted := evidence.get("aborted"):
-        found.append((STYLE_OF_VERDICT["missed"], labelled("threshold", f"the run was ended because {aborted}")))
+        found.append((STYLE_OF_VERDICT["missed"], labelled("threshold", f"the run was aborted because {aborted}")))
     return found
 
 

@@ -127,7 +127,7 @@ def check_path(
     elif path.exists():
         verdict = judge_file(path, model=model, initial=initial, claims=claims)
     else:
-        raise RunDirectoryError(f"there is no {path}; give a run directory or a history")
+        raise RunDirectoryError(f"{path} does not exist; expected a run directory or a history file")
     if as_json:
         print(json.dumps(verdict.to_json(), indent=1))
     else:

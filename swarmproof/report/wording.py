@@ -115,7 +115,7 @@ def effect_of(fault: FaultRecord) -> str:
     """What was observed, without what came of it later and without what the fault was told."""
     seen = "; ".join(part for part in fault.observed.split("; ") if " leads term " not in part)
     told = f"{', '.join(fault.how.split())} on "
-    return f"seen on {seen.removeprefix(told)}" if fault.how and seen.startswith(told) else seen
+    return f"observed on {seen.removeprefix(told)}" if fault.how and seen.startswith(told) else seen
 
 
 def fault_line(fault: FaultRecord, at_s: float) -> str:

@@ -97,4 +97,4 @@ def test_a_folder_that_an_earlier_cluster_left_is_refused_in_a_sentence(tmp_path
     (tmp_path / "n1").mkdir()
     done = swarmproof("election-test", "--keep", str(tmp_path), directory=tmp_path)
     assert (done.returncode, done.stdout) == (3, "")
-    assert done.stderr == f"error: {tmp_path} is not empty; give --keep a new folder, or empty it\n"
+    assert done.stderr == f"error: {tmp_path} is not empty; use a new or empty directory for --keep\n"

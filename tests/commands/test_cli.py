@@ -50,7 +50,7 @@ def test_help_names_every_command() -> None:
         (["status"], "there is no run in runs/; start one with `swarmproof up`"),
         (["fault", "kill", "leader"], "there is no run in runs/"),
         (["down", "--run", "nowhere"], "there is no run in nowhere"),
-        (["check", "nowhere"], "there is no nowhere; give a run directory or a history"),
+        (["check", "nowhere"], "nowhere does not exist"),
         (["check", "."], ". is not a run directory: it has neither run.json nor operations/"),
         (["report", "nowhere"], "there is no run directory nowhere"),
         (["export", "nowhere"], "there is no run directory nowhere"),

@@ -55,7 +55,7 @@ def test_a_host_that_was_asked_for_is_for_all() -> None:
 
 
 def test_who_has_no_host_is_named_and_others_need_none() -> None:
-    with pytest.raises(ValueError, match=r"^Page0 and Page2 without a host"):
+    with pytest.raises(ValueError, match=r"^no host for Page0 and Page2"):
         suited(Told([], True, {}), None, "http://a", None)
     assert suited(Told([], True, {}), None, base=User).host is None
 

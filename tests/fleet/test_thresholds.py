@@ -68,7 +68,7 @@ def test_a_limit_with_abort_ends_the_run_as_soon_as_it_is_missed(tmp_path: Path)
     code, output = run_locust(tmp_path, *LOAD, "-t", "50s", "--threshold", "p50{clock tick} over 2s < 1ms abort")
     assert code == 4, output
     assert time.monotonic() - begin < 45
-    assert "the run is ended because p50{clock tick} over 2s is" in output
+    assert "aborting the run because p50{clock tick} over 2s is" in output
 
 
 @pytest.mark.extended
@@ -107,7 +107,7 @@ def test_phases_are_those_of_the_faults_in_the_run_directory(tmp_path: Path) -> 
         pytest.param(("--threshold", "p98<5ms"), "there is no metric p98; there are p50", marks=pytest.mark.extended),
         pytest.param(("--threshold", "p99<5ms;p99"), "'p99' is not a limit", marks=pytest.mark.extended),
         pytest.param(("--threshold", "p99<five"), 'cannot read the limit "< five" of p99', marks=pytest.mark.extended),
-        pytest.param(("--junit-xml", "no/such/folder/x.xml"), "its folder does not exist", marks=pytest.mark.extended),
+        pytest.param(("--junit-xml", "no/such/folder/x.xml"), "cannot be written", marks=pytest.mark.extended),
     ],
 )
 def test_a_mistake_is_one_sentence_before_anything_starts(

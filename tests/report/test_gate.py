@@ -143,7 +143,7 @@ def test_a_limit_that_cannot_be_read_is_a_sentence(text: str, says: str) -> None
 
 
 def test_an_operation_that_is_not_there_is_named(same: list[Contents]) -> None:
-    with pytest.raises(GateError, match="neither run has that operation; there are: GET /"):
+    with pytest.raises(GateError, match="neither run has that operation; choose from GET /"):
         judge_changes([read_change("p99{GET /none} > +10%")], same[0], same[1])
     nothing = Contents(RunDirectory(Path("run")))
     assert outcome("p99{GET /} > +10%", nothing, same[0]) == UNKNOWN

@@ -96,7 +96,7 @@ def test_a_threshold_that_aborts_ends_the_run_early_with_exit_code_4(tmp_path: P
     assert_exit(done, tmp_path, 4)
     run = latest(tmp_path)
     assert "rate over 2s is" in run.read_json(RUN_JSON)["load"]["aborted"]
-    assert "the run was ended because rate over 2s is" in done.stdout
+    assert "the run was aborted because rate over 2s is" in done.stdout
     assert f'name="threshold {limit.replace("over 2s > ", "over 2s &gt; ")}"' in run.file("junit.xml").read_text()
 
 

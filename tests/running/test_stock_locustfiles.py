@@ -294,7 +294,7 @@ def test_an_option_that_a_file_lacks_is_named(message: str, says: str | None) ->
 @pytest.mark.parametrize(
     ("text", "options", "says"),
     [
-        ("", ("-t", "1s"), "error: Page without a host: give one with --host, in [load] or in the class"),
+        ("", ("-t", "1s"), "error: no host for Page: set one with --host, in [load] or in the class"),
         ("    host = 'http://127.0.0.1:1'  # no shape\n", (), "the locustfile has no load shape"),
     ],
 )

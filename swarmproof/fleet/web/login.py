@@ -61,5 +61,5 @@ def problem(web_ui: Any) -> str:
         return ""
     return (
         f"--web-login needs a password: set {PASSWORD_VARIABLE} in the environment "
-        f"(and {USER_VARIABLE}, else the user is called {DEFAULT_USER}), or use a locustfile with a login of its own"
+        f"(and {USER_VARIABLE}, default {DEFAULT_USER}), or implement a login in the locustfile"
     )

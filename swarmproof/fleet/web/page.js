@@ -177,10 +177,7 @@ function drawResponse() {
     parts.push(diamond);
   }
   ribbon(parts, f, bottom + 24 + marks);
-  if (!s.t.length) parts.push(shape("text", { x: f.width / 2, y: (top + bottom) / 2, "text-anchor": "middle" }, noData()));
-  drawCursor(parts, f, top, bottom);
-  svg.replaceChildren(...parts);
-  svg.setAttribute("aria-label", `Response time: ${describe()}`);
+  finish(svg, "Response time", parts, f, top, bottom);
 }
 
 function drawRate() {
@@ -194,6 +191,7 @@ function drawRate() {
     parts.push(shape("line", { class: value ? "grid" : "zero", x1: LEFT, x2: f.width - RIGHT, y1: y(value), y2: y(value) }));
     parts.push(shape("text", { x: LEFT - 8, y: y(value) + 4, "text-anchor": "end" }, `${grouped(value)}/s`));
   }
+  bands(parts, f, top, bottom);
   const half = s.width / 2;
   s.t.forEach((at, place) => {
     let below = 0;
@@ -206,12 +204,8 @@ function drawRate() {
       below += value;
     }
   });
-  bands(parts, f, top, bottom);
   timeAxis(parts, f, bottom);
-  if (!s.t.length) parts.push(shape("text", { x: f.width / 2, y: (top + bottom) / 2, "text-anchor": "middle" }, noData()));
-  drawCursor(parts, f, top, bottom);
-  svg.replaceChildren(...parts);
-  svg.setAttribute("aria-label", `Rate: ${describe()}`);
+  finish(svg, "Rate", parts, f, top, bottom);
 }
 
 function nice(value) {
@@ -220,7 +214,7 @@ function nice(value) {
 }
 
 function noData() {
-  return data.run ? "nothing has ended yet" : "no test has been started yet: start one in Locust";
+  return data.run ? "no request has completed yet" : "no test has been started yet: start one in Locust";
 }
 
 function describe() {
@@ -230,10 +224,14 @@ function describe() {
     `${t.failed} failed, ${t.unknown} unknown, ${data.faults.length} faults`;
 }
 
-function drawCursor(parts, f, top, bottom) {
-  if (cursor === null || cursor >= data.series.t.length) return;
-  const x = f.x(data.series.t[cursor]);
-  parts.push(shape("line", { class: "cursor", x1: x, x2: x, y1: top, y2: bottom }));
+function finish(svg, title, parts, f, top, bottom) {
+  const t = data.series.t;
+  if (!t.length) parts.push(shape("text", { x: f.width / 2, y: (top + bottom) / 2, "text-anchor": "middle" }, noData()));
+  if (cursor !== null && cursor < t.length)
+    parts.push(shape("line", { class: "cursor", x1: f.x(t[cursor]), x2: f.x(t[cursor]), y1: top, y2: bottom }));
+  svg.replaceChildren(...parts);
+  svg.append(...svg.querySelectorAll(".label")); // above the bars and lines
+  svg.setAttribute("aria-label", `${title}: ${describe()}`);
 }
 
 function readOff() {
@@ -243,7 +241,7 @@ function readOff() {
     (fault.until === null || fault.until >= s.t[cursor] - s.width / 2)).map((fault) => `${fault.kind} ${fault.target}`);
   setText($("readout"), `${s.t[cursor].toFixed(0)} s: p50 ${ms(s.p50[cursor])}, p99 ${ms(s.p99[cursor])}, max ${ms(s.max[cursor])}; ` +
     `${grouped(s.ok[cursor])} ok, ${grouped(s.failed[cursor])} failed, ${grouped(s.unknown[cursor])} unknown, ` +
-    `${grouped(s.dropped[cursor])} dropped a second${faults.length ? `; during ${faults.join(", ")}` : ""}`);
+    `${grouped(s.dropped[cursor])} dropped per second${faults.length ? `; during ${faults.join(", ")}` : ""}`);
 }
 
 function draw() {
@@ -308,27 +306,23 @@ function tiles() {
 }
 
 function tables() {
-  table("nodes", ["Name", "Kind", "Role", "Term", "State", "Pid", "Address"], data.nodes.map((row) =>
+  table("nodes", ["Name", "Kind", "Role", "Term", "State", "PID", "Address"], data.nodes.map((row) =>
     [row.name, row.kind, row.role || "–", row.term ?? "–", row.state, row.pid ?? "–", row.address]), data.supervisor.reason || "no targets");
-  table("faults", ["At", "Fault", "Target", "What was seen", "Noticed after", "New leader after", "First write after", "Normal again after", "Healed after"],
+  table("faults", ["At", "Fault", "Target", "Observed", "Detected after", "New leader after", "First write after", "Back to baseline after", "Healed after"],
     [...data.faults].reverse().map((fault) => [`${fault.at.toFixed(1)}\u00a0s`, fault.kind, fault.target,
-      fault.pending ? "under way" : fault.took_effect ? fault.seen : `did not take effect: ${fault.error || fault.seen}`,
+      fault.pending ? "in progress" : fault.took_effect ? fault.seen : `did not take effect: ${fault.error || fault.seen}`,
       seconds(fault.figures.detection_s, fault.bounds.detection_s), seconds(fault.figures.new_leader_s), seconds(fault.figures.first_ack_s),
       seconds(fault.figures.back_to_baseline_s, fault.bounds.back_to_baseline_s), seconds(fault.figures.healed_s) || (fault.took_effect ? "not yet" : "")]), "no fault injected yet");
-  table("failures", ["Count", "Where", "Reason"], data.failures.map(([number, operation, text]) => [grouped(number), operation, text]),
-    "nothing has failed");
+  table("failures", ["Count", "Operation", "Reason"], data.failures.map(([number, operation, text]) => [grouped(number), operation, text]),
+    "no failures");
   const apart = data.standing.checks.filter(([, says]) => says === "not applicable").map(([name]) => name);
   const checks = data.standing.checks.filter(([name]) => !apart.includes(name)).map(([name, says, because, kind]) => [name, { badge: kind, text: says }, because]);
   if (apart.length) checks.push([apart.join(", "), { badge: "plain", text: "not applicable" }, ""]);
   const broken = data.violations.kinds.map(([kind, operation, number, badge]) => ["replies", { badge, text: "seen" }, `${number} × ${kind} in ${operation}`]);
-  table("checks", ["Check", "Says", "Because"], [...checks, ...broken], "nothing to check yet");
+  table("checks", ["Check", "Result", "Reason"], [...checks, ...broken], "nothing to check yet");
 }
 
 // ---- the buttons ------------------------------------------------------------------------------------------------
-
-function isCluster() {
-  return data.nodes.some((row) => row.cluster);
-}
 
 function targets() {
   const names = data.nodes.filter((row) => row.state !== undefined).map((row) => row.name);
@@ -354,9 +348,9 @@ function isOff(button) {
 
 function buttons() {
   const s = data.supervisor, idle = !["running", "spawning"].includes(data.state);
-  const why = isLost() ? "The web UI does not answer." : !s.available ? s.reason
+  const why = isLost() ? "The web UI is not responding." : !s.available ? s.reason
     : idle ? "No test is running: start one in Locust to inject faults."
-    : s.links ? "" : !isCluster() ? "Partition needs a cluster, and this plan has none." : "Partition needs links between the nodes: set `links = true` in the plan's [[target]].";
+    : s.links ? "" : !data.nodes.some((row) => row.cluster) ? "Partition needs a cluster, and this plan has none." : "Partition needs proxies between the nodes: set `links = true` in the plan's [[target]].";
   setText($("why-not"), why && why[0].toUpperCase() + why.slice(1) + (why.endsWith(".") ? "" : "."));
   for (const button of document.querySelectorAll("[data-action]")) {
     const able = !isLost() && s.available && (button.dataset.action === "heal" ? !idle || s.active.length > 0
@@ -367,10 +361,10 @@ function buttons() {
 }
 
 const MEANS = {
-  kill: "SIGKILL: the process is gone at once; it is started again when healed.",
+  kill: "SIGKILL: the process is killed immediately, and restarted when healed.",
   pause: "SIGSTOP: the process is paused with its connections open, and resumes when healed.",
-  partition: "It is cut off from the other nodes, in both directions, until healed.",
-  heal: "Everything that is broken is put right: started again, continued, connected.",
+  partition: "The target is isolated from the other nodes, in both directions, until healed.",
+  heal: "Ends all active faults: nodes are restarted, resumed and reconnected.",
 };
 
 let phase = ""; // the run, and whether there is load: what was said in an earlier one is of no use in the next
@@ -413,9 +407,9 @@ async function act(action, label) {
     const answer = await fetch("./swarmproof/act", { method: "POST", body: JSON.stringify(body), credentials: "same-origin",
       headers: { "Content-Type": "application/json", "X-Swarmproof": "1" } });
     const said = await answer.json();
-    setText($("said"), said.said || said.error || "no answer");
+    setText($("said"), said.said || said.error || "no response");
   } catch {
-    setText($("said"), "The answer was lost: the faults table shows whether the fault was injected.");
+    setText($("said"), "No response was received: the faults table shows whether the fault was injected.");
   }
 }
 
@@ -447,8 +441,7 @@ function show() {
 
 function say(...children) {
   $("lost").hidden = !children.length;
-  if (children.length && $("lost").textContent === "") $("lost").replaceChildren(...children);
-  if (!children.length) $("lost").replaceChildren();
+  if (!children.length || $("lost").textContent === "") $("lost").replaceChildren(...children);
 }
 
 async function ask() {
@@ -468,7 +461,7 @@ async function ask() {
     }
   } catch {
     lost += 1;
-    if (isLost()) say("The web UI does not answer: it has ended, or the network is away. Reconnecting … what is shown is the last that was known.");
+    if (isLost()) say("The web UI is not responding: it has exited or is unreachable. Showing the last known state. Reconnecting …");
   }
   setTimeout(ask, EVERY_MS);
   if (isNew) say();

@@ -82,7 +82,7 @@ def attach(environment: Any, live: Live) -> None:
         "extended_tables": TABLES,
         "extended_csv_files": [
             {"href": "./swarmproof/percentiles.csv", "title": "Download percentiles CSV (microseconds)"},
-            {"href": "./swarmproof/report", "title": "Open the report of the run"},
+            {"href": "./swarmproof/report", "title": "Open the run report"},
         ],
     }
     blueprint = _blueprint(web_ui.auth_required_if_enabled, live, base)
@@ -168,7 +168,7 @@ def _blueprint(guarded_by_login: Callable[[Any], Any], live: Live, base: str) ->
     def report() -> Response:
         path = live.run.file(REPORT_HTML) if live.run else None
         if path is None or not path.exists():
-            raise BadRequest("there is no report yet: it is written when the run is over and has been judged", 404)
+            raise BadRequest("there is no report yet: it is written after the run has been checked", 404)
         # As a file it needs no icon; from a server a browser would ask for one that is not there.
         page = path.read_bytes().replace(b"<head>", b'<head><link rel="icon" href="data:,">', 1)
         return _fresh(Response(page, mimetype="text/html"))
@@ -213,9 +213,7 @@ def carry_out(live: Live, body: dict[str, Any]) -> str:
         return f"healed: {', '.join(map(str, healed))}" if healed else "there was nothing to heal"
     kind, target, heal_after = body.get("action"), body.get("target"), body.get("heal_after")
     if kind not in KINDS:
-        raise BadRequest(
-            f"there is no action {str(kind)[:MAX_TARGET_CHARS]!r}; there are: {', '.join((*KINDS, 'heal'))}"
-        )
+        raise BadRequest(f"unknown action {str(kind)[:MAX_TARGET_CHARS]!r}; choose from {', '.join((*KINDS, 'heal'))}")
     if not live.is_loading:
         raise BadRequest("no test is running: start one in Locust to inject faults", 409)
     if not isinstance(target, str) or not target.strip() or len(target) > MAX_TARGET_CHARS or "@" in target:
@@ -238,7 +236,7 @@ def _refuse_if_in_vain(live: Live, kind: str, target: str) -> None:
     status = live.status(fresh=True)
     if kind == "partition" and status.reply is not None and not status.reply.get("links"):
         raise BadRequest(
-            "there are no links between the nodes to cut: set `links = true` in the plan's [[target]]", 409
+            "a partition requires proxies between the nodes: set `links = true` in the plan's [[target]]", 409
         )
     selector, cluster = split_target(target)
     nodes = {row.get("name") for row in status.nodes if row.get("cluster") and cluster in (None, row["cluster"])}
@@ -257,14 +255,14 @@ def _refuse_if_in_vain(live: Live, kind: str, target: str) -> None:
 
 def _check_origin() -> None:
     if request.headers.get(OWN_HEADER) is None:
-        raise BadRequest(f"this is for the page of this UI only (the header {OWN_HEADER} is missing)", 403)
+        raise BadRequest(f"only the live page may send this request (the header {OWN_HEADER} is missing)", 403)
     origin = request.headers.get("Origin")
     if request.headers.get("Sec-Fetch-Site", "same-origin") != "same-origin" or (
         origin is not None and urlsplit(origin).netloc != request.host
     ):
         raise BadRequest(
             f"the request came from {origin or 'another site'}, and this UI is at {request.host}; "
-            "a proxy in front of it must pass the Host header on",
+            "a proxy in front of it must forward the Host header",
             403,
         )
 

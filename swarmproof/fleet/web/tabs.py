@@ -42,16 +42,16 @@ COLUMNS: Final[dict[str, dict[str, str]]] = {
     },
     FAULTS: {
         "at": "At",
-        "what": "What",
+        "what": "Kind",
         "target": "Target",
-        "seen": "What was seen",
-        "detection": "Noticed after",
+        "seen": "Observed",
+        "detection": "Detected after",
         "leader": "New leader after",
         "ack": "First write after",
-        "baseline": "Normal again after",
+        "baseline": "Back to baseline after",
         "healed": "Healed after",
     },
-    VERDICT: {"check": "Check", "says": "Says", "because": "Because"},
+    VERDICT: {"check": "Check", "says": "Result", "because": "Reason"},
 }
 
 TABLES: Final = [
@@ -89,7 +89,7 @@ def percentile_rows(live: Live) -> list[Row]:
         }
         for kind, summary in live.summaries()
     ]
-    reason = "no operation has ended yet" if live.run else "no test has been started yet"
+    reason = "no operation has completed yet" if live.run else "no test has been started yet"
     return rows or [dict.fromkeys(COLUMNS[PERCENTILES], "") | {"operation": reason}]
 
 

@@ -3,6 +3,8 @@ const data = JSON.parse(document.getElementById("data").textContent);
 const pick = document.getElementById("operation");
 for (const name of Object.keys(data.series)) pick.add(new Option(name, name));
 const css = name => getComputedStyle(document.documentElement).getPropertyValue(name).trim();
+// Plotly interprets tags and entities in its labels.
+const plain = text => text.replace(/&/g, "&amp;").replace(/</g, "&lt;");
 const span = Object.values(data.series)[0].t;
 const step = span.length > 1 ? span[1] - span[0] : 1;
 const range = [Math.min(0, span[0] - step), span[span.length - 1] + step];
@@ -27,7 +29,7 @@ function faultMarks() {
     if (data.faults.length <= 16)
       annotations.push({yshift: 11 * level, xref: "x", yref: "paper", x: fault.from, y: 1, yanchor: "bottom",
         xanchor: "left",
-        text: fault.text.replace(/</g, "&lt;") + (fault.took_effect ? "" : " (no effect)"), showarrow: false,
+        text: plain(fault.text) + (fault.took_effect ? "" : " (no effect)"), showarrow: false,
         font: {size: 11, color: colour}});
   }
   return {shapes, annotations};
@@ -64,7 +66,7 @@ function ribbon(marks) {
       y1: row * strip + strip * 0.85, fillcolor: colour, opacity: led.leader ? 0.35 : 0.8, line: {width: 0}});
     if (led.leader && (led.to - led.from) / whole > 0.05)
       marks.annotations.push({xref: "x", yref: "paper", x: (led.from + led.to) / 2, y: row * strip + strip * 0.42,
-        text: `${led.leader} · term ${led.term}`.replace(/</g, "&lt;"), showarrow: false, yanchor: "middle",
+        text: plain(`${led.leader} · term ${led.term}`), showarrow: false, yanchor: "middle",
         font: {size: 10, color: css("--ink")}});
   }
   return marks;

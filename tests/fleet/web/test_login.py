@@ -111,7 +111,7 @@ def test_login_base_path_and_a_run_without_a_supervisor(tmp_path: Path) -> None:
         other.mkdir(parents=True)
         (other / "x.msgpack").write_bytes(b"")
         page.request.post(f"{address}/swarm", form=form | {"run_dir": str(other.parent)})
-        expect(page.locator("#summary")).to_contain_text("holds a run already; name another", timeout=WITHIN_MS)
+        expect(page.locator("#summary")).to_contain_text("already contains a run", timeout=WITHIN_MS)
         assert browser.complaints == []
 
         page.context.clear_cookies()

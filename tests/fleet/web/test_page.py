@@ -158,7 +158,7 @@ def kill_by_the_button(page: Page, address: str, seen: Story) -> None:
     page.locator("#response path.p50").wait_for(state="attached")
     partition = page.get_by_role("button", name="Partition")
     seen.partition = partition.is_disabled(), page.locator("#why-not").inner_text()
-    page.get_by_label("Healed after").select_option("1s")
+    page.get_by_label("Duration").select_option("1s")
     kill = page.get_by_role("button", name="Kill")
     kill.focus()  # from here by keyboard alone
     page.keyboard.press("Enter")
@@ -350,12 +350,12 @@ def test_the_faults_tab_has_nodes_leader_and_availability(story: Story) -> None:
 def test_partition_is_off_without_links_and_the_page_says_why(story: Story) -> None:
     assert story.partition == (
         True,
-        "Partition needs links between the nodes: set `links = true` in the plan's [[target]].",
+        "Partition needs proxies between the nodes: set `links = true` in the plan's [[target]].",
     )
 
 
 def test_the_chart_can_be_read_off_by_keyboard(story: Story) -> None:
-    assert re.match(r"\d+ s: p50 [\d.]+ .*; \d+ ok, \d+ failed, \d+ unknown, \d+ dropped a second", story.readout)
+    assert re.match(r"\d+ s: p50 [\d.]+ .*; \d+ ok, \d+ failed, \d+ unknown, \d+ dropped per second", story.readout)
 
 
 @pytest.mark.parametrize("theme", ["light", "dark"])
@@ -367,13 +367,13 @@ def test_a_screen_reader_finds_landmarks_headings_and_names(story: Story) -> Non
     assert story.nameless == []
     for part in ("banner:", "main:", 'navigation "Locust":', 'heading "swarmproof" [level=1]', 'button "Kill"'):
         assert part in story.outline
-    for part in ('combobox "Target"', 'combobox "Healed after"', 'region "Nodes"', "- status:", "columnheader"):
+    for part in ('combobox "Target"', 'combobox "Duration"', 'region "Nodes"', "- status:", "columnheader"):
         assert part in story.outline
     assert re.search(r'img "Response time', story.outline)
 
 
 def test_a_server_that_is_gone_is_announced_and_the_page_recovers(story: Story) -> None:
-    assert "does not answer" in story.lost
+    assert "not responding" in story.lost
     assert "Reconnecting" in story.lost
     assert story.lost.endswith(" off")
     assert story.recovered
@@ -392,7 +392,7 @@ def test_unknown_faults_targets_and_durations_get_one_sentence(story: Story) -> 
     sentences = [reply["error"] for status, reply in story.unknown if 400 <= status < 500]
     assert len(sentences) == len(story.unknown)
     for part, sentence in zip(
-        ("there is no action 'burn'", "there is no 'n9' here", "soon", "name a target", "links", "not a JSON object"),
+        ("unknown action 'burn'", "there is no 'n9' here", "soon", "name a target", "links", "not a JSON object"),
         sentences,
         strict=True,
     ):
