@@ -1,10 +1,6 @@
-"""One good client: sends envelopes one at a time, and believes no reply that it has not checked.
+"""A client that expects exactly one matching ECHO per envelope. Failures are named as in `records.violations`."""
 
-For each frame the reply must have the same request id, the same payload, version 1 and type ECHO, and come exactly
-once. Every way to break that has a name of its own (those of records.violations), so a report says what kind of liar
-a server is. What is no lie has another name: a reply after the time to wait is late, a server that is full says so.
-"""
-
+import contextlib
 import secrets
 import socket
 import threading
@@ -92,7 +88,7 @@ class EnvelopeClient:
         self._address = address
         self._timeout_s = timeout_s
         self._codec = EnvelopeCodec(codec)
-        self._socket: socket.socket | None = None
+        self._socket: socket.socket  # set by `run`
         self._done: set[int] = set()
         self._given_up: dict[int, tuple[int, float]] = {}  # request id -> frame, when it was sent
         self._refusal: str | None = None  # what the server said of the whole connection
@@ -106,10 +102,8 @@ class EnvelopeClient:
             result.fail(NOT_CONNECTED, None, getattr(error, "strerror", None) or str(error))
             all_connected.abort()  # the others need not wait for one that does not come
             return
-        try:
+        with contextlib.suppress(threading.BrokenBarrierError):  # another client could not connect; test anyway
             all_connected.wait(CONNECT_TIMEOUT_S)
-        except threading.BrokenBarrierError:
-            pass  # somebody could not connect; the rest is still worth knowing
         with connection:
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             self._socket = connection
@@ -203,9 +197,8 @@ class EnvelopeClient:
 
     def _look_for_extra_replies(self) -> None:
         """Say that no more will come, and read to the end: whatever comes now is too much."""
-        assert self._socket is not None
         deadline = time.monotonic() + LINGER_S
-        try:
+        with contextlib.suppress(OSError, _Gone):
             self._socket.shutdown(socket.SHUT_WR)
             while time.monotonic() < deadline and self._codec.error is None:
                 for envelope in self._receive(deadline):
@@ -215,8 +208,6 @@ class EnvelopeClient:
                         self.result.fail(DUPLICATE if envelope.request_id in self._done else UNKNOWN_ID, None)
             if not self._given_up:  # else the bytes may be the beginning of a reply that is late
                 self._codec.receive_eof()
-        except (OSError, _Gone):
-            pass
         if self._codec.error is not None:
             self.result.fail(SHAPE, None, f"after the last reply: {self._codec.error}")
         if self._refusal is not None:
@@ -233,7 +224,6 @@ class EnvelopeClient:
         return request_id
 
     def _send(self, request_id: int, payload: bytes) -> None:
-        assert self._socket is not None
         try:
             self._socket.settimeout(self._timeout_s)
             self._socket.sendall(self._codec.encode(request_id, payload, timestamp_ms=time.time_ns() // 1_000_000))
@@ -244,7 +234,6 @@ class EnvelopeClient:
 
     def _receive(self, deadline: float) -> list[Envelope]:
         """The replies that one recv brings, none at the deadline; an ERROR with id 0 becomes the refusal."""
-        assert self._socket is not None
         self._socket.settimeout(max(deadline - time.monotonic(), 0.001))
         try:
             data = self._socket.recv(RECEIVE_BYTES)

@@ -14,6 +14,7 @@ from collections.abc import Callable
 from typing import Any, Final
 
 import gevent
+from gevent.pool import Group
 from locust.runners import MasterRunner, WorkerRunner
 
 from swarmproof.records.clock import adopt_wall_clock, check_wall_clock, clock_name, read_clock
@@ -36,19 +37,17 @@ class MasterClocks:
         self._measured: dict[str, ClockMeasurement] = {}
         self._shared: set[str] = set()
         self._offsets_ns: dict[str, int] = {}  # by Locust's id of the worker
-        self._greenlet: Any = None
+        self._background = Group()
         runner.register_message(CLOCK, self._on_answer)
 
     def start(self, run: RunDirectory) -> None:
         self.stop()
         self._run = run
         self._measured, self._shared = {}, set()
-        self._greenlet = gevent.spawn(self._ask)
+        self._background.spawn(self._ask)
 
     def stop(self) -> None:
-        if self._greenlet is not None:
-            self._greenlet.kill()
-            self._greenlet = None
+        self._background.kill()
 
     @property
     def offsets(self) -> dict[str, ClockOffset]:

@@ -1,7 +1,6 @@
 """What a plain Locust run says at its end: percentiles in microsecond resolution, and where the records are."""
 
 import sys
-from collections.abc import Iterator
 from typing import Any, TextIO
 
 from swarmproof.aliases import keep_released_names
@@ -22,24 +21,15 @@ def stream_of(options: Any) -> TextIO:
 
 
 def print_summary(run: RunDirectory, store: LatencyStore, stream: TextIO) -> None:
-    """Print one line per operation, what failed, the generator's health, wrong replies by kind, and how to have the run
-    judged."""
-    for line in _lines(run, store):
-        print(printable(line), file=stream)
-
-
-def _lines(run: RunDirectory, store: LatencyStore) -> Iterator[str]:
-    if names := store.operations():
-        yield ""
-        yield from table_lines([store.summary(name) for name in names])
-        yield ""
+    """Print percentiles, failures, the generator's health, protocol violations and the run directory."""
+    table = table_lines([store.summary(name) for name in store.operations()])
     load = (run.read_json(RUN_JSON) or {}).get("load") or {}
-    yield from (text for _, text in failed_lines(failures_of(load)))
-    for text in breaker_lines(read_breakers(run), load.get("start_ns")):
-        yield labelled("breaker", text)
-    yield from (text for _, text in load_lines(load))
-    yield from (text for _, text in reply_lines(read_violations(run)[0]))
-    yield labelled("records", f"{run.path} (`swarmproof check {run.path}` checks them)")
+    lines = ["", *table, ""] if table else []
+    lines += [text for _, text in failed_lines(failures_of(load))]
+    lines += [labelled("breaker", text) for text in breaker_lines(read_breakers(run), load.get("start_ns"))]
+    lines += [text for _, text in load_lines(load) + reply_lines(read_violations(run)[0])]
+    lines.append(labelled("records", f"{run.path} (`swarmproof check {run.path}` checks them)"))
+    print(*map(printable, lines), sep="\n", file=stream)
 
 
 keep_released_names(__name__)

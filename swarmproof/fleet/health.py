@@ -1,9 +1,6 @@
-"""Is the load generator itself well? How late its event loop wakes a sleeper, and how much CPU its process takes.
+"""The load generator's health: CPU use, event loop lag, and how long replies wait in the kernel.
 
-A generator at its limit measures itself: whatever it reports then as the server's latency contains its own. The
-probe is a greenlet that sleeps to absolute due times; how late it wakes is how late every other greenlet may have
-been (gevent's timers alone account for up to a millisecond). Where the kernel says when replies came
-(`swarmproof.load.timing.kernel_times`), it is also known how long they then lay unread.
+An overloaded generator adds its own delay to every latency. Lag is how late a probe wakes; timers alone add up to 1 ms.
 """
 
 import time
@@ -11,6 +8,7 @@ from collections.abc import Callable
 from typing import Any
 
 import gevent
+from gevent.pool import Group
 
 from swarmproof.aliases import keep_released_names
 from swarmproof.judge.checks.generator import MAX_HUB_LAG_S
@@ -43,7 +41,7 @@ class HealthProbe:
         self._idle_cpu_ns = idle_cpu_ns
         self._lateness = GrowingHistogram()
         self._lagged: set[int] = set()
-        self._greenlet: Any = None
+        self._background = Group()
         self._cpu_s = self._wall_s = 0.0
 
     def start(self) -> None:
@@ -52,12 +50,10 @@ class HealthProbe:
         self._lagged = set()
         recorder.take_unread()
         self._cpu_s, self._wall_s = self._busy_s(), time.monotonic()
-        self._greenlet = gevent.spawn(self._probe)
+        self._background.spawn(self._probe)
 
     def stop(self) -> None:
-        if self._greenlet is not None:
-            self._greenlet.kill()
-            self._greenlet = None
+        self._background.kill()
 
     def _probe(self) -> None:
         period_ns = int(PROBE_EVERY_S * _NS_PER_S)

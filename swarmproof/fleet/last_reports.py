@@ -1,9 +1,4 @@
-"""The workers' last reports: heard to the end, however many there are.
-
-Locust's master tells its workers to quit and listens for half a second more. That is little for a hundred of them,
-or for one whose records have a megabyte to go; what comes later stays in the socket. Here the rest of it is read,
-until every worker that was alive has said that it quits.
-"""
+"""Reads the workers' final reports. Locust waits only half a second, too short for many workers or large reports."""
 
 import logging
 import time

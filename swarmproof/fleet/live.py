@@ -193,18 +193,14 @@ class Live:
         store = self.store
         if store is not self._store:
             self._store, self._seconds = store, {}
-        known = sum(second.count + second.cancelled for second in self._seconds.values())
-        if known != sum(store.outcomes()):
-            newest = max(self._seconds, default=None)
-            self._read_seconds(store, newest)
-            if sum(second.count + second.cancelled for second in self._seconds.values()) != sum(store.outcomes()):
-                self._read_seconds(store, None)  # a worker reported late about seconds that were thought complete
+        # Start with the newest second. If counts still differ, a worker has reported earlier seconds late.
+        for start_s in (max(self._seconds, default=None), None):
+            if sum(second.count + second.cancelled for second in self._seconds.values()) == sum(store.outcomes()):
+                break
+            for at_s, histogram, (ok, failed, unknown, cancelled) in store.by_second(start_s=start_s):
+                times_us = (*histogram.percentiles_us((50, 99)), float(histogram.max_us))
+                self._seconds[at_s] = Second(at_s, ok, failed, unknown, cancelled, *times_us)
         return [self._seconds[at_s] for at_s in sorted(self._seconds)]
-
-    def _read_seconds(self, store: LatencyStore, start_s: int | None) -> None:
-        for at_s, histogram, (ok, failed, unknown, cancelled) in store.by_second(start_s=start_s):
-            p50_us, p99_us = histogram.percentiles_us((50, 99))
-            self._seconds[at_s] = Second(at_s, ok, failed, unknown, cancelled, p50_us, p99_us, float(histogram.max_us))
 
     def progress(self) -> list[dict[str, Any]]:
         """The lines of progress.jsonl so far."""

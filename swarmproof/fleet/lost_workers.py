@@ -1,8 +1,4 @@
-"""A master's workers: who is lost, who came back, and whose records are safe.
-
-Locust calls a worker missing that has sent no heartbeat for three seconds: dead, hanging, or cut off. Only the first
-is gone for good, so a worker that speaks again is struck off the list: what it has to report follows.
-"""
+"""Tracks lost workers. One that missed its heartbeats for 3 s may only be paused or partitioned, and can return."""
 
 import logging
 import time

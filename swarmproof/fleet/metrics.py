@@ -5,7 +5,7 @@ A scrape reads the run's own records. A new run resets the counters, which Prome
 
 import logging
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final, Protocol
 
 import gevent.pool
@@ -128,16 +128,12 @@ class RunCollector(Collector):
                 quantiles.add_sample(quantiles.name, labels, histogram.percentile_us(quantile * 100) / 1e6)
             quantiles.add_sample(f"{quantiles.name}_sum", {"operation": operation}, histogram.sum_us / 1e6)
             quantiles.add_sample(f"{quantiles.name}_count", {"operation": operation}, histogram.total)
-        errors = CounterMetricFamily(
-            "swarmproof_errors", "Failures by message, as in Locust's table.", labels=["operation", "error"]
-        )
         of_locust = self._of.environment.runner.errors if self._of.environment.runner is not None else {}
         by_labels: Counter[tuple[str, str]] = Counter()  # GET and POST of one name are one series
         for error in list(of_locust.values())[:MAX_ERRORS]:
             by_labels[error.name, str(error.error)] += error.occurrences
-        for pair, count in by_labels.items():
-            errors.add_metric(pair, count)
-        yield from (requests, *families.values(), quantiles, errors)
+        yield from (requests, *families.values(), quantiles)
+        yield _counters("swarmproof_errors", "Locust's failures by message.", by_labels, "operation", "error")
 
     def _load(self) -> Iterator[Metric]:
         of, runner = self._of, self._of.environment.runner
@@ -153,10 +149,8 @@ class RunCollector(Collector):
         yield CounterMetricFamily(
             "swarmproof_workers_lost", "Workers that went missing in this run.", len(of.lost_workers)
         )
-        arrivals = CounterMetricFamily("swarmproof_arrivals", "Open-loop arrivals, by outcome.", labels=["outcome"])
-        for outcome in ("issued", "dropped", "unissued"):
-            arrivals.add_metric([outcome], getattr(of.offered, outcome))
-        yield arrivals
+        arrivals = {(outcome,): getattr(of.offered, outcome) for outcome in ("issued", "dropped", "unissued")}
+        yield _counters("swarmproof_arrivals", "Open-loop arrivals, by outcome.", arrivals, "outcome")
         yield GaugeMetricFamily(
             "swarmproof_generator_lag_seconds",
             "Event loop lag of the worst process (p99).",
@@ -173,19 +167,11 @@ class RunCollector(Collector):
         )
 
     def _judgement(self, run: RunDirectory) -> Iterator[Metric]:
-        violations = CounterMetricFamily(
-            "swarmproof_violations", "Replies that violated the protocol.", labels=["kind", "operation"]
-        )
-        for (kind, operation), count in self._files.read(run, "violations/*", read_violations)[0].items():
-            violations.add_metric([kind, operation], count)
-        yield violations
+        counts, _ = self._files.read(run, "violations/*", read_violations)
+        yield _counters("swarmproof_violations", "Replies that violated the protocol.", counts, "kind", "operation")
         records = self._files.read(run, FAULTS_JSONL, read_faults)
-        faults = CounterMetricFamily(
-            "swarmproof_faults", "Requested faults, by whether an effect was observed.", labels=["kind", "effect"]
-        )
-        for (kind, seen), count in sorted(Counter((one.kind, one.took_effect) for one in records).items()):
-            faults.add_metric([kind, "seen" if seen else "none"], count)
-        yield faults
+        faults = Counter((one.kind, "seen" if one.took_effect else "none") for one in records)
+        yield _counters("swarmproof_faults", "Requested faults, by observed effect.", faults, "kind", "effect")
         active = sum(one.took_effect and one.healed_ns is None for one in records)
         yield GaugeMetricFamily("swarmproof_faults_active", "Faults that have taken effect and are not healed.", active)
         verdict = GaugeMetricFamily(
@@ -223,25 +209,22 @@ class RunCollector(Collector):
             "Circuit breakers by address and state, excluding those that never changed state.",
             labels=["address", "state"],
         )
-        refused = CounterMetricFamily(
-            "swarmproof_circuit_breaker_refused",
-            "Calls that circuit breakers refused: neither requests nor failures.",
-            labels=["address"],
-        )
-        counters = {
-            name: CounterMetricFamily(
-                f"swarmproof_circuit_breaker_{counted}",
-                f"Circuit breakers that entered the state {name}.",
-                labels=["address"],
-            )
-            for name, counted in BREAKER_STATES.items()
-        }
-        for address in found.addresses():
-            for name, counter in counters.items():
+        for name, counted in BREAKER_STATES.items():
+            for address in found.addresses():
                 state.add_metric([address, name.replace("-", "_")], standing[address, name])
-                counter.add_metric([address], entered[address, name])
-            refused.add_metric([address], found.refused[address])
-        yield from (state, *counters.values(), refused)
+            counts = {(address,): entered[address, name] for address in found.addresses()}
+            yield _counters(f"swarmproof_circuit_breaker_{counted}", f"Transitions to {name}.", counts, "address")
+        yield state
+        refused = {(address,): found.refused[address] for address in found.addresses()}
+        text = "Calls that circuit breakers refused: neither requests nor failures."
+        yield _counters("swarmproof_circuit_breaker_refused", text, refused, "address")
+
+
+def _counters(name: str, text: str, counts: Mapping[Any, int], *labels: str) -> Metric:
+    family = CounterMetricFamily(name, text, labels=labels)
+    for values, count in counts.items():
+        family.add_metric(values, count)
+    return family
 
 
 def _buckets(histogram: Histogram) -> list[tuple[str, float]]:

@@ -8,9 +8,7 @@ import argparse
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final
 
-from swarmproof.locust_adapter.parsers import (
-    actions_by_flag,
-)
+from swarmproof.locust_adapter.parsers import actions_by_flag
 from swarmproof.own_options import PREFIX, is_own
 
 #: Followed by the number of arguments after it that `pack` has made.

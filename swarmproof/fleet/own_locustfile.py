@@ -1,8 +1,6 @@
-"""What a plan tells a locustfile of the user's own, which may never have heard of us: whom it loads, and when it ends.
+"""Applies a plan's hosts and run time to a user's locustfile, and rejects what it cannot run before the load starts.
 
-A host in a class of the file counts where a target of the plan listens there, or where the plan has none: the file
-knows its paths, and may have a service for each class. Every other class gets the address of the plan's first target.
-What the file cannot do is one sentence, before any load.
+A class keeps its host (and path) if a target listens there or the plan has none; otherwise it gets the first target.
 """
 
 import json

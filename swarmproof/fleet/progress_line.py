@@ -16,6 +16,7 @@ from swarmproof.records.offered import Offered
 _RECENT_S: Final = 3
 #: Only the busiest operations are listed: each takes time from the load, and a terminal shows no more.
 MAX_OPERATIONS: Final = 20
+_FIELDS: Final = ("count", "failed", "unknown", "rate", "p50_us", "p99_us")
 
 
 def progress_line(
@@ -33,14 +34,7 @@ def progress_line(
     for name in sorted(heapq.nlargest(MAX_OPERATIONS, counts, key=counts.__getitem__)):
         one = store.summary(name)
         summaries.append(one)
-        operations[name] = {
-            "count": one.count,
-            "failed": one.failed,
-            "unknown": one.unknown,
-            "rate": one.rate,
-            "p50_us": one.p50_us,
-            "p99_us": one.p99_us,
-        }
+        operations[name] = {key: getattr(one, key) for key in _FIELDS}
         yield
     summary = summaries[0] if len(summaries) == 1 else store.summary()
     yield

@@ -9,7 +9,6 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, Final
 
-from locust import events
 from locust.runners import STATE_RUNNING, STATE_SPAWNING, WorkerRunner
 
 from swarmproof.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN
@@ -189,9 +188,5 @@ def _on_quitting(environment: Any, **_: Any) -> None:
 def decide_last(environment: Any) -> None:
     """Locust calls the listeners of `quitting` backwards: ours goes first in the list, wherever it was imported."""
     quitting = environment.events.quitting
-    if _on_quitting in listeners_of(quitting):
-        quitting.remove_listener(_on_quitting)
+    if _on_quitting not in listeners_of(quitting):
         prepend_listener(quitting, _on_quitting)
-
-
-events.quitting.add_listener(_on_quitting)

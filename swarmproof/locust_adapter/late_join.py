@@ -1,8 +1,6 @@
-"""A worker that joins while the load runs must be set up before it begins.
+"""Delays a late worker's spawn message until `init` has fired.
 
-Locust's master tells a new worker to spawn as soon as it has answered its hello, and the worker may read both before it
-has come to fire `init`. Then the users run, and `test_start` is over, before anybody could listen to it: nothing would
-be recorded, and an open load would be a closed one. So the order to spawn is kept until `init` has been fired.
+Otherwise `test_start` could fire before it has listeners: nothing would be recorded, and open-loop load would be lost.
 """
 
 from typing import Any, Final
@@ -28,9 +26,5 @@ def hold_spawning_until_init() -> None:
         handle(self, msg)
 
     WorkerRunner.handle_message = handle_when_ready  # type: ignore[method-assign]
-    events.init.add_listener(_on_init)
-
-
-def _on_init(**_: Any) -> None:
-    # Who waits goes on in a later turn of the event loop, after the other listeners of this one.
-    _initialised.set()
+    # The waiter resumes in a later iteration of the event loop, after the other listeners.
+    events.init.add_listener(lambda **_: _initialised.set())

@@ -2,20 +2,21 @@
 
 from typing import Final
 
-from swarmproof.records.breakers import BreakerChange, Breakers
+from swarmproof.records.breakers import Breakers
 from swarmproof.report.numbers import count
 
 #: A server that stays away makes a breaker open and half-open once a minute for as long as the run takes.
 MAX_CHANGES: Final = 12
-_NS_PER_S: Final = 1_000_000_000
 
 
 def breaker_lines(found: Breakers, start_ns: int | None) -> list[str]:
     """Sentences in the order of time; seconds since `start_ns`. Nothing when no breaker ever did anything."""
     origin_ns = start_ns if start_ns is not None else found.changes[0].at_ns if found.changes else 0
-    lines = [_change(change, (change.at_ns - origin_ns) / _NS_PER_S) for change in found.changes[:MAX_CHANGES]]
-    more = len(found.changes) - MAX_CHANGES
-    if more > 0:
+    lines = [
+        f"{(one.at_ns - origin_ns) / 1e9:8.1f} s  {one.address}: {one.old} -> {one.new}: {one.reason} ({one.process})"
+        for one in found.changes[:MAX_CHANGES]
+    ]
+    if (more := len(found.changes) - MAX_CHANGES) > 0:
         lines.append(f"... and {count(more)} more changes")
     lines += [
         f"{address}: {count(refused)} calls refused (not counted as requests or failures)"
@@ -23,7 +24,3 @@ def breaker_lines(found: Breakers, start_ns: int | None) -> list[str]:
         if refused
     ]
     return lines
-
-
-def _change(change: BreakerChange, at_s: float) -> str:
-    return f"{at_s:8.1f} s  {change.address}: {change.old} -> {change.new}: {change.reason} ({change.process})"

@@ -1,5 +1,6 @@
 """A run directory as the reports see it: read once, with a note for everything that is missing or broken."""
 
+import contextlib
 import csv
 import time
 from collections import Counter
@@ -203,7 +204,9 @@ def _why_unfinished(contents: Contents) -> str:
     supervised = "start_ns" in facts
     if (facts if supervised else contents.load).get("end_ns") is not None or contents.verdict:
         return ""
-    silent_s = _age_s(run, PROGRESS_JSONL)
+    silent_s = None
+    with contextlib.suppress(OSError):
+        silent_s = time.time() - run.file(PROGRESS_JSONL).stat().st_mtime
     if silent_s is not None and silent_s < _GONE_AFTER_S:
         last = contents.progress[-1].get("elapsed_s") if contents.progress else None
         so_far = f"its first {last:.0f} s" if isinstance(last, int | float) else "the data so far"
@@ -213,13 +216,6 @@ def _why_unfinished(contents: Contents) -> str:
     if silent_s is None and not contents.latency.operations():
         return "no load was recorded: the run ended early, or this is not a run directory"
     return "the run did not finish: it crashed or was killed without recording a cause; the results are partial"
-
-
-def _age_s(run: RunDirectory, name: str) -> float | None:
-    try:
-        return max(0.0, time.time() - run.file(name).stat().st_mtime)
-    except OSError:
-        return None
 
 
 def _redacted(name: str, value: Any) -> Any:

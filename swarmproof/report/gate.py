@@ -16,8 +16,8 @@ from typing import Any, Final
 from swarmproof.exit_codes import EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.judge.checks.limits import PERCENTILES, RECOVERY, SUBJECT, find_operation
 from swarmproof.outages.recovery import SECONDS
-from swarmproof.records.histogram import Histogram, merge
-from swarmproof.records.latency import LatencyStore
+from swarmproof.records.histogram import Histogram
+from swarmproof.records.latency import RESPONSE, LatencyStore
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, in_words
 from swarmproof.report.variation import (
@@ -179,8 +179,7 @@ def _noise(change: Change, base: float, stretches: Sequence[float], sizes: Seque
 
 def _stretches(metric: str, store: LatencyStore, name: str | None) -> list[float]:
     """The figure of as many equal stretches as hold enough; [] if too few do."""
-    seconds = {second: (histogram, outcomes) for second, histogram, outcomes in store.by_second(name)}
-    if not seconds:
+    if not store.seconds(name):
         return []
     everything = store.seconds()
     first, last = everything[0], everything[-1] + 1
@@ -190,9 +189,7 @@ def _stretches(metric: str, store: LatencyStore, name: str | None) -> list[float
         edges = [first + (last - first) * place // number for place in range(number + 1)]
         found = []
         for start, end in itertools.pairwise(edges):
-            inside = [seconds[second] for second in range(start, end) if second in seconds]
-            outcomes = [sum(column) for column in zip(*(counts for _, counts in inside), strict=True)] or [0, 0, 0, 0]
-            histogram = merge([one for one, _ in inside])
+            histogram, outcomes = store.histogram(name, RESPONSE, start, end), store.outcomes(name, start, end)
             if metric != "rate" and histogram.total < _least_samples(metric):
                 break
             found.append(_figure(metric, histogram, outcomes, end - start) or 0.0)

@@ -74,7 +74,9 @@ def key_history(contents: Contents, example: dict[str, Any]) -> str:
     left_out = len(near) - _MAX_OPERATIONS
     if left_out > 0:
         near = _nearest(near, blamed)
-    return _draw(contents, near, zones=zones, blamed=blamed, stretch=(begin_s, end_s), left_out=max(0, left_out))
+    zones = [zone for zone in zones if zone.span[0] <= end_s and zone.span[1] >= begin_s][:_MAX_ZONES]
+    diagram = _draw(contents, near, zones, blamed, (begin_s, end_s))
+    return render("key_history.html", diagram=diagram, zones=zones, operations=len(near), omitted=max(0, left_out))
 
 
 def zones_of(contents: Contents, operations: list[Operation], blamed: set[tuple[Any, Any]]) -> list[Zone]:
@@ -127,29 +129,25 @@ def _nearest(operations: list[Operation], blamed: set[tuple[Any, Any]]) -> list[
 
 
 def _draw(
-    contents: Contents,
-    operations: list[Operation],
-    *,
-    zones: list[Zone],
-    blamed: set[tuple[Any, Any]],
-    stretch: tuple[float, float],
-    left_out: int,
+    contents: Contents, ops: list[Operation], zones: list[Zone], blamed: set[Any], span: tuple[float, float]
 ) -> str:
-    begin_s, end_s = stretch
+    begin_s, end_s = span
     room = _WIDTH - 2 * _LEFT
 
     def x(at_s: float) -> float:
         return _LEFT + room * (min(max(at_s, begin_s), end_s) - begin_s) / (end_s - begin_s)
 
-    touching = [zone for zone in zones if zone.span[0] <= end_s and zone.span[1] >= begin_s][:_MAX_ZONES]
-    parts = _axis(begin_s, end_s, x)
+    parts: list[str] = []
+    for quarter, anchor in enumerate(("start", "middle", "middle", "middle", "end")):
+        at_s = begin_s + (end_s - begin_s) * quarter / 4
+        parts.append(element("text", "time", f"{at_s:.3f} s", x=x(at_s), y=14, text_anchor=anchor))
     top = _TOP
-    for zone in touching:
+    for zone in zones:
         parts += _zone(zone, x, top)
         top += _ZONE
     top += 6
     lanes: list[float] = []
-    for op in sorted(operations, key=lambda op: op.call_ns):
+    for op in sorted(ops, key=lambda op: op.call_ns):
         start = x(contents.elapsed_s(op.call_ns))
         end = x(contents.elapsed_s(op.return_ns)) if op.return_ns is not None else float(_WIDTH - _LEFT)
         width = max(end - start, _MIN_BAR)
@@ -157,17 +155,7 @@ def _draw(
         lanes[lane : lane + 1] = [start + width + _GAP]
         parts.append(_bar(op, start, top + _LANE * lane, width, hit=(op.id, op.client) in blamed))
     height = top + _LANE * max(1, len(lanes)) + 4
-    diagram = svg("timeline", "Operations on the key around the violation", _WIDTH, height, *parts)
-    return render("key_history.html", diagram=diagram, zones=touching, operations=len(operations), omitted=left_out)
-
-
-def _axis(begin_s: float, end_s: float, x: Any) -> list[str]:
-    parts: list[str] = []
-    for part in range(5):
-        at_s = begin_s + (end_s - begin_s) * part / 4
-        anchor = ("start", "middle", "middle", "middle", "end")[part]
-        parts.append(element("text", "time", f"{at_s:.3f} s", x=x(at_s), y=14, text_anchor=anchor))
-    return parts
+    return svg("timeline", "Operations on the key around the violation", _WIDTH, height, *parts)
 
 
 def _zone(zone: Zone, x: Any, top: float) -> list[str]:

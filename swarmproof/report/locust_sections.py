@@ -1,9 +1,9 @@
 """The sections added to Locust's HTML report: percentiles in microseconds, faults and the verdict."""
 
-from swarmproof.records.faults import FaultRecord, read_faults
+from swarmproof.records.faults import read_faults
 from swarmproof.records.latency import LatencyStore
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory
-from swarmproof.report.contents import BROKEN
+from swarmproof.report.contents import BROKEN, Contents
 from swarmproof.report.json_values import mapping
 from swarmproof.report.page import render
 from swarmproof.report.result import result_of
@@ -27,13 +27,9 @@ def _faults(run: RunDirectory) -> list[str]:
         facts = run.read_json(RUN_JSON)
     except BROKEN:
         return []
-    start_ns = mapping(mapping(facts).get("load")).get("start_ns")
-    return [fault_line(fault, _at_s(fault, start_ns)) for fault in faults]
-
-
-def _at_s(fault: FaultRecord, start_ns: object) -> float:
-    moment_ns = fault.effect_ns if fault.effect_ns is not None else fault.requested_ns
-    return (moment_ns - start_ns) / 1e9 if isinstance(start_ns, int) else fault.elapsed_s
+    contents = Contents(run, mapping(facts))
+    has_start = isinstance(contents.load.get("start_ns"), int)
+    return [fault_line(fault, contents.fault_at_s(fault) if has_start else fault.elapsed_s) for fault in faults]
 
 
 def _verdict(run: RunDirectory) -> str:

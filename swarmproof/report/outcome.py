@@ -11,9 +11,7 @@ from swarmproof.judge.claims import why_uncheckable
 from swarmproof.judge.exports import write_export
 from swarmproof.judge.files import judge_file
 from swarmproof.judge.judging import write_verdict
-from swarmproof.records.operations import (
-    HistoryError,
-)
+from swarmproof.records.operations import HistoryError
 from swarmproof.records.run_directory import (
     JUNIT_XML,
     REPORT_HTML,

@@ -164,10 +164,8 @@ def percentile_curves(contents: Contents) -> dict[str, dict[str, dict[str, list[
     for name in tracked("charting percentiles", _names(store)):
         found = {}
         for phase, stretches in phases.items():
-            if phase == _WHOLE_RUN:
-                histogram = store.histogram(name)
-            else:
-                histogram = merge([store.histogram(name, RESPONSE, start, end) for start, end in stretches])
+            parts = (store.histogram(name, RESPONSE, start, end) for start, end in stretches)
+            histogram = store.histogram(name) if phase == _WHOLE_RUN else merge(list(parts))
             if histogram.total:
                 found[phase] = curve_of(histogram)
         if found:

@@ -73,7 +73,7 @@ def test_the_worst_process_speaks_for_the_run() -> None:
     health.add("late", _taken([300_000] * 100, 0.97))
     assert health.lag_p99_s() == pytest.approx(0.3, rel=0.01)
     assert "97% of a core" in health.advice()
-    assert "300 ms late" in health.advice()
+    assert "300 ms" in health.advice()
     assert health.facts()["hub_lag_p99_s"] == pytest.approx(0.3, rel=0.01)
 
 

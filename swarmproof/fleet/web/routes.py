@@ -91,16 +91,12 @@ def attach(environment: Any, live: Live) -> None:
     web_ui.app.register_blueprint(blueprint)
 
     @web_ui.app.before_request  # type: ignore[untyped-decorator]
-    def check_host() -> Response | None:
+    def check_request() -> Response | None:
         if sentence := web_hosts.problem(request, options):
             # Our page shows `error`; Locust's start form `message`, but only if the status is that of a success.
             response = jsonify({"success": False, "message": sentence, "error": sentence})
             response.status_code = 200 if request.endpoint == "locust.swarm" else 403
             return _fresh(response)
-        return None
-
-    @web_ui.app.before_request  # type: ignore[untyped-decorator]
-    def check_form() -> Response | None:
         if request.endpoint != "locust.swarm":
             return None
         limits = request.form.get(own_name(environment.parsed_options, "threshold"), "")

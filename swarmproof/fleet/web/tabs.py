@@ -4,6 +4,7 @@ Locust's page turns the keys of columns and rows into camel case and sorts rows 
 the keys here are plain words, so that neither changes anything.
 """
 
+import contextlib
 from typing import Any, Final
 
 from swarmproof.fleet.live import Live
@@ -130,18 +131,15 @@ def verdict_rows(live: Live) -> list[Row]:
 
 
 def figures_of(fault: FaultRecord, outage: dict[str, str]) -> dict[str, float | None]:
-    """Seconds from the strike: what the supervisor timed, and what the history showed once the run was over."""
+    """Seconds from the injection: what the supervisor timed, and what the history showed once the run was over."""
     found: dict[str, float | None] = {}
     for name in ("detection_s", "new_leader_s", "first_ack_s", "back_to_baseline_s"):
-        figure = fault.figures.get(name)
-        if figure is None:
-            try:
-                figure = float(outage.get(name) or "")
-            except ValueError:
-                figure = None
-        found[name] = figure
-    struck_ns = fault.effect_ns or fault.requested_ns
-    found["healed_s"] = (fault.healed_ns - struck_ns) / 1e9 if fault.healed_ns is not None else None
+        found[name] = fault.figures.get(name)
+        if found[name] is None:
+            with contextlib.suppress(ValueError):
+                found[name] = float(outage.get(name) or "")
+    injected_ns = fault.effect_ns or fault.requested_ns
+    found["healed_s"] = (fault.healed_ns - injected_ns) / 1e9 if fault.healed_ns is not None else None
     return found
 
 
