@@ -1,7 +1,4 @@
-"""The election test: three nodes, a leader killed, a new one elected, and nothing that was written is lost.
-
-Prints its script line by line as it happens and ends with PASS or FAIL; every node is stopped either way.
-"""
+"""`swarmproof election-test`: kills the leader of three nodes, and checks for a new leader and for lost writes."""
 
 import contextlib
 import itertools

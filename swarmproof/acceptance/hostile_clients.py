@@ -1,8 +1,4 @@
-"""Hostile clients beside the good ones: each in a thread, attacking until the good ones are done.
-
-A client goes through the attacks of `protocols.hostile` in turn, the n-th client beginning with the n-th, and is
-*handled* when the server handled every attack that it began.
-"""
+"""Threads that cycle through `protocols.hostile`, each from a different attack, until the good clients finish."""
 
 import contextlib
 import socket

@@ -1,16 +1,12 @@
-"""The master asks its workers for the time: what their clocks are ahead of its own goes into the run directory.
+"""Measures each worker's clock offset: often at first, while idle event loops reply quickly, then rarely, for drift.
 
-    master -> worker   "swarmproof_clock"   {"asked_ns": 123, "wall_ns": 789, "clock": "...", "offset_ns": 333}
-    worker -> master   "swarmproof_clock"   {"asked_ns": 123, "now_ns": 456, "clock": "...", "process": "worker-b-41"}
-
-Often at first, when idle event loops answer at once, then rarely, for drift. A worker with the master's own clock
-(the same machine) is noted as sharing it. Each question carries the offset measured so far, by which the worker dates
-its records and its arrivals on the master's wall clock.
+Each request carries the offset so far, with which the worker puts its records and arrivals on the master's wall clock.
 """
 
 import time
 from collections import Counter
 from collections.abc import Callable
+from functools import partial
 from typing import Any, Final
 
 import gevent
@@ -106,18 +102,15 @@ class MasterClocks:
             write_clocks(self._run, self.offsets)
 
 
-def _answering(runner: Any, process: Callable[[], str]) -> Callable[..., None]:
-    def on_question(msg: Any, **_: Any) -> None:
-        if wall_ns := msg.data.get("wall_ns"):
-            offset_ns = 0 if msg.data["clock"] == clock_name() else msg.data["offset_ns"]
-            if offset_ns is not None:
-                adopt_wall_clock(msg.data["asked_ns"] + offset_ns, wall_ns)
-            check_wall_clock(wall_ns)
-        if name := process():
-            data = {"asked_ns": msg.data["asked_ns"], "now_ns": time.monotonic_ns(), "clock": clock_name()}
-            runner.send_message(CLOCK, data | {"process": name})
-
-    return on_question
+def _on_question(runner: Any, process: Callable[[], str], msg: Any, **_: Any) -> None:
+    if wall_ns := msg.data.get("wall_ns"):
+        offset_ns = 0 if msg.data["clock"] == clock_name() else msg.data["offset_ns"]
+        if offset_ns is not None:
+            adopt_wall_clock(msg.data["asked_ns"] + offset_ns, wall_ns)
+        check_wall_clock(wall_ns)
+    if name := process():
+        data = {"asked_ns": msg.data["asked_ns"], "now_ns": time.monotonic_ns(), "clock": clock_name()}
+        runner.send_message(CLOCK, data | {"process": name})
 
 
 def _check_by_spawn_message(runner: Any) -> None:
@@ -131,7 +124,7 @@ def attach(runner: Any, process: Callable[[], str]) -> MasterClocks | None:
     if isinstance(runner, MasterRunner):
         return MasterClocks(runner)
     if isinstance(runner, WorkerRunner):
-        runner.register_message(CLOCK, _answering(runner, process))
+        runner.register_message(CLOCK, partial(_on_question, runner, process))
         # In a greenlet: Locust notes the time of the message after it has fired the event.
         runner.environment.events.test_start.add_listener(lambda **_: gevent.spawn(_check_by_spawn_message, runner))
     return None

@@ -1,8 +1,6 @@
-"""Little's law as a check of the load generator: users = rate x mean(response time + think time), in closed load.
+"""Checks closed-loop load against Little's law, users = rate x (response time + think time), while users are constant.
 
-A user either waits for a reply or thinks. If what was measured does not fill the users' time, a part of it was lost
-in the generator (stock Locust at a thousand users without think time shows 3 ms where the law gives 30). Each
-process looks at the seconds in which the number of its users stood still; the master adds them up.
+A shortfall is time lost in the generator: stock Locust with 1000 busy users shows 3 ms where the law gives 30.
 """
 
 from typing import Any, Final

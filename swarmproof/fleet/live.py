@@ -250,17 +250,14 @@ class Live:
         """What the supervisor sees now, at most STATUS_FRESH_S old (or asked this moment)."""
         if fresh or time.monotonic() - self._status_at > STATUS_FRESH_S:
             self._status_at = time.monotonic()  # before asking: others need not ask meanwhile
-            self._status = self._ask_status()
+            if (run := self.supervisor_run) is None:
+                self._status = Status(None, NO_SUPERVISOR)
+                return self._status
+            try:
+                self._status = Status(ask(run, {"command": "status"}, STATUS_WITHIN_S))
+            except (ControlError, OSError) as error:
+                self._status = Status(None, f"the supervisor is not responding: {error}")
         return self._status
-
-    def _ask_status(self) -> Status:
-        run = self.supervisor_run
-        if run is None:
-            return Status(None, NO_SUPERVISOR)
-        try:
-            return Status(ask(run, {"command": "status"}, STATUS_WITHIN_S))
-        except (ControlError, OSError) as error:
-            return Status(None, f"the supervisor is not responding: {error}")
 
     def command(self, request: dict[str, Any]) -> Reply:
         """Have the supervisor do something. Errors: ControlError, one sentence."""

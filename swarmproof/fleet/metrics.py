@@ -62,8 +62,12 @@ class Run(Protocol):
     environment: Any
     run: RunDirectory | None
     store: LatencyStore
-    health: Health
-    offered: Offered
+
+    @property
+    def health(self) -> Health: ...
+
+    @property
+    def offered(self) -> Offered: ...
 
     @property
     def lost_workers(self) -> set[str]: ...

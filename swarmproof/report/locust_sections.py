@@ -1,5 +1,7 @@
 """The sections added to Locust's HTML report: percentiles in microseconds, faults and the verdict."""
 
+import contextlib
+
 from swarmproof.records.faults import read_faults
 from swarmproof.records.latency import LatencyStore
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory
@@ -33,11 +35,8 @@ def _faults(run: RunDirectory) -> list[str]:
 
 
 def _verdict(run: RunDirectory) -> str:
-    try:
-        verdict = run.read_json(VERDICT_JSON)
-    except BROKEN:
-        verdict = None
-    if isinstance(verdict, dict) and verdict.get("verdict"):
-        result = result_of(verdict)
-        return f"{result.headline}: {result.reason}"
+    with contextlib.suppress(*BROKEN):
+        if (verdict := mapping(run.read_json(VERDICT_JSON))).get("verdict"):
+            result = result_of(verdict)
+            return f"{result.headline}: {result.reason}"
     return f"not judged yet; run `swarmproof check {run.path}`"

@@ -55,12 +55,14 @@ function seconds(value, bound = "") {
   return value === null || value === undefined ? "" : `${bound}${value.toFixed(2)} s`;
 }
 
-function element(name, attributes = {}, ...children) {
-  const made = document.createElement(name);
-  for (const [key, value] of Object.entries(attributes)) made.setAttribute(key, value);
-  made.append(...children);
-  return made;
+function filled(node, attributes = {}, ...children) {
+  for (const [key, value] of Object.entries(attributes)) node.setAttribute(key, value);
+  node.append(...children);
+  return node;
 }
+
+const element = (name, ...content) => filled(document.createElement(name), ...content);
+const shape = (name, ...content) => filled(document.createElementNS(SVG, name), ...content);
 
 function setText(node, text) {
   if (node.textContent !== text) node.textContent = text; // an unchanged live region must stay silent
@@ -69,13 +71,6 @@ function setText(node, text) {
 // ---- drawing --------------------------------------------------------------------------------------------------
 
 const LEFT = 64, RIGHT = 12;
-
-function shape(name, attributes, text) {
-  const made = document.createElementNS(SVG, name);
-  for (const [key, value] of Object.entries(attributes)) made.setAttribute(key, value);
-  if (text !== undefined) made.textContent = text;
-  return made;
-}
 
 function frame(svg) {
   const box = svg.getBoundingClientRect();
@@ -133,14 +128,12 @@ function ribbon(parts, f, top) {
       const begin = f.x(change.at), end = f.x(next ? Math.min(next.at, f.now) : f.now);
       if (end - begin < 0.5) return;
       const kind = change.name === null ? "nobody" : `term${names.indexOf(change.name) % 5}`;
-      const rect = shape("rect", { class: `term ${kind}`, x: begin, y, width: end - begin, height: 21 });
-      rect.append(shape("title", {}, change.name === null ? "no leader" : `${change.name} leads term ${change.term}`));
-      parts.push(rect);
+      const title = shape("title", {}, change.name === null ? "no leader" : `${change.name} leads term ${change.term}`);
+      parts.push(shape("rect", { class: `term ${kind}`, x: begin, y, width: end - begin, height: 21 }, title));
       const label = change.name === null ? "" : end - begin > 84 ? `${change.name}, term ${change.term}` : end - begin > 26 ? change.name : "";
       if (label) parts.push(shape("text", { class: "led", x: (begin + end) / 2, y: y + 15, "text-anchor": "middle" }, label));
     });
   });
-  return clusters.length * 26;
 }
 
 function drawResponse() {
@@ -172,9 +165,8 @@ function drawResponse() {
   timeAxis(parts, f, bottom);
   for (const mark of data.violations.marks) {
     const x = f.x(mark.at), middle = bottom + 30;
-    const diamond = shape("path", { class: "mark", d: `M${x} ${middle - 6}l6 6l-6 6l-6-6z` });
-    diamond.append(shape("title", {}, `${mark.kind} at ${mark.at.toFixed(1)} s`));
-    parts.push(diamond);
+    const title = shape("title", {}, `${mark.kind} at ${mark.at.toFixed(1)} s`);
+    parts.push(shape("path", { class: "mark", d: `M${x} ${middle - 6}l6 6l-6 6l-6-6z` }, title));
   }
   ribbon(parts, f, bottom + 24 + marks);
   finish(svg, "Response time", parts, f, top, bottom);
