@@ -8,11 +8,13 @@ The outage is observed while the heal time runs: a majority that was killed has 
 import threading
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Any
 
 from swarmproof.aliases import keep_released_names
 from swarmproof.faults.fault import Fault, Injection, NoEffect
 from swarmproof.faults.probe import Probe
+from swarmproof.faults.sequences import BACK_WITHIN_S, LOOK_AGAIN_S, wait_until_back
 from swarmproof.faults.triggers import await_commits
 from swarmproof.records.faults import FaultRecord
 from swarmproof.records.periods import show_s
@@ -22,12 +24,10 @@ from swarmproof.targets.base import Member
 from swarmproof.targets.cluster import ClusterMember, ClusterTarget
 from swarmproof.targets.leader_watch import ClusterWatch
 
-LOOK_AGAIN_S = 0.005
 # A healed cluster whose old leader still leads after this much has not elected another one, and will not.
 SETTLED_AFTER_HEAL_S = 2.0
 # An outage that lasts longer is reported without a new leader; the liveness of the cluster is judged elsewhere.
 OBSERVE_AFTER_HEAL_S = 15.0
-BACK_WITHIN_S = 30.0
 # A process that ends this soon after a command was ended by it, even if the fault does not name it.
 DIES_WITHIN_S = 2.0
 # A server that `heal` starts in the background gets this long to answer.
@@ -56,8 +56,9 @@ class ActiveFault:
         self._fault = fault
         self._injection = injection
         injection.figures = record.figures
-        injection.is_abandoned = lambda: self._abandoned
-        injection.wait = self._wait_unless_abandoned
+        self._abandoned = threading.Event()
+        injection.is_abandoned = self._abandoned.is_set
+        injection.wait = self._abandoned.wait
         self._load_start_ns = load_start_ns
         self._probe = probe
         self._write_record = write
@@ -65,7 +66,6 @@ class ActiveFault:
         self._lock = threading.Lock()
         self._heal_now = threading.Event()
         self._healed = threading.Event()
-        self._abandoned = False
         self._injected_at: float | None = None
         self._ended: list[Member] = []
 
@@ -90,11 +90,9 @@ class ActiveFault:
                 observer = threading.Thread(target=self._observe_outage, args=(self.choice.cluster,), daemon=True)
                 observer.start()
             self._wait_for_heal_time()
-        except (NoEffect, TargetError) as error:
-            self.record.error = str(error)
-            self._say(f"{self._describe()}: {error}")
-        except Exception as error:  # the harness must survive a bug here and still heal
-            self.record.error = f"{type(error).__name__}: {error}"
+        except Exception as error:  # even after a bug in the fault, it must be healed
+            self.record.error = _message(error)
+            self._say(f"{self._describe()}: {self.record.error}")
         finally:
             self.effect_seen.set()
             try:
@@ -133,10 +131,8 @@ class ActiveFault:
 
     def abandon(self) -> None:
         """Continue what is paused, restart nothing: the targets are about to be stopped."""
-        self._abandoned = True
+        self._abandoned.set()
         self._heal_now.set()
-
-    # The steps.
 
     def _inject(self) -> None:
         record, members = self.record, self.choice.members
@@ -148,8 +144,10 @@ class ActiveFault:
             self._say(f"{record.kind} {record.chosen}: {missed}")
             return
         if self._load_start_ns is not None and self._fault.is_deadly and self.choice.cluster is not None:
-            waited = await_commits(self.choice.cluster, lambda: self._abandoned)
-            record.why += f"; {waited}" if waited else ""
+            waited = await_commits(self.choice.cluster, self._abandoned.is_set)
+            if waited:
+                record.why += f"; {waited}"
+                self._say(f"the {record.kind} was delayed so that it would interrupt writes: {waited}")
         record.before = cluster_state(self.choice.cluster)
         record.requested_ns = time.monotonic_ns()
         if self._load_start_ns is not None:
@@ -186,12 +184,6 @@ class ActiveFault:
         self.effect_seen.set()
 
     def _observe_outage(self, cluster: ClusterTarget) -> None:
-        try:
-            self._observe(cluster)
-        except OSError as error:
-            self._say(f"the outage could not be observed to its end: {error.strerror or error}")
-
-    def _observe(self, cluster: ClusterTarget) -> None:
         """Who leads next, and when a write is acknowledged again; in seconds from the injection."""
         watch = cluster.watch
         if watch is None:
@@ -204,9 +196,10 @@ class ActiveFault:
             start_or_run(probing)
             said = self._observe_leader(cluster, watch) if self.record.before.get("node") in victims else []
             join(probing)
-        self._write()
         if said or acknowledged:
             self._say("; ".join([*said, *acknowledged]))
+        with suppress(OSError):  # `run` writes the record again, and reports the error
+            self._write()
 
     def _observe_leader(self, cluster: ClusterTarget, watch: ClusterWatch) -> list[str]:
         record, found = self.record, None
@@ -245,7 +238,7 @@ class ActiveFault:
     def _outage_is_over(self) -> bool:
         """Healed so long ago that what has not come by now will not be waited for."""
         healed_ns = self.record.healed_ns
-        return self._abandoned or (
+        return self._abandoned.is_set() or (
             healed_ns is not None and time.monotonic_ns() - healed_ns > OBSERVE_AFTER_HEAL_S * 1e9
         )
 
@@ -254,11 +247,6 @@ class ActiveFault:
         if healed_ns is None or time.monotonic_ns() - healed_ns < SETTLED_AFTER_HEAL_S * 1e9:
             return False
         return cluster.leader() is not None
-
-    def _wait_unless_abandoned(self, seconds: float) -> None:
-        deadline = time.monotonic() + seconds
-        while not self._abandoned and time.monotonic() < deadline:
-            time.sleep(min(0.05, seconds))
 
     def _wait_for_heal_time(self) -> None:
         if self._fault.is_instant:
@@ -273,11 +261,8 @@ class ActiveFault:
         problems: list[str] = []
         try:
             more = self._fault.end(self._injection)
-        except (NoEffect, TargetError) as error:
-            problems.append(str(error))
-            more = ""
         except Exception as error:  # a bug there must not leave the victims unhealed
-            problems.append(f"{type(error).__name__}: {error}")
+            problems.append(_message(error))
             more = ""
         if not self._fault.hits_members:
             for member in (member for target in self._injection.targets for member in target.members):
@@ -305,7 +290,7 @@ class ActiveFault:
         """Start a member that a command has ended, unless `heal` has started a server in its place."""
         ended = f"; {member.name} {member.process.describe_end()}"
         deadline = time.monotonic() + (REPLACED_WITHIN_S if "heal" in self._injection.options else 0.0)
-        while not self._abandoned and member.process.pid is None and not member.answers():
+        while not self._abandoned.is_set() and member.process.pid is None and not member.answers():
             if time.monotonic() < deadline:
                 time.sleep(LOOK_AGAIN_S)
                 continue
@@ -318,32 +303,16 @@ class ActiveFault:
         return ended
 
     def _heal_one(self, member: Member, problems: list[str]) -> None:
-        if self._abandoned:
+        if self._abandoned.is_set():
             member.process.resume()
             return
         try:
             self._fault.heal_one(self._injection, member)
-        except (NoEffect, TargetError) as error:
-            problems.append(f"{member.name} did not come back: {error}")
+        except Exception as error:  # it would be lost with this thread
+            problems.append(f"{member.name} did not come back: {_message(error)}")
             return
-        except Exception as error:  # in a thread of its own nobody else would hear of it
-            problems.append(f"{member.name} did not come back: {type(error).__name__}: {error}")
-            return
-        cluster = self.choice.cluster
-        if cluster is None or not cluster.has_leader or cluster.watch is None or not isinstance(member, ClusterMember):
-            return
-        began_ns = time.monotonic_ns()
-        deadline = time.monotonic() + BACK_WITHIN_S
-        while (
-            time.monotonic() < deadline and not self._abandoned
-        ):  # it is back when it follows (or leads) again, not when its process runs
-            status = cluster.watch.status(member.node_id, began_ns)
-            if status is not None and status.leader_known:
-                return
-            time.sleep(LOOK_AGAIN_S)
-        problems.append(f"{member.name} runs, but knows no leader within {BACK_WITHIN_S:g} s")
-
-    # Words.
+        if not wait_until_back(self.choice.cluster, member, self._injection):
+            problems.append(f"{member.name} is running, but found no leader within {BACK_WITHIN_S:g} s")
 
     def _describe(self) -> str:
         record = self.record
@@ -357,6 +326,10 @@ class ActiveFault:
     def _write(self) -> None:
         with self._lock:
             self._write_record(self.record)
+
+
+def _message(error: Exception) -> str:
+    return str(error) if isinstance(error, NoEffect | TargetError) else f"{type(error).__name__}: {error}"
 
 
 def cluster_state(cluster: ClusterTarget | None) -> dict[str, Any]:

@@ -74,7 +74,7 @@ def cut_off_first(injection: Injection, cut_s: float) -> Iterator[None]:
         before = links.counters()
         lost = 0
         while (passed_s := time.monotonic() - began) < cut_s or (not lost and passed_s < SOMETHING_SENT_WITHIN_S):
-            time.sleep(min(LOOK_AGAIN_S, max(cut_s - passed_s, LOOK_AGAIN_S)))
+            time.sleep(LOOK_AGAIN_S)
             if passed_s >= cut_s:
                 lost = swallowed_bytes(sent, before, links.counters())
         yield  # `passed_s` is when it began

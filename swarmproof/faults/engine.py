@@ -4,6 +4,7 @@ A cluster fault is decided only while the cluster has a leader and every earlier
 engine waits, and the record says so. What was not injected before the end of the load did not take effect.
 """
 
+import itertools
 import random
 import threading
 import time
@@ -77,7 +78,7 @@ class FaultEngine:
         self._lock = threading.Lock()
         self._deciding = threading.Lock()
         self._active: list[ActiveFault] = []
-        self._next_live_id = FIRST_LIVE_ID
+        self._live_ids = itertools.count(FIRST_LIVE_ID)
         self._ending = threading.Event()
         self._load_start_ns: int | None = None
         self._scheduler: threading.Thread | None = None
@@ -103,11 +104,9 @@ class FaultEngine:
         refuse_command(spec.kind)
         check_target(self._targets, spec.target)
         check_live(spec, self._targets, self._link_control)
-        with self._lock:
-            number = self._next_live_id
-            self._next_live_id += 1
+        number = next(self._live_ids)
         record = FaultRecord(number, spec.kind, spec.target, requested_ns=time.monotonic_ns(), how=spec.how)
-        active = self._start_when_allowed(record, spec, time.monotonic() + LIVE_WAIT_S, refuse=self._in_the_way_of)
+        active = self._start_when_allowed(record, spec, is_live=True)
         if active is None:
             raise FaultRefused(f"{spec.kind} {spec.target} was not injected: {record.error}")
         active.effect_seen.wait(EFFECT_WAIT_S)
@@ -188,30 +187,22 @@ class FaultEngine:
         except NotReached as error:
             record.error = str(error)
         else:
-            if self._start_when_allowed(record, spec, float("inf"), met) is not None:
+            if self._start_when_allowed(record, spec, met) is not None:
                 return
         self._write(record)
         self._say_when(f"{record.kind} {record.target}: not injected, {record.error}")
 
     def _start_when_allowed(
-        self,
-        record: FaultRecord,
-        spec: FaultSpec,
-        deadline: float,
-        met: str = "",
-        refuse: Callable[[str], str] = lambda target: "",
+        self, record: FaultRecord, spec: FaultSpec, met: str = "", *, is_live: bool = False
     ) -> ActiveFault | None:
-        """Choose whom to hit and inject as soon as that is allowed; None when it never was (the record says why).
-
-        `refuse(target)` gives a reason not to wait at all, "" for none.
-        """
+        """Choose the nodes and inject as soon as that is allowed; None if it never was (the record says why)."""
         rng = random.Random(f"{self._seed}/victim/{record.id}")
         began = time.monotonic()
         reasons: list[str] = []
         while True:
             with self._deciding:  # a live request and the schedule must not each take half of a quorum
                 is_over = self._ending.is_set()
-                refused = refuse(record.target)
+                refused = self._in_the_way_of(record.target) if is_live else ""
                 try:
                     choice = self._choose(spec, rng)
                     reason = self._not_yet(record.target, choice)
@@ -227,7 +218,7 @@ class FaultEngine:
                 return None
             if reason not in reasons:
                 reasons.append(reason)
-            if is_over or time.monotonic() > deadline:
+            if is_over or (is_live and time.monotonic() - began > LIVE_WAIT_S):
                 record.error = f"waited {show_s(time.monotonic() - began)} without success because {reason}"
                 return None
             self._ending.wait(LOOK_AGAIN_S)
@@ -245,24 +236,14 @@ class FaultEngine:
         """
         if self._ending.is_set():
             return LOAD_IS_OVER
-        hit = hit_by(target, self._targets)
-        selector, _ = split_target(target)
-        named = selector not in CLUSTER_SELECTORS | {"all"}
-        names = {member.name for home in hit for member in home.members}
-        if named:
-            names = {find_member(self._targets, target).name}
+        members = [member for home in hit_by(target, self._targets) for member in home.members]
+        if split_target(target)[0] not in CLUSTER_SELECTORS | {"all"}:
+            members = [find_member(self._targets, target)]
         for active in self._unfinished():
-            if active.silences and names & {member.name for member in active.choice.members}:
-                return (
-                    f"{active.record.kind} {', '.join(member.name for member in active.choice.members)} is active; "
-                    "wait until it is healed, or heal it"
-                )
-        down = sorted(
-            member.name
-            for home in hit
-            for member in home.members
-            if member.name in names and member.process.pid is None
-        )
+            if active.silences and any(member in members for member in active.choice.members):
+                victims = ", ".join(member.name for member in active.choice.members)
+                return f"{active.record.kind} {victims} is active; wait until it is healed, or heal it"
+        down = sorted(member.name for member in members if member.process.pid is None)
         return f"{', '.join(down)} does not run" if down else ""
 
     def _not_yet(self, target: str, choice: Choice) -> str:

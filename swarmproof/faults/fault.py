@@ -30,6 +30,7 @@ if TYPE_CHECKING:
 # What a target must have been started with so that a kind can act on it.
 PEER_LINKS: Final = PEERS
 CLIENT_LINKS: Final = CLIENTS
+WITH_LINKS: Final = "with links (`links = true` in [[target]], or `swarmproof up --links`)"
 
 T = TypeVar("T")
 MEMBER_TARGETS: Final = ("leader", "follower", "majority", "all", "node")
@@ -55,7 +56,7 @@ class Injection:
     target: str = ""
     commands: "Commands | None" = None
     is_abandoned: Callable[[], bool] = lambda: False
-    wait: Callable[[float], None] = lambda seconds: None
+    wait: Callable[[float], object] = lambda seconds: None
     memory: dict[str, Any] = field(default_factory=dict)
     figures: dict[str, float | None] = field(default_factory=dict)  # those of the record
 
@@ -71,13 +72,12 @@ class Injection:
             raise KeyError(option.name)
         return option.read(text)
 
-    def required_links(self) -> Network:
-        """Errors: NoEffect without links."""
+    def required_links(self, *names: str) -> Network:
+        """Errors: NoEffect without links, or without one of these."""
         if self.link_control is None or not self.link_control.names:
-            raise NoEffect(
-                "there are no links to act on; start the targets with links (`links = true` in [[target]], "
-                "or `swarmproof up --links`)"
-            )
+            raise NoEffect(f"there are no links to act on; start the targets {WITH_LINKS}")
+        if missing := [name for name in names if name not in self.link_control.names]:
+            raise NoEffect(f"there is no link {missing[0]} to act on; start the target {WITH_LINKS}")
         return self.link_control
 
 

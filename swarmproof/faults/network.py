@@ -6,19 +6,12 @@ up that link, and down `n2>n1`. A link that is cut swallows bytes and stays open
 
 import time
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import ClassVar
 
 from swarmproof.aliases import keep_released_names
 from swarmproof.faults.cuts import count_links, silencing, what_is_lost
-from swarmproof.faults.fault import (
-    CLIENT_LINKS,
-    PEER_LINKS,
-    Fault,
-    Injection,
-    NoEffect,
-    implied_links,
-    names_of,
-)
+from swarmproof.faults.fault import CLIENT_LINKS, PEER_LINKS, Fault, Injection, NoEffect, implied_links, names_of
 from swarmproof.network.links import CLIENTS, OTHERS, Counters, link_name
 from swarmproof.network.proxy.toxics import Toxic, hits_of, is_silent, needs_frames, parse_toxic
 from swarmproof.runtime.errors import TargetError
@@ -41,22 +34,11 @@ class _LinkFault(Fault):
             injection.link_control.withdraw(injection.owner)
         return ""
 
-    def heal(self, victim: Member) -> None:
-        """Nothing is left to do for one victim."""
-
     def healed(self, members: Sequence[Member]) -> str:
         return f"the links of {names_of(members)} are restored"
 
     def _apply(self, injection: Injection, toxics: Mapping[str, Sequence[str]]) -> None:
-        names = list(toxics)
-        link_control = injection.required_links()
-        missing = [name for name in names if name not in link_control.names]
-        if missing or not names:
-            raise NoEffect(
-                f"there is no link {missing[0] if missing else ''} to act on; start the target with links "
-                "(`links = true` in [[target]], or `swarmproof up --links`)"
-            )
-        injection.memory["names"] = names
+        link_control = injection.required_links(*toxics or [f"of {names_of(injection.members)}"])
         injection.memory["toxics"] = toxics
         # Before the counters are read: what is carried between the reading and the cut would count against it.
         link_control.apply(injection.owner, toxics)
@@ -148,16 +130,13 @@ class Toxics(_LinkFault):
 
     def evidence(self, injection: Injection) -> Sequence[str | None]:
         """One text for each toxic that has really done something since the injection."""
-        names: list[str] = injection.memory["names"]
-        before: Mapping[str, Counters] = injection.memory["before"]
         asked: Mapping[str, Sequence[Toxic]] = injection.memory["asked"]
         now = injection.required_links().counters()
         seen: dict[str, str | None] = {}
-        for text, toxics in asked.items():
-            hits = {name: sum(_hits(toxic, before[name], now[name]) for toxic in toxics) for name in names}
-            touched = sum(count > 0 for count in hits.values())
-            times = "once" if sum(hits.values()) == 1 else f"{sum(hits.values())} times"
-            seen[text] = f"{text} acted {times} on {touched} of {count_links(names)}" if touched else None
+        for text, hits in self._hits_by_link(injection, now).items():
+            touched, links = sum(count > 0 for count in hits), count_links(injection.memory["toxics"])
+            times = "once" if sum(hits) == 1 else f"{sum(hits)} times"
+            seen[text] = f"{text} acted {times} on {touched} of {links}" if touched else None
         silent = [toxic for toxics in asked.values() for toxic in toxics if is_silent(toxic)]
         if silent:
             words = self._silence(injection, now, sorted({toxic.direction for toxic in silent}))
@@ -169,18 +148,13 @@ class Toxics(_LinkFault):
 
     def end(self, injection: Injection) -> str:
         """How often they acted in all: the effect is seen as soon as there is any."""
-        asked: Mapping[str, Sequence[Toxic]] = injection.memory.get("asked", {})
-        try:
-            now = injection.required_links().counters() if "before" in injection.memory else {}
-        except (NoEffect, TargetError):
-            now = {}
+        counted = {}
+        if "before" in injection.memory:
+            with suppress(NoEffect, TargetError):
+                hits = self._hits_by_link(injection, injection.required_links().counters())
+                asked = injection.memory["asked"]
+                counted = {text: sum(hits[text]) for text in asked if not any(map(is_silent, asked[text]))}
         super().end(injection)
-        before: Mapping[str, Counters] = injection.memory.get("before", {})
-        counted = {
-            text: sum(_hits(toxic, before[name], now[name]) for toxic in toxics for name in injection.memory["names"])
-            for text, toxics in asked.items()
-            if now and not any(map(is_silent, toxics))
-        }
         told = ", ".join(f"{text} {count} times" for text, count in counted.items() if count > 1)
         return f"; in all {told}" if told else ""
 
@@ -189,7 +163,7 @@ class Toxics(_LinkFault):
 
     def why_unseen(self, injection: Injection) -> str:
         now = injection.required_links().counters()
-        if any(now[name]["accepted"] for name in injection.memory["names"]):
+        if any(now[name]["accepted"] for name in injection.memory["toxics"]):
             return ""
         return "no connection has used its link; a client that connects to the target's own port bypasses it"
 
@@ -204,6 +178,14 @@ class Toxics(_LinkFault):
         return links_of(injection) == PEER_LINKS and any(map(is_silent, toxics))
 
     @staticmethod
+    def _hits_by_link(injection: Injection, now: Mapping[str, Counters]) -> dict[str, list[int]]:
+        names, before = injection.memory["toxics"], injection.memory["before"]
+        return {
+            text: [sum(_hits(toxic, before[name], now[name]) for toxic in toxics) for name in names]
+            for text, toxics in injection.memory["asked"].items()
+        }
+
+    @staticmethod
     def _default_direction(injection: Injection) -> str:
         """Where a toxic acts that does not say so: on what nodes tell each other, and on what clients are answered."""
         if links_of(injection) != PEER_LINKS:
@@ -214,7 +196,7 @@ class Toxics(_LinkFault):
     @staticmethod
     def _silence(injection: Injection, now: Mapping[str, Counters], directions: Sequence[str]) -> str | None:
         """Nothing is carried for a while: on links between nodes a heartbeat passes every 50 ms."""
-        names: list[str] = injection.memory["names"]
+        names = injection.memory["toxics"]
         carried = [now[name][f"{direction}_bytes"] for name in names for direction in directions]
         if injection.memory.get("carried") != carried:
             injection.memory["carried"], injection.memory["silent_since"] = carried, time.monotonic()
@@ -224,7 +206,7 @@ class Toxics(_LinkFault):
         return f"{count_links(names)} carried nothing for {SILENT_FOR_S:g} s"
 
 
-class Disconnect(_LinkFault):
+class Disconnect(Fault):
     name = "disconnect"
     summary = "resets all client connections of the selected nodes; clients can reconnect immediately"
     selectors: ClassVar[Sequence[str]] = ("leader", "follower", "node", "all")
@@ -233,19 +215,12 @@ class Disconnect(_LinkFault):
     is_instant = True
 
     def inject(self, injection: Injection) -> None:
-        link_control = injection.required_links()
         names = [link_name(CLIENTS, member.name) for member in injection.choice.members]
-        missing = [name for name in names if name not in link_control.names]
-        if missing:
-            raise NoEffect(f"there is no link {missing[0]}; start the target with `links = true` in [[target]]")
-        injection.memory["reset"] = link_control.reset_connections(names)
+        injection.memory["reset"] = injection.required_links(*names).reset_connections(names)
 
     def evidence(self, injection: Injection) -> Sequence[str | None]:
         count = injection.memory["reset"]
         return [f"{count} connections were reset" if count else None]
-
-    def end(self, injection: Injection) -> str:
-        return ""
 
     def healed(self, members: Sequence[Member]) -> str:
         return ""

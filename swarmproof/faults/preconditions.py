@@ -8,11 +8,7 @@ from typing import NamedTuple
 
 from swarmproof.aliases import keep_released_names
 from swarmproof.faults.catalogue import CATALOGUE
-from swarmproof.faults.fault import (
-    CLIENT_LINKS,
-    PEER_LINKS,
-    implied_links,
-)
+from swarmproof.faults.fault import CLIENT_LINKS, PEER_LINKS, WITH_LINKS, implied_links
 from swarmproof.faults.schedule import FaultMistake, FaultSpec
 from swarmproof.faults.selection import cluster_for, hit_by, split_target
 from swarmproof.network.links import CLIENTS, Network
@@ -124,8 +120,7 @@ def check_live(spec: FaultSpec, targets: Sequence[Target], link_control: Network
         sources = {CLIENTS} if links == CLIENT_LINKS else members
         if not any(name.partition(">")[0] in sources and name.partition(">")[2] in members for name in names):
             raise FaultMistake(
-                f"{spec.kind} {spec.target}: {target.name} has no links of its {links} to act on; start it with links "
-                "(`links = true` in [[target]], or `swarmproof up --links`)"
+                f"{spec.kind} {spec.target}: {target.name} has no links of its {links} to act on; start it {WITH_LINKS}"
             )
 
 

@@ -9,6 +9,7 @@ import secrets
 import threading
 import time
 from collections.abc import Callable
+from contextlib import ExitStack
 
 from swarmproof.faults.probe_history import PROBE_CLIENT, SupervisorHistory
 from swarmproof.protocols.kv import OK, PUT, KvRequest
@@ -38,7 +39,8 @@ class Probe:
 
         `avoid` names the nodes under a fault: a leader that is paused accepts connections and never answers.
         """
-        turns = itertools.cycle(member.node_id for member in self._cluster.members)
+        members = self._cluster.members
+        turns = itertools.cycle(member.node_id for member in members)
 
         def choose() -> int | None:
             if not self._cluster.has_leader:
@@ -46,32 +48,23 @@ class Probe:
             leader = self._cluster.leader()
             return leader.node if leader is not None and leader.node not in avoid() else None
 
-        with self._busy:
+        with self._busy, ExitStack() as stack:
             number = next(self._numbers)
             value = f"probe-{self._session:016x}-{number}"  # unique, as every written value
             request = KvRequest(PUT, self._key, value, client_id=self._session, seq=number)
-            connections = {member.node_id: member.connect(ATTEMPT_TIMEOUT_S) for member in self._cluster.members}
+            connections = {one.node_id: stack.enter_context(one.connect(ATTEMPT_TIMEOUT_S)) for one in members}
             identity = self._history.invoke(PROBE_CLIENT, request) if self._cluster.has_keys else None
-            try:
-                written = write_somewhere(
-                    connections,
-                    request,
-                    choose=choose,
-                    within_s=within_s,
-                    attempt_timeout_s=ATTEMPT_TIMEOUT_S,
-                    give_up=give_up,
-                )
-                now_ns = time.monotonic_ns()
-                acknowledged = written.reply is not None and written.reply.result == OK
-                if identity is not None:
-                    self._history.complete(
-                        identity,
-                        written.reply if acknowledged else None,
-                        node=written.node,
-                        attempts=max(written.attempts, 1),
-                    )
-                    self._history.flush()
-            finally:
-                for connection in connections.values():
-                    connection.close()
-            return now_ns if acknowledged else None
+            written = write_somewhere(
+                connections,
+                request,
+                choose=choose,
+                within_s=within_s,
+                attempt_timeout_s=ATTEMPT_TIMEOUT_S,
+                give_up=give_up,
+            )
+            now_ns = time.monotonic_ns()
+            reply = written.reply if written.reply is not None and written.reply.result == OK else None
+            if identity is not None:
+                self._history.complete(identity, reply, node=written.node, attempts=max(written.attempts, 1))
+                self._history.flush()
+            return None if reply is None else now_ns

@@ -33,6 +33,9 @@ class EndsTheProcess(Signal):
     heal_word = "restart"
     is_deadly = True
 
+    def inject_one(self, victim: Member) -> None:
+        signal_to(victim, signal.SIGKILL, ends_it=True)
+
     def observed(self, victim: Member) -> str | None:
         if victim.process.state is not State.EXITED or survives(victim):
             return None
@@ -78,9 +81,6 @@ class Kill(EndsTheProcess):
         if "cut_links" in injection.options and all(seen[:-1]):
             return f"the links of {names_of(injection.choice.members)}: nothing was sent over them"
         return super().unseen(injection, seen)
-
-    def inject_one(self, victim: Member) -> None:
-        signal_to(victim, signal.SIGKILL, ends_it=True)
 
 
 class Term(EndsTheProcess):

@@ -72,6 +72,12 @@ class FaultSpec:
             return f"`{dict(self.options)['command']}`"
         return " ".join([*self.toxics, *(f"{name}={value}" for name, value in self.options)])
 
+    @property
+    def condition(self) -> str:
+        if self.after_operations is not None:
+            return f" after {self.after_operations} operations"
+        return f" when {self.in_flight} are in flight on the leader" if self.in_flight is not None else ""
+
     def describe(self) -> str:
         """`kill leader every 20 s ± 2 s, restart after 5 s`."""
         words = [self.what]
@@ -79,11 +85,7 @@ class FaultSpec:
             words.append(f"@{show_s(self.at_s)}")
         if self.every_s is not None:
             words.append(f"every {show_s(self.every_s)}" + (f" ± {show_s(self.jitter_s)}" if self.jitter_s else ""))
-        if self.after_operations is not None:
-            words.append(f"after {self.after_operations} operations")
-        if self.in_flight is not None:
-            words.append(f"when {self.in_flight} are in flight on the leader")
-        text = " ".join(words)
+        text = " ".join(words) + self.condition
         if self.heal_after_s is None:
             return text
         heal = "restart after" if CATALOGUE[self.kind].heal_word == "restart" else "for"
@@ -117,7 +119,7 @@ def refuse_command(kind: str) -> None:
 
 def parse_fault(text: str) -> FaultSpec:
     """`kill leader @10s every 20s ± 2s restart 5s count 3`. Errors: FaultMistake."""
-    conditions: dict[str, int | None] = {"after_operations": None, "in_flight": None}
+    conditions: dict[str, int] = {}
     rest = text
     for name, pattern in (("after_operations", _AFTER_OPERATIONS), ("in_flight", _IN_FLIGHT)):
         found = pattern.search(rest)
@@ -130,28 +132,23 @@ def parse_fault(text: str) -> FaultSpec:
     kind = check_kind(words[0].lower())
     refuse_command(kind)
     clauses = _clauses(words[1:])
-    words, toxics, links, options = _told(kind, clauses.pop("target"))
+    words, toxics, links, options = _arguments(kind, clauses.pop("target"))
     target = " ".join(words)
     if not target:
         raise FaultMistake(f"{text!r} names no target; it can be {TARGET_FORMS}")
     try:
-        period = parse_period_s(" ".join(clauses.pop("every"))) if "every" in clauses else None
-        at_s = parse_duration_s(" ".join(clauses.pop("@"))) if "@" in clauses else None
-        heal = clauses.pop("heal", None)
-        count_words = clauses.pop("count", None)
-        count = int(" ".join(count_words)) if count_words is not None else None
+        values = {keyword: " ".join(words) for keyword, words in clauses.items()}
         return fault_spec(
             kind,
             target,
-            at_s=at_s,
-            period=period,
-            count=count,
-            heal_after_s=parse_duration_s(" ".join(heal)) if heal is not None else None,
-            after_operations=conditions["after_operations"],
-            in_flight=conditions["in_flight"],
+            period=parse_period_s(values["every"]) if "every" in values else None,
+            at_s=parse_duration_s(values["@"]) if "@" in values else None,
+            count=int(values["count"]) if "count" in values else None,
+            heal_after_s=parse_duration_s(values["heal"]) if "heal" in values else None,
             toxics=toxics,
             links=links,
             options=options,
+            **conditions,
         )
     except FaultMistake:
         raise
@@ -280,9 +277,7 @@ def _due_times(spec: FaultSpec, rng: random.Random, run_time_s: float | None) ->
     return times
 
 
-def _told(
-    kind: str, words: Sequence[str]
-) -> tuple[list[str], tuple[str, ...], str | None, tuple[tuple[str, str], ...]]:
+def _arguments(kind: str, words: Sequence[str]) -> tuple[list[str], list[str], str | None, list[tuple[str, str]]]:
     """The words behind a kind: target words, toxics, links, options."""
     target: list[str] = []
     toxics: list[str] = []
@@ -299,7 +294,7 @@ def _told(
             links = word.lower()
         else:
             target.append(word)
-    return target, tuple(toxics), links, tuple(options)
+    return target, toxics, links, options
 
 
 def _clauses(words: Sequence[str]) -> dict[str, list[str]]:

@@ -7,14 +7,13 @@ one port are told apart by who connects; `others>n1` is for those who are no nod
 speak over several ports, a link has as many parts; whatever is done to it is done to each.
 """
 
-import contextlib
 import json
 import os
 import re
 import socket
 import threading
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple, Protocol
 
@@ -22,6 +21,7 @@ from swarmproof.aliases import keep_released_names
 from swarmproof.runtime.control import MAX_LINE_BYTES, bindable
 from swarmproof.runtime.errors import TargetError, TargetNotStarted
 from swarmproof.runtime.guard import Guard
+from swarmproof.runtime.node import Node
 from swarmproof.runtime.own_python import own_environment, own_program
 from swarmproof.runtime.process import ChildProcess
 
@@ -88,10 +88,14 @@ class Network(Protocol):
         """Remove all links. Idempotent."""
 
 
+#: Takes the guard, the nodes' directory, and a callback for the death of a process that the network needs.
+NetworkFactory = Callable[[Guard, Path, Callable[[Node, str], None]], Network]
+
+
 class LinkControl:
     """A Network implemented by the link proxy. The process starts with the first `open`. Safe from several threads."""
 
-    def __init__(self, guard: Guard, nodes_dir: Path) -> None:
+    def __init__(self, guard: Guard, nodes_dir: Path, on_death: Callable[[Node, str], None] | None = None) -> None:
         self.names: set[str] = set()
         self.framed: set[str] = set()
         self.process = ChildProcess(
@@ -99,6 +103,7 @@ class LinkControl:
             own_program("swarmproof.network.proxy", "--control", str(nodes_dir / NAME / CONTROL_NAME)),
             directory=nodes_dir / NAME,
             guard=guard,
+            on_death=on_death,
             env=own_environment(),
         )
         self._path = nodes_dir / NAME / CONTROL_NAME
@@ -153,17 +158,20 @@ class LinkControl:
         return int(self._ask({"command": "reset", "links": parts})["reset"])
 
     def counters(self) -> dict[str, Counters]:
-        found: dict[str, Counters] = self._ask({"command": "counters"})["counters"]
-        return {name: _sum([found[part] for part in parts]) for name, parts in self._parts.items()}
+        found = self._ask({"command": "counters"})["counters"]
+        totals: dict[str, Counters] = {}
+        for name, parts in self._parts.items():
+            totals[name] = total = Counter[str]()
+            for part in parts:
+                total.update(found[part])
+        return totals
 
     def _parts_of(self, name: str) -> set[str]:
         return self._parts.get(name, {name})
 
     def stop(self) -> None:
         with self._lock:
-            if self._socket is not None:
-                self._socket.close()
-                self._socket = None
+            self._disconnect()
         self.process.on_death = None
         self.process.stop()
         self._guard.remove(self._path)
@@ -179,42 +187,33 @@ class LinkControl:
     def _ask(self, request: dict[str, Any]) -> dict[str, Any]:
         with self._lock:
             try:
-                reply = json.loads(self._call(json.dumps(request).encode() + b"\n"))
+                reply: dict[str, Any] = json.loads(self._call(json.dumps(request).encode() + b"\n"))
             except (OSError, ValueError) as error:
-                with contextlib.suppress(OSError, AttributeError):
-                    self._socket.close()  # type: ignore[union-attr]
-                self._socket = None
+                self._disconnect()
                 raise TargetError(f"the link proxy does not answer: {error}; see {self.process.log_path}") from error
         if "error" in reply:
             raise TargetError(str(reply["error"]))
-        answer: dict[str, Any] = reply
-        return answer
+        return reply
+
+    def _disconnect(self) -> None:
+        if self._socket is not None:
+            self._socket.close()
+            self._socket = None
 
     def _call(self, line: bytes) -> bytes:
         if self._socket is None:
             directory = os.open(self._path.parent, os.O_RDONLY | os.O_DIRECTORY)
             try:
-                connection = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-                connection.settimeout(ANSWER_WITHIN_S)
-                self._socket = connection
-                connection.connect(bindable(self._path, directory))
+                self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+                self._socket.settimeout(ANSWER_WITHIN_S)
+                self._socket.connect(bindable(self._path, directory))
             finally:
                 os.close(directory)
         self._socket.sendall(line)
-        reply = bytearray()
-        while not reply.endswith(b"\n") and len(reply) < MAX_LINE_BYTES:
-            part = self._socket.recv(64 * 1024)
-            if not part:
-                raise ConnectionError("it closed the control connection")
-            reply += part
-        return bytes(reply)
-
-
-def _sum(counters: Sequence[Counters]) -> Counters:
-    total: Counter[str] = Counter()
-    for one in counters:
-        total.update(one)
-    return total
+        with self._socket.makefile("rb") as replies:
+            if reply := replies.readline(MAX_LINE_BYTES):
+                return reply
+        raise ConnectionError("it closed the control connection")
 
 
 keep_released_names(__name__)

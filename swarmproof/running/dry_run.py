@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from swarmproof.faults.schedule import FaultSpec, ScheduledFault
+from swarmproof.faults.schedule import ScheduledFault
 from swarmproof.plan.graph import Graph
 from swarmproof.plan.schema import Plan
 from swarmproof.records.periods import show_s
@@ -19,11 +19,4 @@ def print_schedule(plan: Plan, schedule: Sequence[ScheduledFault], printer: Prin
     printer.result(f"load    {plan.load.locustfile}, {plan.load.users} users{rate}, {run_time}, seed {plan.seed}")
     for fault in schedule:
         heal = f", healed after {show_s(fault.spec.heal_after_s)}" if fault.spec.heal_after_s is not None else ""
-        printer.result(f"fault   {fault.due_s:8.3f} s  {fault.spec.what}{_condition(fault.spec)}{heal}")
-
-
-def _condition(spec: FaultSpec) -> str:
-    """What it waits for beyond its time."""
-    if spec.after_operations is not None:
-        return f" after {spec.after_operations} operations"
-    return f" when {spec.in_flight} are in flight on the leader" if spec.in_flight is not None else ""
+        printer.result(f"fault   {fault.due_s:8.3f} s  {fault.spec.what}{fault.spec.condition}{heal}")

@@ -9,8 +9,10 @@ import pytest
 
 from swarmproof.faults.triggers import await_commits
 from swarmproof.protocols.kv import PUT, KvRequest
+from swarmproof.records.run_directory import RunDirectory
 from swarmproof.systems.raft.target import RaftTarget
 from swarmproof.targets.kv_client import NodeStatus
+from tests.faults.conftest import Harness
 
 
 def never() -> bool:
@@ -51,6 +53,18 @@ def test_without_any_load_it_strikes_all_the_same_and_says_so(cluster: RaftTarge
     began = time.monotonic()
     assert await_commits(cluster, never, within_s=0.3).startswith("no write was committed in the ")
     assert time.monotonic() - began >= 0.3
+
+
+def test_the_console_explains_a_delayed_kill(cluster: RaftTarget, run: RunDirectory) -> None:
+    harness = Harness([cluster], run)
+    harness.engine.begin([], time.monotonic_ns())
+    cluster.wait_until_all_answer(30.0)  # the entry of the election is committed
+    record = harness.engine.inject("kill", "follower")
+    harness.engine.end_load()
+    delay = record.why.rpartition("; ")[2]
+    assert record.took_effect
+    assert "committed" in delay
+    assert delay in harness.lines[0]
 
 
 def test_a_leader_that_does_not_tell_how_far_it_is_is_not_waited_for(

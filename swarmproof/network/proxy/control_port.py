@@ -136,8 +136,7 @@ class ControlPort:
             del buffer[: end + 1]
             reply = json.dumps(self.answer(line)).encode() + b"\n"
             try:
-                caller.setblocking(True)  # the owner waits for this line and nothing else
-                caller.settimeout(1.0)
+                caller.settimeout(1.0)  # the owner is waiting for this line
                 caller.sendall(reply)
                 caller.setblocking(False)
             except OSError:

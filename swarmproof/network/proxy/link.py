@@ -135,22 +135,18 @@ class Link:
         if self._end_after is None:
             return
         after_s, reset = self._end_after
-        if after_s <= 0:
-            self._end_by_toxic(connection, reset)
-            return
         asked = self._end_after
 
         def end() -> None:
-            if self._end_after is asked:  # not healed meanwhile
-                self._end_by_toxic(connection, reset)
+            if self._end_after is asked and connection in self.connections:  # not healed or closed meanwhile
+                for flow in (self.up, self.down):
+                    flow.hits["reset"] += reset
+                connection.end(reset=reset)
 
-        self.loop.call_at(time.monotonic() + after_s, end)
-
-    def _end_by_toxic(self, connection: "Connection", reset: bool) -> None:
-        if reset and connection in self.connections:
-            for flow in (self.up, self.down):
-                flow.hits["reset"] += 1
-        connection.end(reset=reset)
+        if after_s > 0:
+            self.loop.call_at(time.monotonic() + after_s, end)
+        else:
+            end()
 
 
 class Connection:
@@ -212,9 +208,7 @@ class Connection:
             self.client = self.up.source = self.down.sink = None
         else:
             self.server = self.up.sink = self.down.source = None
-            self.connected = False
-            self.up.set_plain()
-            self.down.set_plain()
+            self._set_connected(False)
         if self.client is None and self.server is None:
             self.end(reset=True)
 
@@ -263,11 +257,14 @@ class Connection:
         self.server = self.up.sink = self.down.source = sock
         result = sock.connect_ex((host, port))
         if result == 0:
-            self.connected = True
-            self.up.set_plain()
-            self.down.set_plain()
+            self._set_connected(True)
         elif result != errno.EINPROGRESS:
             self._unreachable()
+
+    def _set_connected(self, connected: bool) -> None:
+        self.connected = connected
+        self.up.set_plain()
+        self.down.set_plain()
 
     def _unreachable(self) -> None:
         """The one client that came before the link knew: its connection is reset. Those after it are refused."""
@@ -286,9 +283,7 @@ class Connection:
             if self.server.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
                 self._unreachable()
                 return
-            self.connected = True
-            self.up.set_plain()
-            self.down.set_plain()
+            self._set_connected(True)
             self.up.flush()
             self.update()
             return

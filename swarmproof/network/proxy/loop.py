@@ -1,58 +1,20 @@
-"""One thread that waits for sockets and for times: epoll and a heap; `selectors` where there is no epoll.
+"""One thread that waits for sockets and for times: epoll and a heap; poll where there is no epoll.
 
 Straight to epoll because what `selectors` adds to each event is a good part of what a link costs.
 """
 
 import heapq
 import itertools
-import math
 import select
-import selectors
 import signal
 import socket
 import time
-from collections.abc import Callable, Iterable, Sequence
-from types import FrameType
+from collections.abc import Callable, Sequence
 
-READ = 1  # EPOLLIN
-WRITE = 4  # EPOLLOUT
+READ = 1  # EPOLLIN and POLLIN
+WRITE = 4  # EPOLLOUT and POLLOUT
 MAX_READY = 256  # in one turn, before timers are looked at
 LONGEST_WAIT_S = 3600.0
-
-
-class _Epoll:
-    """Linux."""
-
-    def __init__(self) -> None:
-        self._epoll = select.epoll()
-        self.register, self.modify, self.unregister = self._epoll.register, self._epoll.modify, self._epoll.unregister
-        self.close = self._epoll.close
-
-    def wait(self, timeout_s: float) -> list[tuple[int, int]]:
-        """Whole milliseconds, rounded up: a timer is never looked at too early, again and again."""
-        return self._epoll.poll(math.ceil(timeout_s * 1000) / 1000, MAX_READY)
-
-
-class _Portable:
-    """Everything else."""
-
-    def __init__(self) -> None:
-        self._selector = selectors.DefaultSelector()
-        self.unregister, self.close = self._selector.unregister, self._selector.close
-
-    def register(self, descriptor: int, mask: int) -> None:
-        self._selector.register(descriptor, self._own(mask))
-
-    def modify(self, descriptor: int, mask: int) -> None:
-        self._selector.modify(descriptor, self._own(mask))
-
-    def wait(self, timeout_s: float) -> Iterable[tuple[int, int]]:
-        for key, mask in self._selector.select(timeout_s):
-            yield key.fd, (READ if mask & selectors.EVENT_READ else 0) | (WRITE if mask & selectors.EVENT_WRITE else 0)
-
-    @staticmethod
-    def _own(mask: int) -> int:
-        return (selectors.EVENT_READ if mask & READ else 0) | (selectors.EVENT_WRITE if mask & WRITE else 0)
 
 
 class Loop:
@@ -62,7 +24,8 @@ class Loop:
     """
 
     def __init__(self) -> None:
-        self._poller = _Epoll() if hasattr(select, "epoll") else _Portable()
+        self._epoll = select.epoll() if hasattr(select, "epoll") else None
+        self._poller = self._epoll or select.poll()
         self._callbacks: dict[int, Callable[[int], None]] = {}
         self._timers: list[tuple[float, int, Callable[[], None]]] = []
         self._order = itertools.count()
@@ -74,12 +37,8 @@ class Loop:
 
     def stop_on(self, numbers: Sequence[signal.Signals]) -> None:
         """These signals end `run`. Only in the main thread."""
-
-        def stop(number: int, frame: FrameType | None) -> None:
-            self._stopped = True
-
         for number in numbers:
-            signal.signal(number, stop)
+            signal.signal(number, lambda *_: self.stop())
         signal.set_wakeup_fd(self._alarm.fileno())
 
     def watch(self, sock: socket.socket, mask: int, callback: Callable[[int], None]) -> None:
@@ -99,10 +58,11 @@ class Loop:
 
     def run(self) -> None:
         """Serve until `stop`."""
-        wait, timers, now_s, callbacks = self._poller.wait, self._timers, time.monotonic, self._callbacks
+        epoll, timers, now_s, callbacks = self._epoll, self._timers, time.monotonic, self._callbacks
         while not self._stopped:
             wait_s = min(max(timers[0][0] - now_s(), 0.0), LONGEST_WAIT_S) if timers else LONGEST_WAIT_S
-            for descriptor, mask in wait(wait_s):
+            # Both round up to whole milliseconds, so the loop does not spin before a timer.
+            for descriptor, mask in epoll.poll(wait_s, MAX_READY) if epoll else self._poller.poll(wait_s * 1000):
                 callback = callbacks.get(descriptor)  # None: an earlier one of this round has closed it
                 if callback is not None:
                     callback(mask)
@@ -119,7 +79,8 @@ class Loop:
         self._alarm.send(b"!")
 
     def close(self) -> None:
-        self._poller.close()
+        if self._epoll:
+            self._epoll.close()
         self._awake.close()
         self._alarm.close()
 

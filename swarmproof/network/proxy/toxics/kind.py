@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, ClassVar, Literal, NamedTuple
 
 from swarmproof.network.proxy.toxics.values import parse_share
+from swarmproof.records.periods import parse_duration_s
 
 if TYPE_CHECKING:
     from swarmproof.network.proxy.pipeline import Pipeline
@@ -55,8 +56,8 @@ class Kind:
 
     @classmethod
     def read(cls, text: str) -> Toxic:
-        """The value after `name=`. Errors: ValueError with a sentence."""
-        raise NotImplementedError
+        """The value after `name=`; a duration by default. Errors: ValueError."""
+        return Toxic(cls.name, "down", delay_s=parse_duration_s(text))
 
     # What it does to a link as a whole.
 

@@ -1,7 +1,6 @@
 """`reset`: connections are reset, at once or after `reset=2s`; with `reset=mid` after half of the next reply."""
 
 from swarmproof.network.proxy.toxics.kind import Kind, Toxic
-from swarmproof.records.periods import parse_duration_s
 
 MID_REPLY = "mid"
 
@@ -13,9 +12,7 @@ class Reset(Kind):
 
     @classmethod
     def read(cls, text: str) -> Toxic:
-        if text.lower() == MID_REPLY:
-            return Toxic(cls.name, "down", mid_reply=True)
-        return Toxic(cls.name, "down", delay_s=parse_duration_s(text))
+        return Toxic(cls.name, "down", mid_reply=True) if text.lower() == MID_REPLY else super().read(text)
 
     @classmethod
     def ends_after(cls, toxic: Toxic) -> tuple[float, bool] | None:
