@@ -56,6 +56,7 @@ def _serve() -> None:
 def _run(request: dict[str, Any], reply: Callable[..., None]) -> None:
     from swarmproof.api.execution import PLAN_ERRORS, run_in_process
     from swarmproof.api.options import command_line
+    from swarmproof.running.run import LoadRefused
 
     plan, options = request["plan"], request["options"]
     # The report shows these arguments as the command that repeats the run.
@@ -63,6 +64,8 @@ def _run(request: dict[str, Any], reply: Callable[..., None]) -> None:
     remember(sys.argv[1:])
     try:
         result = run_in_process(plan, options, {}, on_start=lambda run: reply(directory=run.path.resolve()))
+    except LoadRefused as error:  # an error in the plan that only Locust can find
+        reply(error=redact(str(error)), refused=True)
     except PLAN_ERRORS + common_errors() as error:
         reply(error=redact(str(error)), in_plan=isinstance(error, PLAN_ERRORS) or type(error) is TargetError)
     else:

@@ -70,7 +70,7 @@ def run_plan(
     directory = Path(reply["directory"]) if "directory" in reply else None
     if not in_time:
         raise RunTimeout(f"the run did not finish within {timeout:g} s", directory)
-    if reply.get("in_plan") and directory is None:
+    if reply.get("refused") or (reply.get("in_plan") and directory is None):
         raise PlanError(reply["error"])
     last_lines = "\n".join(process.output.splitlines()[-20:])
     raise RunError(reply.get("error") or f"the supervisor exited without a result:\n{last_lines}", directory)

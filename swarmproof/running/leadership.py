@@ -21,18 +21,11 @@ class LeadershipLog:
         for cluster in self._clusters:
             found = cluster.leader()
             last_leader, last_term = self._last.get(cluster.name, ("", 0))
-            if found is None:
-                change = Leader(now_ns, cluster.name, None, last_term)
-            else:
-                change = Leader(found.since_ns, cluster.name, cluster.member_of(found.node).name, found.term)
-            if (change.leader, change.term) != (last_leader, last_term):
-                # One that was out of sight for a moment leads again from now, not from its first day.
-                again = last_leader is None and change.term == last_term
-                self._last[cluster.name] = (change.leader, change.term)
+            leader, term = (None, last_term) if found is None else (cluster.member_of(found.node).name, found.term)
+            if (leader, term) != (last_leader, last_term):
+                # A leader that was briefly unreachable counts from now, not from its election.
+                since_ns = now_ns if found is None or (last_leader is None and term == last_term) else found.since_ns
+                self._last[cluster.name] = (leader, term)
                 # A full disk takes a ribbon from a chart; the run goes on.
                 with contextlib.suppress(OSError):
-                    append_leader(self._run, Leader(now_ns, *_rest(change)) if again else change)
-
-
-def _rest(change: Leader) -> tuple[str, str | None, int]:
-    return change.cluster, change.leader, change.term
+                    append_leader(self._run, Leader(since_ns, cluster.name, leader, term))

@@ -5,7 +5,6 @@ The panel changes in place; what happens (faults, new leaders, deaths) is printe
 
 import time
 from collections.abc import Callable, Iterable, Sequence
-from types import TracebackType
 from typing import Any
 
 from rich.console import Group, RenderableType
@@ -60,15 +59,12 @@ class LiveProgress:
         if self._printer.is_terminal and not self._printer.quiet:
             waiting = Text("load is starting ...", style="dim")
             self._live = Live(waiting, console=self._printer.out, transient=True, auto_refresh=False)
-            self._live.__enter__()
-            self._live.refresh()
+            self._live.start(refresh=True)
         return self
 
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
-    ) -> None:
+    def __exit__(self, *_: object) -> None:
         if self._live is not None:
-            self._live.__exit__(kind, error, trace)
+            self._live.stop()
             self._live = None
 
     def show(self, line: dict[str, Any]) -> None:

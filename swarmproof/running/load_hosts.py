@@ -35,17 +35,12 @@ def hosts_for(
     Errors: TargetError when the scenario has nothing to talk to, or `host` says nothing to it.
     """
     targets = _with_address(targets)
-    by_kind: dict[str, Target] = {}
-    for target in targets:
-        by_kind.setdefault(target.kind, target)
     if scenario in MULTI_TARGET:
-        return _hosts_of_each(scenario, by_kind, given, options or {})
+        return _hosts_of_each(scenario, targets, given, options or {})
     if given is not None:
         return {"host": given}
     wanted = HOST_OF_SCENARIO.get(scenario, ())
-    chosen = _first(wanted, by_kind)
-    if chosen is None:
-        chosen = by_kind.get("command") or (targets[0] if targets and not wanted else None)
+    chosen = _first((*wanted, "command"), targets) or (targets[0] if targets and not wanted else None)
     if chosen is None:
         need = f" of kind {' or '.join(wanted)}" if wanted else ""
         raise TargetError(f"the scenario {scenario} has nothing to talk to; add a [[target]]{need}, or host in [load]")
@@ -71,12 +66,11 @@ def hosts_for_own(
     if not targets:
         return {}
     wanted = (*HOST_OF_SCENARIO.get(locustfile.stem, ()), "command")
-    by_kind = {target.kind: target for target in reversed(targets)}
-    return {"host": (_first(wanted, by_kind) or targets[0]).address}
+    return {"host": (_first(wanted, targets) or targets[0]).address}
 
 
 def _hosts_of_each(
-    scenario: str, by_kind: Mapping[str, Target], given: str | None, options: Mapping[str, object]
+    scenario: str, targets: Sequence[Target], given: str | None, options: Mapping[str, object]
 ) -> dict[str, str]:
     """The addresses of a scenario with several targets; options that the plan has already are left to it."""
     table = MULTI_TARGET[scenario]
@@ -87,7 +81,7 @@ def _hosts_of_each(
             f"({', '.join(table)}), such as options = {{ {example} }}"
         )
     told = {name.replace("_", "-") for name in options}
-    chosen = {option: _first(kinds, by_kind) for option, kinds in table.items() if option not in told}
+    chosen = {option: _first(kinds, targets) for option, kinds in table.items() if option not in told}
     missing = [table[option] for option, target in chosen.items() if target is None]
     if missing:
         names = ", ".join(" or ".join(kinds) for kinds in missing)
@@ -100,6 +94,6 @@ def _with_address(targets: Sequence[Target]) -> list[Target]:
     return [target for target in targets if target.address]
 
 
-def _first(kinds: Sequence[str], by_kind: Mapping[str, Target]) -> Target | None:
+def _first(kinds: Sequence[str], targets: Sequence[Target]) -> Target | None:
     """The target of the first of these kinds that there is."""
-    return next((by_kind[kind] for kind in kinds if kind in by_kind), None)
+    return next((target for kind in kinds for target in targets if target.kind == kind), None)

@@ -6,10 +6,11 @@ The first Ctrl-C ends the load early and still gives a verdict; a second one, SI
 """
 
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
+from typing import Any, NoReturn
 
 from swarmproof.aliases import keep_released_names
 from swarmproof.faults.schedule import ScheduledFault, build_schedule
@@ -38,7 +39,7 @@ from swarmproof.running.supervisor import Supervisor
 from swarmproof.runtime.ending import undisturbed
 from swarmproof.runtime.errors import TargetError
 from swarmproof.runtime.memory import OUT_OF_MEMORY, is_out_of_memory
-from swarmproof.runtime.ports import free_ports
+from swarmproof.runtime.ports import free_ports, is_free
 from swarmproof.targets.base import Target
 from swarmproof.targets.disks import lost_disks
 from swarmproof.targets.references import expand
@@ -77,6 +78,10 @@ class RunRequest:
 
 class HarnessFailed(Exception):
     """The harness, not the system under test, failed. One sentence."""
+
+
+class LoadRefused(TargetError):
+    """Locust rejected the locustfile or its options."""
 
 
 def run(request: RunRequest) -> int:
@@ -145,12 +150,9 @@ class Session:
         self._request = request
         self._plan = request.plan
         self._supervisor = supervisor
-        self._run = supervisor.run
         self._schedule = schedule
         self._printer = printer
-        self._problems: list[str] = []
-        self._interrupted = False
-        self.contents = Contents(self._run)
+        self._open(supervisor.run)
         load = self._plan.load
         hosts = _hosts(request, scenario, supervisor.targets)
         links = {port: link for target in supervisor.targets for port, link in target.links.items()}
@@ -183,6 +185,15 @@ class Session:
             supervisor.guard,
             printer.say,
         )
+
+    def _open(self, run: RunDirectory) -> None:
+        """Set up the state of one test."""
+        self._run = run
+        self._reader = ProgressReader(run)
+        self._leadership = LeadershipLog(run, self._supervisor.clusters)
+        self._problems: list[str] = []
+        self._interrupted = False
+        self.contents = Contents(run)
 
     def load(self) -> None:
         """Run Locust to its end, with the faults on schedule."""
@@ -243,11 +254,19 @@ class Session:
             self._printer.say(f"the plan overrides these Locust settings: {', '.join(ignored)}")
 
     def note(self, facts: dict[str, Any]) -> None:
-        """Add to run.json. What cannot be written is a problem of the harness, and keeps nobody from the verdict."""
-        try:
+        """Add to run.json."""
+        with self._writing(RUN_JSON):
             self._run.update_json(RUN_JSON, facts)
+
+    @contextmanager
+    def _writing(self, what: str) -> Iterator[None]:
+        """An unreadable or unwritable record is a harness error, and does not prevent the verdict."""
+        try:
+            yield
+        except (HistoryError, RunDirectoryError) as error:
+            self._add_problem(str(error))
         except OSError as error:
-            self._add_problem(f"cannot write {RUN_JSON} into {self._run.path}: {error.strerror or error}")
+            self._add_problem(f"cannot write {what} into {self._run.path}: {error.strerror or error}")
 
     def _add_problem(self, sentence: str) -> None:
         if sentence not in self._problems:
@@ -257,12 +276,8 @@ class Session:
         """When all is healed: see one more write, and read every key at every node."""
         self._reads: dict[str, Any] = {}
         self._lost_disks = lost_disks([member for target in self._supervisor.targets for member in target.members])
-        try:
+        with self._writing("the final reads"):
             self._reads = read_back(self._supervisor, self._fleet, self._run, self._printer.say)
-        except HistoryError as error:
-            self._add_problem(str(error))
-        except OSError as error:
-            self._add_problem(f"cannot write the final reads into {self._run.path}: {error.strerror or error}")
         print_cleanup(self._run, self._printer)
 
     def note_end(self) -> None:
@@ -283,16 +298,10 @@ class Session:
         )
 
     def conclude(self) -> int:
-        """Judge, print, and give the exit code: a lie of the server outranks a failure of the harness."""
-        try:
-            with progress_bar([self._run.path], self._printer):
-                recovery = write_outages(self._run)
-        except (HistoryError, RunDirectoryError) as error:
-            recovery = {}
-            self._add_problem(str(error))
-        except OSError as error:
-            recovery = {}
-            self._add_problem(f"cannot write {OUTAGES_CSV} into {self._run.path}: {error.strerror or error}")
+        """Check, print, and return the exit code. A violation takes precedence over a harness error."""
+        recovery = {}
+        with self._writing(OUTAGES_CSV), progress_bar([self._run.path], self._printer):
+            recovery = write_outages(self._run)
         self.note({"recovery": recovery})
         with progress_bar([self._run.path], self._printer):
             code, self.contents = report_run(self._run, self._printer, self._problems, self._request.markdown)
@@ -300,55 +309,57 @@ class Session:
         return code
 
     def _follow(self, live: LiveProgress) -> None:
-        reader = ProgressReader(self._run)
         began = time.monotonic()
-        started = False
         run_time_s = self._plan.load.run_time
         overtime_s = OVERTIME_S + FIRST_PROGRESS_WITHIN_S + self._request.launch.stop_timeout_s
-        leadership = LeadershipLog(self._run, self._supervisor.clusters)
-        while not self._fleet.finished.wait(LOOK_AGAIN_S):
-            self._fleet.output.show_new()
-            leadership.look(time.monotonic_ns())
-            for line in reader.read_new():
-                if not started:
-                    started = True
-                    self.tell_settings()
-                    self._supervisor.engine.begin(self._schedule, int(line.get("start_ns", line["at_ns"])))
-                self._supervisor.progress = line
-                live.show(line)
-            live.refresh()
-            if self._supervisor.ended.is_set():
-                raise KeyboardInterrupt  # `swarmproof down` is a Ctrl-C from elsewhere
+        while self._locust_is_running():
+            self._read_progress(live)
             self._check_targets()
-            if not started and self._request.launch.expect_workers:
+            if not self._supervisor.progress and self._request.launch.expect_workers:
                 began = time.monotonic()  # the user may take any time to start the workers
             waited_s = time.monotonic() - began
-            if not started and waited_s > FIRST_PROGRESS_WITHIN_S:
+            if not self._supervisor.progress and waited_s > FIRST_PROGRESS_WITHIN_S:
                 raise HarnessFailed(
                     f"Locust sent no load within {FIRST_PROGRESS_WITHIN_S:g} s; see {self._fleet.commander.log_path}"
                 )
             if run_time_s is not None and waited_s > run_time_s * (1 + OVERTIME_SHARE) + overtime_s:
                 raise HarnessFailed(f"Locust did not exit after the run time; see {self._fleet.commander.log_path}")
+        if not self._supervisor.progress and not self._reader.read_new():  # a short run may end between two polls
+            self._fail_without_load()
+
+    def _locust_is_running(self) -> bool:
+        """Wait for one polling interval, and show Locust's output."""
+        is_running = not self._fleet.finished.wait(LOOK_AGAIN_S)
         self._fleet.output.show_new()
-        if not started and not reader.read_new():  # a short run may end between two looks
-            if refusal := self._fleet.refusal():
-                self._fleet.stop()
-                raise TargetError(refusal)
-            raise HarnessFailed(f"Locust ended before any load; {self._fleet.last_words()}")
+        if is_running and self._supervisor.ended.is_set():
+            raise KeyboardInterrupt  # `swarmproof down` acts as Ctrl-C
+        return is_running
+
+    def _read_progress(self, live: LiveProgress) -> None:
+        self._leadership.look(time.monotonic_ns())
+        for line in self._reader.read_new():
+            if not self._supervisor.progress:
+                self._begin(int(line.get("start_ns", line["at_ns"])))
+            self._supervisor.progress, self._progress_at = line, time.monotonic()
+            live.show(line)
+        live.refresh()
+
+    def _begin(self, start_ns: int) -> None:
+        self.tell_settings()
+        self._supervisor.engine.begin(self._schedule, start_ns)
+
+    def _fail_without_load(self) -> NoReturn:
+        if refusal := self._fleet.refusal():
+            self._fleet.stop()
+            raise LoadRefused(refusal)
+        raise HarnessFailed(f"Locust ended before any load; {self._fleet.last_words()}")
 
     def _check_targets(self) -> None:
-        """A single server that died takes the point out of the load; a cluster may lose a node and go on."""
-        singles = {
-            member.process
-            for target in self._supervisor.targets
-            if len(target.members) == 1
-            for member in target.members
-        }
-        link_control = self._supervisor.link_control
-        if link_control is not None:
-            singles.add(link_control.process)  # without its links nobody reaches anybody
+        """A cluster may lose a node. Without a single server, or the network, the load is pointless."""
+        clusters = [target for target in self._supervisor.targets if len(target.members) > 1]
+        redundant = {member.process for target in clusters for member in target.members}
         for child, sentence in self._supervisor.deaths:
-            if child in singles:
+            if child not in redundant:
                 raise HarnessFailed(sentence)
 
 
@@ -372,8 +383,6 @@ def started_in(folder: Path | None, tables: Sequence[TargetTable]) -> list[Targe
 
 
 def _web_port() -> int:
-    from swarmproof.runtime.ports import is_free
-
     return DEFAULT_WEB_PORT if is_free(DEFAULT_WEB_PORT) else free_ports(1)[0]
 
 

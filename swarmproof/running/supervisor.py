@@ -8,8 +8,8 @@ import os
 import threading
 import time
 from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager
 from pathlib import Path
-from types import TracebackType
 from typing import Any
 
 from swarmproof.faults.commands import Commands
@@ -17,7 +17,7 @@ from swarmproof.faults.engine import FaultEngine
 from swarmproof.faults.probe import PROBE_KEY, Probe
 from swarmproof.faults.probe_history import SupervisorHistory
 from swarmproof.faults.schedule import parse_fault
-from swarmproof.network.links import CLIENTS, LinkControl
+from swarmproof.network.links import CLIENTS, LinkControl, NetworkFactory
 from swarmproof.plan.graph import Graph
 from swarmproof.records.faults import FaultRecord, append_fault
 from swarmproof.records.run_directory import CONTROL_SOCKET, FAULTS_JSONL, RunDirectory
@@ -35,7 +35,7 @@ def _membership(target: Target) -> dict[str, Any]:
     return {"cluster": target.name, "elects": target.has_leader} if isinstance(target, ClusterTarget) else {}
 
 
-class Supervisor:
+class Supervisor(AbstractContextManager["Supervisor"]):
     """Use as a context manager: leaving it stops everything.
 
     `say(text)` gets one line for a person at a time, from any thread. The targets have room for `users`.
@@ -50,8 +50,9 @@ class Supervisor:
         say: Callable[[str], None],
         users: int = 0,
         folder: Path | None = None,
+        network: NetworkFactory = LinkControl,
     ) -> None:
-        """`folder`: where the plan's commands run."""
+        """`folder`: where the plan's commands run. `network` is only called if a target needs links."""
         self.run = run
         self.say = say
         self._graph = Graph(tables)
@@ -74,11 +75,8 @@ class Supervisor:
         self._control: ControlServer | None = None
         self._closed = False
         try:
-            self.link_control = (
-                LinkControl(self.guard, run.nodes_dir) if any(table.link_kinds for table in tables) else None
-            )
-            if self.link_control is not None:
-                self.link_control.process.on_death = self._on_death
+            needs_links = any(table.link_kinds for table in tables)
+            self.link_control = network(self.guard, run.nodes_dir, self._on_death) if needs_links else None
             around = Context(self.guard, run.nodes_dir, self._on_death, self.link_control, users, self._on_action)
             self.targets: list[Target] = build_targets(tables, around)
             self.history = SupervisorHistory(run)
@@ -86,15 +84,15 @@ class Supervisor:
         except BaseException:
             self.guard.close()
             raise
-        self._probes = {cluster.name: Probe(cluster, self.history) for cluster in self.clusters}
-        self.engine = self._new_engine()
+        self.engine = self._new_engine(PROBE_KEY)
 
-    def _new_engine(self) -> FaultEngine:
+    def _new_engine(self, probe_key: str) -> FaultEngine:
+        self._probes = {cluster.name: Probe(cluster, self.history, probe_key) for cluster in self.clusters}
         return FaultEngine(
             self.targets,
             seed=self._seed,
             write=self._write_fault,
-            say=self._say_fault,
+            say=lambda text: self.say(f"fault  {text}"),
             probes=self._probes,
             link_control=self.link_control,
             operations=lambda: int(self.progress.get("count", 0)),
@@ -106,19 +104,11 @@ class Supervisor:
         self.engine.end_load()
         self.history.close()
         self.history = SupervisorHistory(run)
-        # A key of its own for every test: what an earlier one left there would look like a write of nobody.
-        self._probes = {
-            cluster.name: Probe(cluster, self.history, f"{PROBE_KEY}-{run.path.name}") for cluster in self.clusters
-        }
         self._records, self.progress = run, {}
-        self.engine = self._new_engine()
+        # Each test has its own key: a value left by an earlier test would look like an unexplained write.
+        self.engine = self._new_engine(f"{PROBE_KEY}-{run.path.name}")
 
-    def __enter__(self) -> "Supervisor":
-        return self
-
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
-    ) -> None:
+    def __exit__(self, *_: object) -> None:
         self.close()
 
     @property
@@ -234,6 +224,3 @@ class Supervisor:
         sentence = f"cannot write {what} into {self._records.path}: {error.strerror or error}"
         if sentence not in self.unwritten:
             self.unwritten.append(sentence)
-
-    def _say_fault(self, text: str) -> None:
-        self.say(f"fault  {text}")

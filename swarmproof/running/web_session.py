@@ -15,13 +15,10 @@ from swarmproof.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EX
 from swarmproof.faults.schedule import build_schedule
 from swarmproof.plan.fault_table import FaultTable
 from swarmproof.plan.main_job import leader_kills
-from swarmproof.records.progress import ProgressReader
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError
-from swarmproof.running.leadership import LeadershipLog
 from swarmproof.running.live import LiveProgress
-from swarmproof.running.run import LOOK_AGAIN_S, HarnessFailed, Session
+from swarmproof.running.run import LOOK_AGAIN_S, Session
 from swarmproof.running.run_facts import facts_at_start
-from swarmproof.runtime.errors import TargetError
 
 #: There is a line of progress every second while there is load; a Locust that says nothing for so long has no test.
 SILENT_S: Final = 15.0
@@ -38,19 +35,6 @@ OVER: Final = frozenset({"stopping", "stopped", "cleanup", "ready"})
 _WORST_FIRST: Final = (EXIT_INVALID, EXIT_HARNESS, EXIT_UNKNOWN, EXIT_THRESHOLD, EXIT_VALID)
 
 
-class _Test:
-    """One test, as its lines of progress show it."""
-
-    def __init__(self, run: RunDirectory, leadership: LeadershipLog) -> None:
-        self.run = run
-        self.leadership = leadership
-        self.reader = ProgressReader(run)
-        self.started = False
-        self.over = False
-        self.judged = threading.Event()
-        self.heard_at = time.monotonic()
-
-
 class WebSession(Session):
     """All tests between the start of the web UI and its end."""
 
@@ -58,12 +42,12 @@ class WebSession(Session):
         super().__init__(*arguments)
         self._lock = threading.Lock()
         self._codes: list[int] = []
-        self._test = _Test(self._run, LeadershipLog(self._run, self._supervisor.clusters))
+        self._judged = threading.Event()  # while it is set, only `next_run` changes the test's state
         self._supervisor.next_run = self.next_run
 
     def next_run(self) -> RunDirectory:
         """A directory for the test that is about to begin, once the last is judged. Errors: ValueError."""
-        if not self._test.judged.wait(JUDGED_WITHIN_S):
+        if not self._judged.wait(JUDGED_WITHIN_S):
             raise ValueError("the previous test is still being checked; start the next one in a moment")
         with self._lock:
             request = self._request
@@ -71,19 +55,19 @@ class WebSession(Session):
             targets = self._supervisor.targets
             run.write_json(RUN_JSON, facts_at_start(request.name, self._plan, request.text, self._schedule, targets))
             self._supervisor.begin_records(run)
-            self._run, self._problems, self._interrupted = run, [], False
-            self._test = _Test(run, LeadershipLog(run, self._supervisor.clusters))
+            self._open(run)
+            self._judged.clear()
             return run
 
     def settle(self) -> None:
         """At the end of the command: what was not judged yet is read back, then the targets are stopped."""
-        if self._test.judged.is_set():
+        if self._judged.is_set():
             self._supervisor.stop_targets()
         else:
             super().settle()
 
     def conclude(self) -> int:
-        if not self._test.judged.is_set():
+        if not self._judged.is_set():
             self._codes.append(super().conclude())
         elif self._problems:  # what went wrong when the last test was over already
             for problem in self._problems:
@@ -92,42 +76,23 @@ class WebSession(Session):
         return next(code for code in _WORST_FIRST if code in self._codes)
 
     def _follow(self, live: LiveProgress) -> None:
-        while not self._fleet.finished.wait(LOOK_AGAIN_S):
-            self._fleet.output.show_new()
-            if self._supervisor.ended.is_set():
-                raise KeyboardInterrupt  # `swarmproof down` is a Ctrl-C from elsewhere
-            with self._lock:
-                test = self._test
-            if test.judged.is_set():
+        while self._locust_is_running():
+            if self._judged.is_set():
                 continue
-            self._look_at(test, live)
-            if test.over:
-                self._judge(test)
+            self._read_progress(live)
+            progress = self._supervisor.progress
+            if progress and (progress.get("state") in OVER or time.monotonic() - self._progress_at > SILENT_S):
+                self._judge()
             else:
                 self._check_targets()
-        if not self._test.started and not self._codes:
-            if refusal := self._fleet.refusal():
-                self._fleet.stop()
-                raise TargetError(refusal)
-            raise HarnessFailed(f"Locust ended before any load; {self._fleet.last_words()}")
+        if not self._supervisor.progress and not self._codes:
+            self._fail_without_load()
 
-    def _look_at(self, test: _Test, live: LiveProgress) -> None:
-        test.leadership.look(time.monotonic_ns())
-        for line in test.reader.read_new():
-            if not test.started:
-                test.started = True
-                self.tell_settings()
-                self._supervisor.stage = "loading"
-                if self._request.launch.is_main_job and self._supervisor.clusters:
-                    self._fit_schedule(test.run)
-                self._supervisor.engine.begin(self._schedule, int(line.get("start_ns", line["at_ns"])))
-            self._supervisor.progress = line
-            test.heard_at = time.monotonic()
-            test.over = line.get("state") in OVER
-            live.show(line)
-        live.refresh()
-        if test.started and time.monotonic() - test.heard_at > SILENT_S:
-            test.over = True
+    def _begin(self, start_ns: int) -> None:
+        self._supervisor.stage = "loading"
+        if self._request.launch.is_main_job and self._supervisor.clusters:
+            self._fit_schedule(self._run)
+        super()._begin(start_ns)
 
     def _fit_schedule(self, run: RunDirectory) -> None:
         """The main job kills the leader mid-run, and the start form says how long this test runs."""
@@ -138,12 +103,12 @@ class WebSession(Session):
         facts = facts_at_start(self._request.name, self._plan, "", self._schedule, self._supervisor.targets)
         self.note({name: facts[name] for name in ("plan", "planned_faults", "schedule")})
 
-    def _judge(self, test: _Test) -> None:
+    def _judge(self) -> None:
         """Heal, read back and judge one test, while the web UI and the targets stay."""
         self._printer.say("the test has ended: healing faults, running final reads, checking")
         self._supervisor.stage = "settling"
         self._supervisor.engine.end_load()
-        facts = self._await_written(test)
+        facts = self._await_written()
         self._interrupted = bool(facts.get("interrupted"))
         if unreachable := facts.get("load", {}).get("unreachable"):
             self._add_problem(unreachable)
@@ -154,16 +119,15 @@ class WebSession(Session):
         self._codes.append(super().conclude())
         self._problems = []
         self._supervisor.stage = "judged"
-        test.judged.set()
+        self._judged.set()
         self._printer.say(f"web UI still at {self._fleet.web_address}; start the next test there, or exit with Ctrl-C")
 
-    @staticmethod
-    def _await_written(test: _Test) -> dict[str, Any]:
+    def _await_written(self) -> dict[str, Any]:
         """run.json has one writer at a time: Locust first, when it has stopped its users."""
         deadline = time.monotonic() + WRITTEN_WITHIN_S
         while time.monotonic() < deadline:
             with contextlib.suppress(RunDirectoryError):
-                facts: dict[str, Any] = test.run.read_json(RUN_JSON) or {}
+                facts: dict[str, Any] = self._run.read_json(RUN_JSON) or {}
                 if facts.get("load", {}).get("end_ns"):
                     return facts
             time.sleep(LOOK_AGAIN_S)

@@ -112,6 +112,11 @@ def test_a_timeout_stops_the_run(tmp_path) -> None:
     await_nothing_left(mark)
 
 
+def test_an_unknown_scenario_option_is_a_plan_error(tmp_path) -> None:
+    with pytest.raises(PlanError, match="depht"):
+        run_plan(ECHO, run_time=1, out=tmp_path, options={"depht": 4})
+
+
 def test_a_service_that_does_not_start_is_a_run_error(tmp_path, capsys) -> None:
     plan = ECHO | {"title": "broken start", "target": [{"kind": "envelope", "arguments": ["--no-such-flag"]}]}
     with pytest.raises(RunError) as caught:
