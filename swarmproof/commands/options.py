@@ -1,6 +1,5 @@
 """Options that several commands have, and how commands print plain lines."""
 
-import sys
 from pathlib import Path
 from typing import Annotated
 
@@ -24,5 +23,4 @@ def say(text: str) -> None:
 
 def write(text: str) -> None:
     """A piece of a line, shown at once."""
-    sys.stdout.write(text)
-    sys.stdout.flush()
+    print(text, end="", flush=True)

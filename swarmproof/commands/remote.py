@@ -1,6 +1,7 @@
 """The commands that talk to a running supervisor: status, fault, heal, down."""
 
 import time
+from contextlib import suppress
 from pathlib import Path
 
 import psutil
@@ -27,13 +28,10 @@ def show_status(path: Path | None, root: Path, *, watch: bool, as_json: bool) ->
     if not watch:
         printer.out.print(_view(reply))
         return
-    with Live(_view(reply), console=printer.out, auto_refresh=False) as live:
-        while True:
+    with Live(_view(reply), console=printer.out, auto_refresh=False) as live, suppress(ControlError):
+        while True:  # until the supervisor exits
             time.sleep(REFRESH_S)
-            try:
-                live.update(_view(ask(run, {"command": "status"})), refresh=True)
-            except ControlError:
-                return  # the supervisor has ended, and so has the watch
+            live.update(_view(ask(run, {"command": "status"})), refresh=True)
 
 
 def send_fault(path: Path | None, root: Path, kind: str, target: str, heal_after: str | None) -> int:
@@ -59,20 +57,14 @@ def send_down(path: Path | None, root: Path) -> None:
     run = find_run(path, root)
     pid = int(ask(run, {"command": "down"})["pid"])
     deadline = time.monotonic() + STOPPED_WITHIN_S
-    while _runs(pid):
-        if time.monotonic() > deadline:
-            raise ControlError(
-                f"the supervisor (pid {pid}) is still running after {STOPPED_WITHIN_S:g} s; see {run.path}"
-            )
-        time.sleep(0.02)
+    with suppress(psutil.Error):  # it is gone
+        while psutil.Process(pid).status() != psutil.STATUS_ZOMBIE:
+            if time.monotonic() > deadline:
+                raise ControlError(
+                    f"the supervisor (pid {pid}) is still running after {STOPPED_WITHIN_S:g} s; see {run.path}"
+                )
+            time.sleep(0.02)
     Printer().result(f"stopped {run.path}")
-
-
-def _runs(pid: int) -> bool:
-    try:
-        return bool(psutil.Process(pid).status() != psutil.STATUS_ZOMBIE)
-    except psutil.Error:
-        return False
 
 
 def _view(reply: Reply) -> Group:

@@ -26,7 +26,7 @@ def report_runs(
     paths: Sequence[Path], printer: Printer, *, html: Path | None, as_json: bool, markdown: Path | None = None
 ) -> None:
     """One run: its report again. Several: a table and a page of their trend. Errors: RunDirectoryError."""
-    runs = _open(paths)
+    runs = list({run.path: run for run in map(RunDirectory.open, paths)}.values())  # `latest` may repeat one
     if markdown is not None:
         _write(markdown, "\n".join(run_markdown(read_contents(run)) for run in runs), "--markdown")
     if as_json:
@@ -34,7 +34,11 @@ def report_runs(
         return
     if len(runs) == 1 and html is None:
         try:
-            _write_reports(runs[0])
+            write_reports(runs[0])
+        except OSError as error:
+            raise RunDirectoryError(
+                f"cannot write the report into {runs[0].path}: {error.strerror}; copy the run to a writable directory"
+            ) from error
         finally:
             print_report(runs[0], printer.out)
         return
@@ -79,21 +83,6 @@ def compare_runs(
         if not as_json:
             printer.result(f"page    {html}")
     return exit_code(outcomes)
-
-
-def _open(paths: Sequence[Path]) -> list[RunDirectory]:
-    """Each run once, also when `latest` and its target are both named."""
-    runs = {run.path: run for run in (RunDirectory.open(path) for path in paths)}
-    return list(runs.values())
-
-
-def _write_reports(run: RunDirectory) -> None:
-    try:
-        write_reports(run)
-    except OSError as error:
-        raise RunDirectoryError(
-            f"cannot write the report into {run.path}: {error.strerror}; copy the run to a writable directory"
-        ) from error
 
 
 def _write(path: Path, text: str, option: str = "--html") -> None:

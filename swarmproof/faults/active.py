@@ -203,7 +203,9 @@ class ActiveFault:
 
     def _observe_leader(self, cluster: ClusterTarget, watch: ClusterWatch) -> list[str]:
         record, found = self.record, None
-        while found is None and not self._outage_is_over() and not self._settled(cluster):
+        while found is None and not self._outage_is_over():
+            if self._healed_for(SETTLED_AFTER_HEAL_S) and cluster.leader() is not None:
+                break
             found = watch.wait_for_leader(0.1, after_ns=record.requested_ns, min_term=record.before["term"] + 1)
         if found is None:
             return []
@@ -236,17 +238,10 @@ class ActiveFault:
             said.append(f"probe write acknowledged after {show_s(seconds)}")
 
     def _outage_is_over(self) -> bool:
-        """Healed so long ago that what has not come by now will not be waited for."""
-        healed_ns = self.record.healed_ns
-        return self._abandoned.is_set() or (
-            healed_ns is not None and time.monotonic_ns() - healed_ns > OBSERVE_AFTER_HEAL_S * 1e9
-        )
+        return self._abandoned.is_set() or self._healed_for(OBSERVE_AFTER_HEAL_S)
 
-    def _settled(self, cluster: ClusterTarget) -> bool:
-        healed_ns = self.record.healed_ns
-        if healed_ns is None or time.monotonic_ns() - healed_ns < SETTLED_AFTER_HEAL_S * 1e9:
-            return False
-        return cluster.leader() is not None
+    def _healed_for(self, seconds: float) -> bool:
+        return self.record.healed_ns is not None and time.monotonic_ns() - self.record.healed_ns > seconds * 1e9
 
     def _wait_for_heal_time(self) -> None:
         if self._fault.is_instant:

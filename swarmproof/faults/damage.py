@@ -136,12 +136,9 @@ class BitFlip(_Damage):
             return None
         place = int(size * FLIP_AT_SHARE)
         with path.open("r+b") as file:
-            file.seek(place)
-            before = file.read(1)
+            before = os.pread(file.fileno(), 1, place)
             after = bytes([before[0] ^ (1 << injection.rng.randrange(8))])
-            file.seek(place)
-            file.write(after)
-            file.flush()
+            os.pwrite(file.fileno(), after, place)
             os.fsync(file.fileno())
         return f"{path.name}: byte {place} of {size} was {before.hex()} and is {after.hex()}"
 

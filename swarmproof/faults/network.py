@@ -1,7 +1,6 @@
-"""Faults of the network: partitions, toxics on links, mass disconnects. All of them act through the link proxy.
+"""Network faults: partitions, toxics and disconnects.
 
-The link `n1>n2` carries what n1 says on connections that it made, and what n2 answers there. So what n1 says to n2 goes
-up that link, and down `n2>n1`. A link that is cut swallows bytes and stays open, as when packets are lost.
+Traffic from n1 to n2 goes up the link `n1>n2` (n1 connected) and down `n2>n1`. A cut link drops bytes and stays open.
 """
 
 import time

@@ -44,11 +44,9 @@ def read_yes(text: str) -> bool:
 
 def read_names(text: str) -> Names:
     """Errors: ValueError."""
-    if text == STRICT:
-        return STRICT
-    if text == JOURNAL:
-        return JOURNAL
-    raise ValueError(f"{text!r} is neither {JOURNAL} nor {STRICT}")
+    if text not in (JOURNAL, STRICT):
+        raise ValueError(f"{text!r} is neither {JOURNAL} nor {STRICT}")
+    return STRICT if text == STRICT else JOURNAL
 
 
 TORN: Final = Option(

@@ -110,40 +110,36 @@ class LocustFleet:
         self._settings = run.nodes_dir.resolve() / "locust" / SETTINGS_NAME
         launch = load.launch
         whose = MAIN_JOB if launch.is_main_job else BUILT_IN if is_built_in(load.scenario) else OWN
-        program = PLANNED_LOCUST
         has_end = load.run_time_s is not None or load.web_port is not None or launch.may_be_endless
         self._environment = own_environment() | environment_for_children()
         self._hosts = {name: self._without_password(address) for name, address in load.hosts.items()}
         targets = [self._without_password(address) for address in load.targets]
         told = json.dumps([targets, has_end, list(load.links.items())])
         self._told = (whose, told)
-        command = own_program(program, whose, str(self._settings), told, *_typed(launch))
+        command = own_program(PLANNED_LOCUST, whose, str(self._settings), told, *_typed(launch))
         command += _script_arguments(load, load.options)
-        common = {"guard": guard, "on_death": self._on_end, "env": self._environment}
+        self.workers: list[ChildProcess] = []
         if load.workers or launch.expect_workers:
             host = launch.master_bind_host
             port = launch.master_port if launch.expect_workers or launch.master_bind_port else free_ports(1)[0]
-            master = [*command, "--master", "--master-bind-host", host, "--master-bind-port", str(port)]
-            master += ["--expect-workers", str(load.workers + launch.expect_workers)]
+            command += ["--master", "--master-bind-host", host, "--master-bind-port", str(port)]
+            command += ["--expect-workers", str(load.workers + launch.expect_workers)]
             if not launch.expect_workers:
-                master += ["--expect-workers-max-wait", str(WORKERS_WITHIN_S)]
-            master += ["--enable-rebalancing", *self._commander_arguments(run, load)]
-            self.commander = ChildProcess("locust", master, directory=run.nodes_dir / "locust", **common)  # type: ignore[arg-type]
+                command += ["--expect-workers-max-wait", str(WORKERS_WITHIN_S)]
+            command += ["--enable-rebalancing"]
             of_master = DECIDED_BY_PLAN - NOT_LOCUSTS  # the locustfile may have taken those names
             options = {name: one for name, one in load.options.items() if name.replace("_", "-") not in of_master}
-            worker = own_program(program, whose, os.devnull, told, *_script_arguments(load, options))
+            worker = own_program(PLANNED_LOCUST, whose, os.devnull, told, *_script_arguments(load, options))
             if whose == OWN and "host" in self._hosts:  # for listeners of `init`, as with Locust's --processes
                 worker += ["--host", self._hosts["host"]]
             worker += ["--worker", "--master-host", _from_here(host), "--master-port", str(port)]
-            self.workers = [
-                ChildProcess(name, worker, directory=run.nodes_dir / name, **common)  # type: ignore[arg-type]
-                for name in (f"locust-worker-{number}" for number in range(1, load.workers + 1))
-            ]
-        else:
-            alone = [*command, *self._commander_arguments(run, load)]
-            self.commander = ChildProcess("locust", alone, directory=run.nodes_dir / "locust", **common)  # type: ignore[arg-type]
-            self.workers = []
+            self.workers = [self._process(f"locust-worker-{number + 1}", worker) for number in range(load.workers)]
+        self.commander = self._process("locust", [*command, *self._commander_arguments(run, load)])
         self.output = ScriptOutput([process.log_path for process in self.processes if whose == OWN], say)
+
+    def _process(self, name: str, command: list[str]) -> ChildProcess:
+        directory, env = self._run.nodes_dir / name, self._environment
+        return ChildProcess(name, command, directory=directory, guard=self._guard, on_death=self._on_end, env=env)
 
     def _without_password(self, address: str) -> str:
         """Others can see a command line; the password goes with the environment."""
@@ -235,23 +231,16 @@ class LocustFleet:
 
     def problem(self) -> str | None:
         """What was wrong with the load generator, as a sentence; None when it ended as it should."""
-        if unreachable := self._load_facts().get("unreachable"):
+        load = (self._run.read_json(RUN_JSON) or {}).get("load") or {}
+        if unreachable := load.get("unreachable"):
             return str(unreachable)
-        code = self.commander.exit_code
-        if code is not None and code not in (*LOCUST_EXITS, EXIT_THRESHOLD, self._chosen_code()) and not self._stopping:
+        # A locustfile may set the exit code. It is 2 when a listener raises, which the check "user code" reports.
+        chosen = load.get("chosen_exit_code") or (2 if load.get("user_errors") else None)
+        if self.commander.exit_code not in (None, *LOCUST_EXITS, EXIT_THRESHOLD, chosen) and not self._stopping:
             return f"Locust {self.commander.describe_end()}; {self.last_words()}"
         if self.lost_workers:
             return f"{', '.join(self.lost_workers)} died during the run, and what it had not reported is lost"
         return None
-
-    def _chosen_code(self) -> int | None:
-        """The exit code that the locustfile wanted, if Locust came to its end with it: the judge has its own."""
-        load = self._load_facts()
-        # Locust exits with 2 when a listener of the locustfile raises; the check "user code" reports that.
-        return load.get("chosen_exit_code") or (2 if load.get("user_errors") else None)
-
-    def _load_facts(self) -> dict[str, Any]:
-        return (self._run.read_json(RUN_JSON) or {}).get("load") or {}
 
     def _commander_arguments(self, run: RunDirectory, load: Load) -> list[str]:
         own = "--" if is_built_in(load.scenario) else PREFIX  # the locustfile may use the same names

@@ -1,64 +1,46 @@
 """`swarmproof new protocol`, `swarmproof new store` and `swarmproof new plan`."""
 
+import shlex
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Annotated
 
 import typer
 
-app = typer.Typer(
-    name="new",
-    help="Write files to begin with: a protocol or a store of your own, a plan for a locustfile.",
-    no_args_is_help=True,
-)
+from swarmproof.new.protocol import write_protocol, write_store
+
+app = typer.Typer(name="new", no_args_is_help=True)
+
+_Name = Annotated[str, typer.Argument(metavar="NAME", help="Lower-case letters, digits and _, such as device_link.")]
+_Directory = Annotated[Path | None, typer.Option("--directory", "-d", metavar="DIR", help="By default ./NAME.")]
 
 
 @app.callback()
 def new() -> None:
-    """Write files to begin with: a protocol or a store of your own, a plan for a locustfile."""
+    """Generate starter files for a custom protocol, a custom store, or a plan."""
 
 
 @app.command()
-def protocol(
-    name: Annotated[
-        str, typer.Argument(metavar="NAME", help="Lower-case letters, digits and _, such as lines or device_link.")
-    ],
-    directory: Annotated[
-        Path | None, typer.Option("--directory", "-d", metavar="DIR", help="Where; by default a new folder NAME.")
-    ] = None,
-) -> None:
-    """Write a codec, a user, a scenario, a small server, a plan and their tests: a working line protocol to change.
+def protocol(name: _Name, directory: _Directory = None) -> None:
+    """Generate a working line protocol to adapt: codec, user, scenario, example server, plan and tests.
 
     Example: `swarmproof new protocol lines`
     """
-    from swarmproof.new.protocol import write_protocol
-
-    folder = directory if directory is not None else Path(name)
-    _tell(name, folder, write_protocol(name, folder))
+    folder = directory or Path(name)
+    _list_files(name, folder, write_protocol(name, folder))
 
 
 @app.command()
-def store(
-    name: Annotated[
-        str, typer.Argument(metavar="NAME", help="Lower-case letters, digits and _, such as orders or session_cache.")
-    ],
-    directory: Annotated[
-        Path | None, typer.Option("--directory", "-d", metavar="DIR", help="Where; by default a new folder NAME.")
-    ] = None,
-) -> None:
-    """Write users of a store that has a client library, a small store with one, a plan and their tests.
+def store(name: _Name, directory: _Directory = None) -> None:
+    """Generate users for a store with a client library, an example store, a plan and tests.
 
     Example: `swarmproof new store orders`
     """
-    from swarmproof.new.protocol import write_store
-
-    folder = directory if directory is not None else Path(name)
-    _tell(name, folder, write_store(name, folder))
+    folder = directory or Path(name)
+    _list_files(name, folder, write_store(name, folder))
 
 
-def _tell(name: str, folder: Path, written: Sequence[tuple[Path, str]]) -> None:
-    import shlex
-
+def _list_files(name: str, folder: Path, written: Sequence[tuple[Path, str]]) -> None:
     for path, what in written:
         typer.echo(f"{path!s:<{len(str(folder)) + len(name) + 20}}  {what}")
     typer.echo(
@@ -84,8 +66,6 @@ def plan(
 
     Example: `swarmproof new plan locustfile.py --command "python3 server.py --port 8000"`
     """
-    import shlex
-
     from swarmproof.new.plan import write_plan
 
     write_plan(locustfile, command, host, output)

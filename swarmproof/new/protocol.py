@@ -62,23 +62,20 @@ def write_store(name: str, folder: Path) -> list[tuple[Path, str]]:
 def _write(name: str, folder: Path, what_for: str, contents: Mapping[str, str]) -> list[tuple[Path, str]]:
     check_name(name, what_for)
     names = {"name": name, "Name": "".join(part.capitalize() for part in name.split("_"))}
-    files: list[tuple[Path, str, str]] = []
-    for template, what in contents.items():
-        path = folder / string.Template(template).substitute(names)
-        files.append((path, _template(what_for, template).substitute(names), what))
+    files = {folder / string.Template(template).substitute(names): template for template in contents}
     if folder.exists() and not folder.is_dir():
         raise NewFilesError(f"{folder} is a file; give another --directory")
-    for path, _, _ in files:
+    for path in files:
         if path.exists() or path.is_symlink():
             raise NewFilesError(f"{path} exists already and is left as it is; give another name or --directory")
     try:
         folder.mkdir(parents=True, exist_ok=True)
-        for path, text, _ in files:
+        for path, template in files.items():
             with path.open("x", encoding="utf-8") as file:
-                file.write(text)
+                file.write(_template(what_for, template).substitute(names))
     except OSError as error:
         raise NewFilesError(f"cannot write {error.filename}: {error.strerror}") from error
-    return [(path, what) for path, _, what in files]
+    return [(path, contents[template]) for path, template in files.items()]
 
 
 def check_name(name: str, what_for: str = "protocol") -> None:

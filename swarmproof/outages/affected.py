@@ -114,6 +114,7 @@ def _targets_in(facts: Mapping[str, Any]) -> list[_Target]:
     plan = facts.get("plan")
     tables = _objects(plan.get("target")) if isinstance(plan, dict) else []
     ready = {str(table.get("name") or table.get("kind")): str(table.get("ready") or "") for table in tables}
+    ready = {name: probe for name, probe in ready.items() if probe.startswith("tcp:")}  # `log:80` is no address
     targets = _objects(facts.get("targets"))
     shared = [table.get("name") or table.get("kind") for table in tables if table.get("ports")]
     shared += [name for one in targets if isinstance(one.get("depends_on"), list) for name in one["depends_on"]]
@@ -122,7 +123,7 @@ def _targets_in(facts: Mapping[str, Any]) -> list[_Target]:
             str(target.get("name")),
             str(target.get("kind")),
             frozenset({str(member.get("name")) for member in _objects(target.get("members"))}),
-            _ports(str(target.get("address"))) | _ports(_probe(ready.get(str(target.get("name")), ""))),
+            _ports(str(target.get("address"))) | _ports(ready.get(str(target.get("name")), "")),
             protocol=_protocol(target),
             is_cluster=bool(target.get("cluster")),
             is_shared=target.get("name") in shared,
@@ -137,11 +138,6 @@ def _protocol(target: Mapping[str, Any]) -> str:
         return str(target["protocol"])
     system = SYSTEMS.get(str(target.get("kind")))  # older runs do not record it
     return system.protocol if system else ""
-
-
-def _probe(ready: str) -> str:
-    """`tcp:9000` is an address; `log:listening` is none."""
-    return ready if ready.startswith("tcp:") else ""
 
 
 def _ports(text: str) -> frozenset[int]:

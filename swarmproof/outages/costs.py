@@ -16,9 +16,9 @@ import numpy as np
 from swarmproof.outages.affected import WITH_HISTORY, Clients
 from swarmproof.outages.exact import Exact
 from swarmproof.outages.impact import Impact, impacts_of
-from swarmproof.outages.phases import Moments
+from swarmproof.outages.phases import BACK_FACTOR, NS_PER_S, Moments, as_seconds
 from swarmproof.outages.recovery import HISTORY, SECONDS, bound_of
-from swarmproof.outages.whole_seconds import BACK_FACTOR, DELAYED_US, WholeSeconds
+from swarmproof.outages.whole_seconds import DELAYED_US, WholeSeconds
 from swarmproof.records.events import read_events
 from swarmproof.records.faults import FaultRecord, append_fault, read_faults
 from swarmproof.records.history import is_write
@@ -27,7 +27,6 @@ from swarmproof.records.operations import CONDITION_FAILED, FAIL, INFO, OK, Oper
 from swarmproof.records.plain_text import write_csv
 from swarmproof.records.run_directory import OUTAGES_CSV, RUN_JSON, RunDirectory, RunDirectoryError
 
-NS_PER_S = 1_000_000_000
 # Around the window: a gap begins with the last success before the strike and ends with the first one after it.
 AROUND_NS = 5 * NS_PER_S
 # Slower than this is delayed: many times a healthy answer, shorter than an election.
@@ -103,12 +102,8 @@ def _exact(run: RunDirectory, operations: Sequence[Operation]) -> Exact:
         for event in read_events(run):
             if not event.final:
                 types.add(event.model)
-                yield (
-                    event.call_ns,
-                    event.return_ns or 0,
-                    event.status == OK,
-                    is_write(event.model, event.what, event.value),
-                )
+                writes = is_write(event.model, event.what, event.value)
+                yield event.call_ns, event.return_ns or 0, event.status == OK, writes
 
     call, ret, is_ok, writes = np.fromiter(rows(), np.dtype((np.int64, 4))).T
     return Exact(types, call, ret, is_ok > 0, writes > 0)
@@ -124,7 +119,7 @@ def _add_users_figures(impact: Impact, exact: Exact) -> None:
         # No probe ran. A command takes effect at an unknown moment, so the whole outage is searched.
         first_ns = exact.writes_resumed_ns(fault.requested_ns, fault.requested_ns + int(impact.recovery_s * NS_PER_S))
     if first_ns is not None:
-        fault.figures["first_ack_s"] = _seconds(first_ns - fault.requested_ns)
+        fault.figures["first_ack_s"] = as_seconds(first_ns - fault.requested_ns)
     if impact.recovery_s is not None:
         fault.figures["recovery_s"] = impact.recovery_s
     fault.not_recovered = impact.unrecovered
@@ -191,7 +186,7 @@ class Costs:
             "took_effect": fault.took_effect,
             "new_leader_s": fault.figures.get("new_leader_s"),
             "first_ack_s": fault.figures.get("first_ack_s"),
-            "healed_after_s": _seconds(fault.healed_ns - strike_ns) if fault.healed_ns is not None else None,
+            "healed_after_s": as_seconds(fault.healed_ns - strike_ns) if fault.healed_ns is not None else None,
             "source": source if found else "",
             **found,
             **phases,
@@ -285,8 +280,4 @@ def _worst_gap(operations: Iterable[Operation], by: str, strike_ns: int, end_ns:
         for earlier, later in itertools.pairwise(times):
             if later >= strike_ns and earlier <= end_ns:
                 worst = max(worst, later - earlier)
-    return _seconds(worst) if worst else None
-
-
-def _seconds(duration_ns: int) -> float:
-    return round(duration_ns / NS_PER_S, 4)
+    return as_seconds(worst) if worst else None

@@ -6,14 +6,13 @@ from typing import Final
 import numpy as np
 import numpy.typing as npt
 
+from swarmproof.outages.phases import NS_PER_S, Ints
 from swarmproof.outages.timeline import STALLED_US
 from swarmproof.records.faults import FaultRecord
 
-NS_PER_S: Final = 1_000_000_000
 #: No success for this long is a gap. Replies that were sent before a fault arrive within the same time.
 GAP_NS: Final = NS_PER_S // 10
 
-Ints = npt.NDArray[np.int64]
 Bools = npt.NDArray[np.bool_]
 
 

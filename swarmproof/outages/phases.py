@@ -16,7 +16,7 @@ BASELINE_NS = 5 * NS_PER_S
 # Back to the baseline: this often in a row, for so long, nothing failed and the p99 was within twice the baseline's.
 STEP_NS = NS_PER_S // 4
 STEPS_IN_A_ROW = 2
-BACK_FACTOR = 2
+BACK_FACTOR = 2  # by whole seconds, it also limits the share of errors
 # What comes later than this is not this fault's any more.
 LOOK_FOR_S = 60
 # All clients together heard nothing for so long: silence, the sign of trouble that comes without an error.
@@ -50,7 +50,7 @@ class Moments:
             calm = good and float(np.percentile(self._took[rows], 99)) <= limit_ns
             in_a_row = in_a_row + 1 if calm else 0
             if in_a_row == STEPS_IN_A_ROW:
-                return _seconds(begin_ns - (STEPS_IN_A_ROW - 1) * STEP_NS - strike_ns)
+                return as_seconds(begin_ns - (STEPS_IN_A_ROW - 1) * STEP_NS - strike_ns)
             if rows.start == len(self._ends):
                 return None  # the load was over first
         return None
@@ -75,12 +75,12 @@ class Moments:
         gaps = np.flatnonzero(np.diff(good) > SILENCE_NS)
         begins = [int(good[place]) for place in gaps if strike_ns - SILENCE_NS < good[place] <= end_ns]
         found += [max(begin + SILENCE_NS, strike_ns) for begin in begins[:1]]
-        return _seconds(min(found) - strike_ns) if found else None
+        return as_seconds(min(found) - strike_ns) if found else None
 
     def _slice(self, begin_ns: int, end_ns: int) -> slice:
         begin, end = np.searchsorted(self._ends, (begin_ns, end_ns))
         return slice(int(begin), int(end))
 
 
-def _seconds(duration_ns: int) -> float:
+def as_seconds(duration_ns: int) -> float:
     return round(duration_ns / NS_PER_S, 4)

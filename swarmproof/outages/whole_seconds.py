@@ -7,31 +7,27 @@ began, and clients heard nothing for at least the whole seconds in which nothing
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
 from typing import Any, Final
 
 from swarmproof.outages.affected import is_connection_attempt
+from swarmproof.outages.phases import BACK_FACTOR, LOOK_FOR_S, MIN_BASELINE, NS_PER_S, as_seconds
 from swarmproof.records.histogram import Histogram, highest_equivalent_us, merge
 from swarmproof.records.latency import RESPONSE, LatencyStore
 
-NS_PER_S: Final = 1_000_000_000
 # The phases before and after are as long as this: long enough for a 99th percentile, short enough to be near.
 AROUND_S: Final = 5
-MIN_BASELINE: Final = 20  # fewer operations have no rate and no p99 worth comparing with
-BACK_FACTOR: Final = 2  # back to normal: the p99 and the share of errors are within so many times what they were
-# What comes later than this is not this fault's any more.
-LOOK_FOR_S: Final = 60
 DELAYED_US: Final = 100_000
 # A percentile that no sample can lie beyond is only the maximum: of fewer samples than this, no p99 is given.
 MIN_FOR_P99: Final = 100
 
 
+@dataclass(slots=True)
 class _Second:
-    """One second: how the calls ended, and what failed, attempts to connect included."""
-
-    __slots__ = ("failed", "ok", "trouble", "unknown")
-
-    def __init__(self) -> None:
-        self.ok = self.failed = self.unknown = self.trouble = 0
+    ok: int = 0
+    failed: int = 0
+    unknown: int = 0
+    trouble: int = 0  # all errors, including those of connection attempts
 
 
 class WholeSeconds:
@@ -222,4 +218,4 @@ def _split(times: Histogram, limit_us: int) -> tuple[Histogram, Histogram]:
 
 
 def _after(at_s: int | None, strike_ns: int) -> float | None:
-    return None if at_s is None else round((at_s * NS_PER_S - strike_ns) / NS_PER_S, 4)
+    return None if at_s is None else as_seconds(at_s * NS_PER_S - strike_ns)

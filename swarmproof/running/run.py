@@ -91,6 +91,8 @@ def run(request: RunRequest) -> int:
 
 def supervise(request: RunRequest) -> tuple[int, Contents | None]:
     """As `run`, and also returns what the report was made from (None for a dry run)."""
+    from swarmproof.running.web_session import WebSession  # it builds on this module
+
     plan = request.plan
     scenario = find_scenario(plan.load.locustfile, request.beside)
     schedule = build_schedule(plan.faults(), plan.seed, plan.load.run_time)
@@ -119,21 +121,13 @@ def supervise(request: RunRequest) -> tuple[int, Contents | None]:
         if supervisor.targets and not request.quiet:
             printer.table(targets_table([row._asdict() for target in supervisor.targets for row in target.rows()]))
         directory.write_json(RUN_JSON, facts_at_start(request.name, plan, request.text, schedule, supervisor.targets))
-        session = _session_class(request)(request, supervisor, schedule, scenario, printer)
+        session = (WebSession if request.web else Session)(request, supervisor, schedule, scenario, printer)
         session.load()
         session.settle()
     finally:
         with undisturbed():
             supervisor.close()
     return session.conclude(), session.contents
-
-
-def _session_class(request: RunRequest) -> "type[Session]":
-    if not request.web:
-        return Session
-    from swarmproof.running.web_session import WebSession  # it builds on this module
-
-    return WebSession
 
 
 class Session:
@@ -202,7 +196,10 @@ class Session:
             fleet.start()
             if fleet.web_address:
                 self._printer.say(f"web UI at {fleet.web_address}; start the load there, and press Ctrl-C here to exit")
-            with self._live_progress() as live:
+            printer = Printer(quiet=True) if self._request.only_summary else self._printer
+            clusters, active = self._supervisor.clusters, self._supervisor.engine.active
+            upcoming = [(fault.due_s, fault.spec.what) for fault in self._schedule]
+            with LiveProgress(printer, clusters, self._plan.load.run_time, active=active, upcoming=upcoming) as live:
                 self._follow(live)
         except KeyboardInterrupt:
             if self._request.launch.is_main_job and not ProgressReader(self._supervisor.run).read_new():
@@ -227,15 +224,6 @@ class Session:
         problem = fleet.problem()
         if problem:
             self._problems.append(problem)
-
-    def _live_progress(self) -> LiveProgress:
-        return LiveProgress(
-            Printer(quiet=True) if self._request.only_summary else self._printer,
-            self._supervisor.clusters,
-            self._plan.load.run_time,
-            active=self._supervisor.engine.active,
-            upcoming=[(fault.due_s, fault.spec.what) for fault in self._schedule],
-        )
 
     def settle(self) -> None:
         """Heal and read everything back, then stop."""

@@ -1,5 +1,6 @@
 """`swarmproof zoo` and `swarmproof zoo run`."""
 
+import json
 from pathlib import Path
 from typing import Annotated
 
@@ -14,6 +15,8 @@ app = typer.Typer(
 DEFAULT_SEEDS = 20
 DEFAULT_HEALTHY_RUNS = 100
 OUT = Path("runs") / "zoo"
+_Keep = Annotated[bool, typer.Option("--keep", help="Keep every run directory, even if the verdict is as expected.")]
+_Out = Annotated[Path, typer.Option("--out", metavar="DIR", help="Where to create run directories.")]
 
 
 @app.callback()
@@ -38,11 +41,9 @@ def run(
     ),
     first_seed: Annotated[int, typer.Option(min=1, help="The first random seed.")] = 1,
     twins: Annotated[bool, typer.Option("--twins/--no-twins", help="Also do control runs without the bug.")] = True,
-    keep: Annotated[
-        bool, typer.Option("--keep", help="Keep every run directory, even if the verdict is as expected.")
-    ] = (False),
+    keep: _Keep = False,
     markdown: Annotated[Path | None, typer.Option(metavar="FILE", help="Also write the table as Markdown.")] = None,
-    out: Annotated[Path, typer.Option("--out", metavar="DIR", help="Where to create run directories.")] = OUT,
+    out: _Out = OUT,
 ) -> None:
     """Run each bug's scenario with it and without it, with several seeds.
 
@@ -72,10 +73,8 @@ def healthy(
     runs: Annotated[int, typer.Option(min=0, max=1000, help="Runs of the built-in Raft.")] = DEFAULT_HEALTHY_RUNS,
     etcd_runs: Annotated[int, typer.Option(min=0, max=1000, help="Runs of etcd, which must be installed.")] = 0,
     first_seed: Annotated[int, typer.Option(min=1, help="The first random seed.")] = 1,
-    keep: Annotated[
-        bool, typer.Option("--keep", help="Keep every run directory, even if the verdict is as expected.")
-    ] = (False),
-    out: Annotated[Path, typer.Option("--out", metavar="DIR", help="Where to create run directories.")] = OUT,
+    keep: _Keep = False,
+    out: _Out = OUT,
 ) -> None:
     """Kill the leader of stores without a bug, twice in each run, and count the false alarms.
 
@@ -83,8 +82,6 @@ def healthy(
 
     Example: `swarmproof zoo healthy --runs 70 --etcd-runs 30`
     """
-    import json
-
     from swarmproof.report.printer import Printer
     from swarmproof.zoo import table
     from swarmproof.zoo.catalogue import HEALTHY

@@ -1,8 +1,4 @@
-"""The other half of trust: stores without any planted bug, whose leaders are killed, and that nobody may call liars.
-
-`invalid` is a false alarm. `unknown` is none, but it is counted and its reason is shown: a judge that never dares
-to say `valid` would have no false alarms either.
-"""
+"""Counts false alarms on bug-free stores, and `unknown` too: a checker that never decides raises no alarm."""
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field

@@ -1,9 +1,9 @@
 """The zoo's table, for a terminal and for a document."""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
-from rich.table import Table
+from rich.table import Column, Table
 
 from swarmproof.judge.verdict import grouped
 from swarmproof.zoo.catalogue import CATALOGUE
@@ -14,11 +14,13 @@ _LONG_VALUE = re.compile(r"…[0-9a-f,]{10,}([0-9a-f]{6},?)(?=\")")
 _COLUMNS = ("bug", "caught", "by", "false alarms", "finding")
 
 
+def _table(columns: Iterable[Column]) -> Table:
+    return Table(*columns, box=None, pad_edge=False, header_style="bold")
+
+
 def listing() -> Table:
     """Every exhibit with what is expected of it."""
-    table = Table(box=None, pad_edge=False, header_style="bold")
-    for column in ("bug", "target", "expected", "by", "description"):
-        table.add_column(column, no_wrap=True)
+    table = _table(Column(name, no_wrap=True) for name in ("bug", "target", "expected", "by", "description"))
     for exhibit in CATALOGUE.values():
         checks = " or ".join(exhibit.checks)
         table.add_row(exhibit.name, exhibit.scenario.target, exhibit.verdict, checks, exhibit.title)
@@ -26,30 +28,19 @@ def listing() -> Table:
 
 
 def results(rows: Sequence[Row]) -> Table:
-    table = Table(box=None, pad_edge=False, header_style="bold")
-    for column in _COLUMNS:
-        table.add_column(column, no_wrap=column != _COLUMNS[-1])
+    table = _table(Column(name, no_wrap=name != _COLUMNS[-1]) for name in _COLUMNS)
     for row in rows:
         table.add_row(*cells(row))
     return table
 
 
 def healthy(tallies: Sequence[Tally]) -> Table:
-    """Runs of healthy stores: how many were valid, and how many were accused for nothing."""
-    table = Table(box=None, pad_edge=False, header_style="bold")
-    for column in ("store", "runs", "leader kills", "operations", "valid", "unknown", "false alarms", "no verdict"):
-        table.add_column(column, justify="left" if column == "store" else "right", no_wrap=True)
+    """The verdicts for stores without a bug."""
+    keys = ("runs", "leader_kills", "operations", "valid", "unknown", "false_alarms", "no_verdict")
+    counts = (Column(key.replace("_", " "), justify="right", no_wrap=True) for key in keys)
+    table = _table([Column("store", no_wrap=True), *counts])
     for tally in tallies:
-        numbers = (
-            tally.runs,
-            tally.kills,
-            tally.operations,
-            tally.valid,
-            tally.unknown,
-            tally.false_alarms,
-            tally.failed,
-        )
-        table.add_row(tally.store, *map(grouped, numbers))
+        table.add_row(tally.store, *(grouped(tally.to_json()[key]) for key in keys))
     return table
 
 

@@ -4,6 +4,7 @@ Everything that a run starts writes to `nodes/NAME/log`; whatever a process star
 """
 
 import contextlib
+import functools
 import os
 import socket
 from pathlib import Path
@@ -30,20 +31,13 @@ class Callers:
         if inode is None:
             return None
         wanted = f"socket:[{inode}]"
-        return next((name for pid, name in self._names().items() if wanted in _open_files(pid)), None)
-
-    def _names(self) -> dict[int, str]:
-        """Of every process that belongs to the run: by its log, or else by its parent's."""
         parents = {entry.pid: entry.parent for entry in all_processes()}
-        own = {pid: name for pid in parents if (name := self._name_by_log(pid)) is not None}
-        names = {}
-        for pid in parents:
-            ancestor: int | None = pid
-            while ancestor is not None and ancestor not in own:
-                ancestor = parents.get(ancestor)
-            if ancestor is not None:
-                names[pid] = own[ancestor]
-        return names
+
+        @functools.cache
+        def name(pid: int) -> str | None:
+            return (self._name_by_log(pid) or name(parents[pid])) if pid in parents else None
+
+        return next((name(pid) for pid in parents if name(pid) and wanted in _open_files(pid)), None)
 
     def _name_by_log(self, pid: int) -> str | None:
         try:
@@ -57,14 +51,10 @@ def _inode_of(port: int, remote_port: int) -> str | None:
     """Of the socket on this machine that goes from `port` to `remote_port`."""
     ends = f":{port:04X}", f":{remote_port:04X}"
     for table in SOCKETS:
-        try:
-            lines = table.read_text().splitlines()[1:]
-        except OSError:
-            continue
-        for line in lines:
-            fields = line.split()
-            if fields[1].endswith(ends[0]) and fields[2].endswith(ends[1]):
-                return fields[9]
+        with contextlib.suppress(OSError):
+            for fields in map(str.split, table.read_text().splitlines()[1:]):
+                if fields[1].endswith(ends[0]) and fields[2].endswith(ends[1]):
+                    return fields[9]
     return None
 
 

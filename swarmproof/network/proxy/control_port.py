@@ -115,7 +115,7 @@ class ControlPort:
             if len(self._buffers) >= MAX_CALLERS or not may_speak(caller):
                 caller.close()
                 return
-            caller.setblocking(False)
+            caller.settimeout(1.0)  # for sending replies; it is only read when it is ready
             self._buffers[caller] = bytearray()
             self._loop.watch(caller, READ, lambda _: self._read(caller))
 
@@ -123,25 +123,14 @@ class ControlPort:
         buffer = self._buffers[caller]
         try:
             data = caller.recv(MAX_LINE_BYTES)
-        except BlockingIOError:
-            return
+            buffer += data
+            if not data or len(buffer) > MAX_LINE_BYTES:
+                raise ConnectionError
+            *lines, self._buffers[caller] = buffer.split(b"\n")
+            for line in lines:
+                caller.sendall(json.dumps(self.answer(bytes(line))).encode() + b"\n")
         except OSError:
-            data = b""
-        buffer += data
-        if not data or len(buffer) > MAX_LINE_BYTES:
             self._hang_up(caller)
-            return
-        while (end := buffer.find(b"\n")) >= 0:
-            line = bytes(buffer[:end])
-            del buffer[: end + 1]
-            reply = json.dumps(self.answer(line)).encode() + b"\n"
-            try:
-                caller.settimeout(1.0)  # the owner is waiting for this line
-                caller.sendall(reply)
-                caller.setblocking(False)
-            except OSError:
-                self._hang_up(caller)
-                return
 
     def _hang_up(self, caller: socket.socket) -> None:
         self._loop.forget(caller)

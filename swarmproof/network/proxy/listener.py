@@ -1,9 +1,7 @@
-"""A listening port that can be shut: as long as nobody is behind it, whoever knocks is refused, as at the server's own.
+"""A listening port that refuses connections while its upstream server does.
 
-A proxy that accepts before it knows whether there is a server turns "connection refused", after which a client knows
-that nothing was done, into a reset connection, after which it knows nothing. So the first refusal of the server shuts
-the port, and a look at the server every few milliseconds opens it again. The port stays ours meanwhile: the socket is
-bound but does not listen.
+Accepting them would turn "connection refused", a definite failure, into a reset, whose outcome is unknown. Until
+polling reaches the server again, the socket stays bound but does not listen.
 """
 
 import contextlib
