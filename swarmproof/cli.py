@@ -11,6 +11,7 @@ import typer
 import typer.core
 
 from swarmproof.aliases import keep_released_names
+from swarmproof.api.startup import import_supervisor
 from swarmproof.commands import acceptance, clean, results, targets
 from swarmproof.commands.faults import faults, proxy
 from swarmproof.commands.plans import RunCommand, plans, run
@@ -78,6 +79,8 @@ def main() -> None:
 
 
 def _command_line() -> None:
+    if sys.argv[1:2] == ["run"] and not {"-h", "--help"} & set(sys.argv):
+        import_supervisor()
     from swarmproof.targets.tables import with_home
 
     app(args=[with_home(word) for word in sys.argv[1:]])

@@ -11,6 +11,7 @@ from collections.abc import Callable
 from dataclasses import asdict
 from typing import Any, Final
 
+from swarmproof.api.startup import import_supervisor
 from swarmproof.redaction import redact, remember
 from swarmproof.runtime.errors import TargetError
 from swarmproof.runtime.program import common_errors, run_as_program
@@ -54,6 +55,7 @@ def _serve() -> None:
 
 
 def _run(request: dict[str, Any], reply: Callable[..., None]) -> None:
+    import_supervisor()
     from swarmproof.api.execution import PLAN_ERRORS, run_in_process
     from swarmproof.api.options import command_line
     from swarmproof.running.run import LoadRefused

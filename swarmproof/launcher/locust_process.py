@@ -47,6 +47,7 @@ _TRACEBACK_LINES: Final = 12
 LOCUST_EXITS = (0, 1)
 # Beside Locust's log: what planned_locust.py found in Locust's settings.
 SETTINGS_NAME = "settings.json"
+SEVERAL_VALUES: Final = frozenset({"tags", "exclude_tags"})  # a released name
 _SWITCHES: Final = ("--master", "--csv-full-history", "--headful")
 _NOT_FOR_THE_READER: Final = ("--csv", "--csv-full-history", "--metrics-port", "--metrics-host", "--headful")
 
@@ -112,6 +113,8 @@ class LocustFleet:
         whose = MAIN_JOB if launch.is_main_job else BUILT_IN if is_built_in(load.scenario) else OWN
         has_end = load.run_time_s is not None or load.web_port is not None or launch.may_be_endless
         self._environment = own_environment() | environment_for_children()
+        if whose != OWN:  # numpy's BLAS threads spin when they start, and only a user's script might need them
+            self._environment["OPENBLAS_NUM_THREADS"] = "1"
         self._hosts = {name: self._without_password(address) for name, address in load.hosts.items()}
         targets = [self._without_password(address) for address in load.targets]
         told = json.dumps([targets, has_end, list(load.links.items())])
