@@ -292,9 +292,9 @@ class ActiveFault:
             try:
                 member.start()
             except TargetError as error:
-                problems.append(f"{member.name} did not come back: {error}")
+                problems.append(f"{member.name} did not recover: {error}")
                 break
-            return f"{ended} and was started again"
+            return f"{ended} and was restarted"
         return ended
 
     def _heal_one(self, member: Member, problems: list[str]) -> None:
@@ -304,7 +304,7 @@ class ActiveFault:
         try:
             self._fault.heal_one(self._injection, member)
         except Exception as error:  # it would be lost with this thread
-            problems.append(f"{member.name} did not come back: {_message(error)}")
+            problems.append(f"{member.name} did not recover: {_message(error)}")
             return
         if not wait_until_back(self.choice.cluster, member, self._injection):
             problems.append(f"{member.name} is running, but found no leader within {BACK_WITHIN_S:g} s")

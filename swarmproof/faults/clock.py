@@ -31,7 +31,7 @@ def read_drift(text: str) -> float:
     """`-10%` as -0.1: what the clock gains in a second. Errors: ValueError."""
     found = _SHARE.fullmatch(text.strip())
     if found is None:
-        raise ValueError(f"{text!r} is not a share such as 1% or -10%")
+        raise ValueError(f"{text!r} is not a percentage such as 1% or -10%")
     drift = float(found[2]) / 100
     if not 0 < drift <= MAX_DRIFT:
         raise ValueError("it must be between -100% and 100%, and not 0")

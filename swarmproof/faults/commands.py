@@ -117,7 +117,7 @@ class UserCommand(Fault):
         return [f"`{check}` confirmed the effect"]
 
     def unseen(self, injection: Injection, seen: Sequence[str | None]) -> str:
-        return f"{injection.target}: {injection.memory.get('unseen', 'its check was not made')}"
+        return f"{injection.target}: {injection.memory.get('unseen', 'its check did not run')}"
 
     def end(self, injection: Injection) -> str:
         left: ChildProcess | None = injection.memory.get("left")
@@ -148,7 +148,7 @@ def _wait(process: ChildProcess, text: str, is_over: Callable[[], bool], give_up
     while not is_over():
         if time.monotonic() > deadline or give_up():
             process.kill()
-            why = f"did not end within {show_s(ENDS_WITHIN_S)}" if not give_up() else "was ended with the run"
+            why = f"did not finish within {show_s(ENDS_WITHIN_S)}" if not give_up() else "was stopped with the run"
             raise CommandFailed(f"`{text}` {why}{_said(process)}")
         time.sleep(LOOK_AGAIN_S)
 
@@ -159,9 +159,9 @@ def _has_ended(status: Path) -> bool:
 
 def _check(text: str, process: ChildProcess, code: int | None) -> None:
     if code:
-        raise CommandFailed(f"`{text}` ended with exit code {code}{_said(process)}")
+        raise CommandFailed(f"`{text}` exited with code {code}{_said(process)}")
 
 
 def _said(process: ChildProcess) -> str:
     lines = process.last_lines()
-    return f"; it says: {' | '.join(lines)}" if lines else "; no output"
+    return f"; its output: {' | '.join(lines)}" if lines else "; no output"

@@ -40,13 +40,13 @@ def swallowed_bytes(toxics: Toxics, before: Mapping[str, Counters], now: Mapping
 
 
 def what_is_lost(toxics: Toxics, before: Mapping[str, Counters], link_control: Network) -> tuple[str, str] | None:
-    """`("4 links carry nothing", "213 bytes swallowed")` as soon as something was, and nothing went through."""
+    """`("4 links are cut", "213 bytes dropped")` as soon as something was, and nothing went through."""
     now = link_control.counters()
     swallowed = swallowed_bytes(toxics, before, now)
     tried = sum(now[name]["accepted"] - before[name]["accepted"] for name in toxics)
     if _since("bytes", toxics, before, now) or not (swallowed or tried):
         return None
-    return f"{count_links(toxics)} carry nothing", f"{swallowed} bytes swallowed"
+    return f"{count_links(toxics)} are cut", f"{swallowed} bytes dropped"
 
 
 def count_links(names: Collection[str]) -> str:

@@ -60,7 +60,7 @@ class _Damage(Fault):
         for member in injection.choice.members:
             signal_to(member, signal.SIGKILL, ends_it=True)
             if not member.process.wait_for_exit(KILL_WITHIN_S):
-                raise NoEffect(f"{member.name} did not end")
+                raise NoEffect(f"{member.name} did not exit")
             path = last_written(member)
             shutil.copy2(path, _saved(member, path))
             injection.memory[f"{member.name} log"] = path
@@ -96,7 +96,7 @@ class _Damage(Fault):
             _put_back(member, path)
             member.start()
             injection.memory["after"] = (
-                f"; {member.name} refused the damaged log ({refusal}) and got the undamaged one back"
+                f"; {member.name} refused the damaged log ({refusal}) and the original was restored"
             )
         finally:
             process.expect_end(False)

@@ -226,7 +226,7 @@ class FaultEngine:
     def _choose(self, spec: FaultSpec, rng: random.Random) -> Choice:
         fault = CATALOGUE[spec.kind]
         if not fault.hits_members:
-            return Choice((), "it is a command of the plan", None)
+            return Choice((), "the plan specifies the command", None)
         return fault.widen(choose(self._targets, spec.target, rng), rng)
 
     def _in_the_way_of(self, target: str) -> str:
@@ -244,7 +244,7 @@ class FaultEngine:
                 victims = ", ".join(member.name for member in active.choice.members)
                 return f"{active.record.kind} {victims} is active; wait until it is healed, or heal it"
         down = sorted(member.name for member in members if member.process.pid is None)
-        return f"{', '.join(down)} does not run" if down else ""
+        return f"{', '.join(down)} is not running" if down else ""
 
     def _not_yet(self, target: str, choice: Choice) -> str:
         """Why these must not be hit now; empty when they may."""
@@ -256,7 +256,7 @@ class FaultEngine:
         waiting_for = [
             member.name for member in members if member.name in down or (of_the_cluster and member.process.pid is None)
         ]
-        return f"{', '.join(waiting_for)} was not back yet" if waiting_for else ""
+        return f"{', '.join(waiting_for)} had not recovered yet" if waiting_for else ""
 
     def _start(self, record: FaultRecord, spec: FaultSpec, choice: Choice, rng: random.Random) -> ActiveFault:
         injection = Injection(

@@ -188,7 +188,7 @@ class Fault:
         raise NotImplementedError
 
     def observed(self, victim: Member) -> str | None:
-        """What is seen of the effect on this victim, such as `n1 is gone: it was killed by SIGKILL`, or None."""
+        """What is seen of the effect on this victim, such as `n1 is down: it was killed by SIGKILL`, or None."""
         return None
 
     def heal(self, victim: Member) -> None:
@@ -231,7 +231,7 @@ def signal_to(victim: Member, number: signal.Signals, *, ends_it: bool = False) 
 
 
 def not_running(victim: Member) -> str:
-    return f"{victim.name} did not run: it {victim.process.describe_end()} before the fault was injected"
+    return f"{victim.name} was not running: it {victim.process.describe_end()} before the fault was injected"
 
 
 def names_of(members: Sequence[Member]) -> str:

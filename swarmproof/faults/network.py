@@ -73,7 +73,7 @@ class Partition(_Cut):
             others = [name for name in everybody if name != bridge]
             injection.rng.shuffle(others)
             left, right = others[: len(others) // 2], others[len(others) // 2 :]
-            injection.memory["words"] = f"{', '.join(left)} | {', '.join(right)}; {bridge} hears both"
+            injection.memory["words"] = f"{', '.join(left)} | {', '.join(right)}; {bridge} reaches both"
         else:
             left, right = members, [name for name in everybody if name not in members]
             injection.memory["words"] = f"{', '.join(left)} | {', '.join(right)}"
@@ -155,7 +155,7 @@ class Toxics(_LinkFault):
                 counted = {text: sum(hits[text]) for text in asked if not any(map(is_silent, asked[text]))}
         super().end(injection)
         told = ", ".join(f"{text} {count} times" for text, count in counted.items() if count > 1)
-        return f"; in all {told}" if told else ""
+        return f"; in total {told}" if told else ""
 
     def unseen(self, injection: Injection, seen: Sequence[str | None]) -> str:
         return f"{names_of(injection.choice.members)} ({', '.join(injection.memory.get('unseen', injection.toxics))})"

@@ -80,7 +80,7 @@ class Power(EndsTheProcess):
         dead = [member for member in members if not member.process.signal(signal.SIGKILL, ends_it=True)]
         for member in members:
             if not member.process.wait_for_exit(KILL_WITHIN_S):
-                raise NoEffect(f"{member.name} did not end")
+                raise NoEffect(f"{member.name} did not exit")
         torn = injection.value(TORN)
         seeds = [injection.rng.randrange(1 << 31) for _ in disks]
         with ThreadPoolExecutor(len(disks)) as pool:

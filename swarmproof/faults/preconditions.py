@@ -120,7 +120,7 @@ def check_live(spec: FaultSpec, targets: Sequence[Target], link_control: Network
         sources = {CLIENTS} if links == CLIENT_LINKS else members
         if not any(name.partition(">")[0] in sources and name.partition(">")[2] in members for name in names):
             raise FaultMistake(
-                f"{spec.kind} {spec.target}: {target.name} has no links of its {links} to act on; start it {WITH_LINKS}"
+                f"{spec.kind} {spec.target}: {target.name} has no proxied links to its {links}; start it {WITH_LINKS}"
             )
 
 

@@ -48,7 +48,7 @@ class EndsTheProcess(Signal):
             away_s = round((process.started_ns - ended_ns) / 1e9, 4)
             injection.figures["away_s"] = max(away_s, injection.figures.get("away_s") or 0.0)
             said = injection.memory.setdefault("away", [])
-            said.append(f"{member.name} was started again after {show_s(away_s)}")
+            said.append(f"{member.name} was restarted after {show_s(away_s)}")
             injection.memory["after"] = f"; {', '.join(sorted(said))}"
 
     def heal(self, victim: Member) -> None:

@@ -148,19 +148,19 @@ def _choose_by_role(cluster: ClusterTarget, wanted: str, rng: random.Random) -> 
     if wanted == "follower":
         if not followers:
             raise NotNow("the cluster had no follower")
-        return Choice([rng.choice(followers)], f"drawn from the followers of {leader.name}", cluster)
+        return Choice([rng.choice(followers)], f"chosen at random from the followers of {leader.name}", cluster)
     if wanted == "bridge":  # not the leader: it would have nobody on the far side to miss
         if len(followers) < 2:
             raise NotNow("fewer than two followers were running")
-        return Choice([rng.choice(followers)], f"bridge drawn from the followers of {leader.name}", cluster)
+        return Choice([rng.choice(followers)], f"bridge chosen at random from the followers of {leader.name}", cluster)
     if wanted == "halves":
         half = rng.sample(list(cluster.members), len(cluster.members) // 2)
         half.sort(key=lambda member: member.node_id)
-        return Choice(half, f"the smaller half, drawn; {leader.name} led term {found.term}", cluster)
+        return Choice(half, f"the smaller half, chosen at random; {leader.name} led term {found.term}", cluster)
     count = len(cluster.members) // 2 + 1
     if len(followers) < count - 1:
         raise NotNow("fewer than a majority were running")
-    why = f"{count} of {len(cluster.members)}: the leader {leader.name} and others drawn"
+    why = f"{count} of {len(cluster.members)}: the leader {leader.name} and others chosen at random"
     return Choice([leader, *rng.sample(followers, count - 1)], why, cluster)
 
 

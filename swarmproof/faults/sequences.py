@@ -46,14 +46,14 @@ class RollingKill(EndsTheProcess):
             if member is not members[0]:
                 self.inject_one(member)
                 if not member.process.wait_for_exit(KILL_WITHIN_S):
-                    raise NoEffect(f"{member.name} did not end")
+                    raise NoEffect(f"{member.name} did not exit")
                 injection.wait(injection.heal_after_s if injection.heal_after_s is not None else DEFAULT_DOWN_S)
                 if injection.is_abandoned():
                     continue
             self.heal(member)
             wait_until_back(injection.choice.cluster, member, injection)
             done.append(member.name)
-        return f"; {', '.join(done)} were killed and came back in turn"
+        return f"; {', '.join(done)} were killed and restarted in turn"
 
 
 class KillDuringElection(EndsTheProcess):
@@ -72,7 +72,9 @@ class KillDuringElection(EndsTheProcess):
         if not others:
             raise NotNow("the cluster had no follower")
         second = rng.choice(others)
-        return Choice([leader, second], f"{choice.why}; {second.name} drawn from the followers", choice.cluster)
+        return Choice(
+            [leader, second], f"{choice.why}; {second.name} chosen at random from the followers", choice.cluster
+        )
 
     def inject(self, injection: Injection) -> None:
         leader, second = injection.choice.members

@@ -81,7 +81,7 @@ class _Refusing(_OnDisk):
     def _seen(self, injection: Injection, member: Member) -> str | None:
         if member.disk is not None:
             refused = member.disk.counts().refused > injection.memory[member.name]
-            return f"the disk of {member.name} says: {self.error}" if refused else None
+            return f"the disk of {member.name} returned: {self.error}" if refused else None
         if member.process.state is not State.EXITED:
             return None
         said = next((line for line in reversed(member.process.last_lines(20)) if self.error in line), None)
@@ -96,9 +96,7 @@ class _Refusing(_OnDisk):
             ends = member.process.wait_for_exit(STOPS_WITHIN_S) or not member.survives_disk_errors
             if ends or not has_caught_up(injection, member, WORKS_AGAIN_WITHIN_S):
                 after = f"it {member.process.describe_end()}" if member.process.pid is None else "it did not recover"
-                injection.memory["after"] = (
-                    f"{injection.memory.get('after', '')}; {member.name} was started again: {after}"
-                )
+                injection.memory["after"] = f"{injection.memory.get('after', '')}; {member.name} was restarted: {after}"
                 member.process.stop()
                 settle_disks([member])  # the kernel tells its errors to the next who syncs: that is not to be the node
         if member.process.pid is None:

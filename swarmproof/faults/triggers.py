@@ -53,10 +53,10 @@ class Moment:
         while True:
             seen = look()
             if seen >= wanted:
-                return f"{seen} {words} ({wanted} were asked for)"
+                return f"{seen} {words} ({wanted} required)"
             most = max(most, seen)
             if ending.wait(LOOK_AGAIN_S):
-                raise NotReached(f"at most {most} {words} before the load ended, and {wanted} were asked for")
+                raise NotReached(f"at most {most} {words} before the load ended, and {wanted} were required")
 
 
 def in_flight(cluster: ClusterTarget) -> int:

@@ -220,7 +220,7 @@ class LocustFleet:
 
     def last_words(self) -> str:
         """What Locust wrote at its end, and where."""
-        return f"it says: {last_words(self._last_lines())} ({self.commander.log_path})"
+        return f"its output: {last_words(self._last_lines())} ({self.commander.log_path})"
 
     def _last_lines(self) -> list[str]:
         return [line.removeprefix(MARK) for line in self.commander.last_lines(_TRACEBACK_LINES)]
@@ -242,7 +242,7 @@ class LocustFleet:
         if self.commander.exit_code not in (None, *LOCUST_EXITS, EXIT_THRESHOLD, chosen) and not self._stopping:
             return f"Locust {self.commander.describe_end()}; {self.last_words()}"
         if self.lost_workers:
-            return f"{', '.join(self.lost_workers)} died during the run, and what it had not reported is lost"
+            return f"{', '.join(self.lost_workers)} died during the run, and its unreported results are lost"
         return None
 
     def _commander_arguments(self, run: RunDirectory, load: Load) -> list[str]:

@@ -52,17 +52,17 @@ def _list_files(name: str, folder: Path, written: Sequence[tuple[Path, str]]) ->
 def plan(
     locustfile: Annotated[Path, typer.Argument(metavar="LOCUSTFILE", help="Any locustfile; it is not changed.")],
     command: Annotated[
-        str | None, typer.Option("--command", "-c", metavar="COMMAND", help="What starts the server that is tested.")
+        str | None, typer.Option("--command", "-c", metavar="COMMAND", help="The command that starts the server.")
     ] = None,
     host: Annotated[
         str | None,
-        typer.Option("--host", "-H", metavar="URL", help="Where it listens; by default what the locustfile says."),
+        typer.Option("--host", "-H", metavar="URL", help="The server's URL; by default the locustfile's host."),
     ] = None,
     output: Annotated[
-        Path, typer.Option("--output", "-o", metavar="FILE", help="Where the plan goes; a file that exists stays.")
+        Path, typer.Option("--output", "-o", metavar="FILE", help="The plan file; it is never overwritten.")
     ] = Path("plan.toml"),
 ) -> None:
-    """Write a first plan for a locustfile: its server started and killed once, users, run time, two thresholds.
+    """Generate a plan for a locustfile that starts the server, kills it once, and checks two thresholds.
 
     Example: `swarmproof new plan locustfile.py --command "python3 server.py --port 8000"`
     """
@@ -70,7 +70,7 @@ def plan(
 
     write_plan(locustfile, command, host, output)
     if command is None:
-        typer.echo(f"{output}: the lines that start and kill your server are comments; fill in its command")
+        typer.echo(f"{output}: the lines that start and kill your server are commented out; fill in its command")
     else:
-        typer.echo(f"{output}: starts and kills your server, loads it, judges")
+        typer.echo(f"{output}: starts your server, kills it under load, and checks the result")
     typer.echo(f"now: swarmproof run {shlex.quote(str(output))}")

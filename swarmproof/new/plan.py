@@ -26,7 +26,7 @@ _TARGET: Final = """\
 kind = "command"
 name = "server"
 command = {command}
-{given_port}ready = "tcp:{port}"  # it accepts there; or a page that must answer: "http://127.0.0.1:{port}/health"
+{given_port}ready = "tcp:{port}"  # wait for this port, or for a URL: "http://127.0.0.1:{port}/health"
 """
 _FAULT: Final = """\
 [[fault]]
@@ -38,7 +38,7 @@ restart_after = "2s"
 _PLAN: Final = """\
 title = {title}
 
-# The program that is tested; it is started in the folder of this file.
+# The server under test. It starts in this file's directory.
 {target}
 [load]
 locustfile = {locustfile}
@@ -63,7 +63,7 @@ def write_plan(locustfile: Path, command: str | None, host: str | None, output: 
         with output.open("x", encoding="utf-8") as file:
             file.write(text)
     except FileExistsError:
-        raise NewFilesError(f"{output} exists already and is left as it is; give another name with --output") from None
+        raise NewFilesError(f"{output} already exists and was not changed; give another name with --output") from None
     except OSError as error:
         raise NewFilesError(f"cannot write {output}: {error.strerror}") from error
 
@@ -71,7 +71,7 @@ def write_plan(locustfile: Path, command: str | None, host: str | None, output: 
 def plan_text(locustfile: Path, command: str | None, host: str | None, folder: Path) -> str:
     """Without a command, its server and the kill are comments. Errors: NewFilesError."""
     if locustfile.suffix != LOCUSTFILE_SUFFIX:
-        raise NewFilesError(f"{locustfile} is not a locustfile: its name ends with {LOCUSTFILE_SUFFIX}")
+        raise NewFilesError(f"{locustfile} is not a locustfile: its name must end with {LOCUSTFILE_SUFFIX}")
     told = host or _host_in(locustfile) or f"http://127.0.0.1:{_port_in(command or '') or DEFAULT_PORT}"
     told = told.replace("{port}", str(DEFAULT_PORT))
     try:
@@ -82,7 +82,7 @@ def plan_text(locustfile: Path, command: str | None, host: str | None, folder: P
         raise NewFilesError(f"{told} is not an address such as http://127.0.0.1:8000") from error
     if command and host and not re.search(rf"(?<!\d){port}(?!\d)", command):
         port = _port_in(command, _OWN_PORTS) or port  # the host is a proxy in front of the command
-    given_port = f"port = {port}  # what {{port}} in the command stands for\n" if "{port}" in (command or "") else ""
+    given_port = f"port = {port}  # the value of {{port}} in the command\n" if "{port}" in (command or "") else ""
     target = _TARGET.format(command=toml_text(command or "python3 server.py"), port=port, given_port=given_port)
     return _PLAN.format(
         title=toml_text(f"{locustfile.name}, its server killed once" if command else locustfile.name),

@@ -24,21 +24,21 @@ SUFFIX = ".template"
 #: Template -> what the file is for, in the order in which one reads them.
 CONTENTS = {
     "${name}_codec.py": "bytes to replies: the wire format",
-    "${name}_user.py": "what a right answer is",
-    "locustfile.py": "the scenario: who asks what, how often",
-    "${name}_server.py": "a small server, until yours stands there",
-    "plan.toml": "starts the server, loads it, kills it once, judges",
+    "${name}_user.py": "the client and its reply check",
+    "locustfile.py": "the scenario: tasks and wait times",
+    "${name}_server.py": "an example server; replace it with yours",
+    "plan.toml": "starts the server, kills it under load, checks the result",
     "test_${name}_codec.py": "the codec, split at every byte and fed with garbage",
     "test_${name}_server.py": "the server, over real sockets",
-    "test_${name}_plan.py": "the plan and plain Locust, for some seconds",
+    "test_${name}_plan.py": "the plan, and a server that sends wrong replies",
     "pytest.ini": "keeps the test process free of gevent",
 }
 
 STORE_CONTENTS = {
-    "locustfile.py": "how your client library does each operation",
-    "${name}_client.py": "a small client library, until yours stands there",
-    "${name}_server.py": "a small store, until yours stands there",
-    "plan.toml": "starts the store, loads it, kills it once, judges",
+    "locustfile.py": "maps each operation to your client library",
+    "${name}_client.py": "an example client library; replace it with yours",
+    "${name}_server.py": "an example store; replace it with yours",
+    "plan.toml": "starts the store, kills it under load, checks the result",
     "test_${name}_store.py": "each operation, over real sockets",
     "test_${name}_plan.py": "the plan, and a store that loses writes",
     "pytest.ini": "keeps the test process free of gevent",
@@ -67,7 +67,7 @@ def _write(name: str, folder: Path, what_for: str, contents: Mapping[str, str]) 
         raise NewFilesError(f"{folder} is a file; give another --directory")
     for path in files:
         if path.exists() or path.is_symlink():
-            raise NewFilesError(f"{path} exists already and is left as it is; give another name or --directory")
+            raise NewFilesError(f"{path} already exists and was not changed; give another name or --directory")
     try:
         folder.mkdir(parents=True, exist_ok=True)
         for path, template in files.items():

@@ -183,7 +183,9 @@ class LiveProgress:
         text = Text(f"{cluster.name:<7} ", style="dim")
         for row in cluster.rows():
             well = row.state == "running" and (row.role or not cluster.has_leader)
-            word = (row.role or ("running" if well else "silent")) if row.state == "running" else row.state.upper()
+            word = (
+                (row.role or ("running" if well else "unresponsive")) if row.state == "running" else row.state.upper()
+            )
             term = f" (term {row.term})" if row.role == "leader" else ""
             style = "bold green" if row.role == "leader" else "" if well else "bold red"
             text.append(f"{row.name} {word}{term}   ", style=style)

@@ -32,7 +32,7 @@ def hosts_for(
 ) -> dict[str, str]:
     """Option name -> address for Locust. `given` is the plan's `host`, `options` are its own options of the scenario.
 
-    Errors: TargetError when the scenario has nothing to talk to, or `host` says nothing to it.
+    Errors: TargetError when the scenario has no target, or `host` says nothing to it.
     """
     targets = _with_address(targets)
     if scenario in MULTI_TARGET:
@@ -43,7 +43,7 @@ def hosts_for(
     chosen = _first((*wanted, "command"), targets) or (targets[0] if targets and not wanted else None)
     if chosen is None:
         need = f" of kind {' or '.join(wanted)}" if wanted else ""
-        raise TargetError(f"the scenario {scenario} has nothing to talk to; add a [[target]]{need}, or host in [load]")
+        raise TargetError(f"the scenario {scenario} has no target; add a [[target]]{need}, or host in [load]")
     return {"host": chosen.address, **(chosen.client_options if scenario == "store_kv" else {})}
 
 

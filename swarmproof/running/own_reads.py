@@ -28,7 +28,7 @@ def read_stores(fleet: LocustFleet, run: RunDirectory, stores: Sequence[Written]
     try:
         reader.start()
         if not reader.wait_for_exit(within_s):
-            problem = f"it did not end within {within_s:g} s and was stopped"
+            problem = f"it did not finish within {within_s:g} s and was stopped"
     except TargetError as error:
         problem = str(error)
     finally:

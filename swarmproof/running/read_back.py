@@ -77,7 +77,7 @@ def print_cleanup(run: RunDirectory, printer: Printer) -> None:
 def _wait_for(cluster: ClusterTarget, supervisor: Supervisor, say: Callable[[str], None]) -> list[str]:
     """Wait until all nodes are back and have replicated one more write; the names of those that have not."""
     if silent := cluster.wait_until_all_answer(ALL_BACK_WITHIN_S, skip_the_dead=True):
-        say(f"not back within {show_s(ALL_BACK_WITHIN_S)}: {', '.join(silent)}")
+        say(f"not recovered within {show_s(ALL_BACK_WITHIN_S)}: {', '.join(silent)}")
     supervisor.last_write(cluster, LAST_WRITE_WITHIN_S)
     return cluster.wait_until_all_answer(REPLICATED_WITHIN_S, skip_the_dead=True)
 

@@ -179,7 +179,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
             return {"healed": self.engine.heal(str(name) if name else None)}
         if command == "next-run":
             if self.next_run is None:
-                raise ValueError("this supervisor makes one run only")
+                raise ValueError("this supervisor supports only one run")
             return {"run": str(self.next_run().path.resolve())}
         if command == "down":
             self.ended.set()

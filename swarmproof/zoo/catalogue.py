@@ -133,7 +133,7 @@ _EXHIBITS: Final = (
             shown_by="late_write_landed"),
     Exhibit("diverged-replay", "one restarted node skips entries of its log", _FOLLOWER_KILLED, _ORDER),
     Exhibit("diverged-snapshot", "one restarted node restores its snapshot wrongly", _SNAPSHOTS, _ORDER),
-    Exhibit("hot-key", "500 clients on two keys, 5 % of the outcomes unknown: an answer, no hang", _HOT_KEY, _DECIDED,
+    Exhibit("hot-key", "500 clients on two keys, 5 % of the outcomes unknown: the check finishes", _HOT_KEY, _DECIDED,
             VALID, planted="unanswered-writes", or_unknown=True),
     Exhibit("silent-fault", "a node ignores SIGTERM, so the fault has no effect", _TERM, _FAULTS, UNKNOWN,
             planted="deaf-to-term"),

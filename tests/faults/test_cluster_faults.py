@@ -116,7 +116,7 @@ def assert_healed(record: FaultRecord) -> None:
 def test_an_isolated_leader_is_replaced_and_its_links_carry_nothing(laboratory: Laboratory) -> None:
     record = laboratory.do("partition leader", until_replaced=True)
     assert_healed(record)
-    assert "4 links carry nothing" in record.observed
+    assert "4 links are cut" in record.observed
     assert record.after["leader"] != record.chosen
     assert record.after["term"] > record.before["term"]
     assert record.figures["first_ack_s"] is not None
@@ -125,7 +125,7 @@ def test_an_isolated_leader_is_replaced_and_its_links_carry_nothing(laboratory: 
 def test_a_leader_that_nobody_hears_is_replaced(laboratory: Laboratory) -> None:
     record = laboratory.do("partition-out leader", until_replaced=True)
     assert_healed(record)
-    assert f"4 links carry nothing (from {record.chosen})" in record.observed
+    assert f"4 links are cut (from {record.chosen})" in record.observed
     assert record.after["term"] > record.before["term"]
 
 
@@ -137,7 +137,7 @@ def test_a_leader_that_is_cut_off_before_it_is_killed_takes_along_what_it_had_se
     assert int(said[2]) > 0
     assert 0.05 <= (record.figures["cut_s"] or 0.0) < 5.0
     assert (record.figures["away_s"] or 0.0) >= 0.2
-    assert f"{record.chosen} was started again after" in record.observed
+    assert f"{record.chosen} was restarted after" in record.observed
 
 
 @pytest.mark.extended
@@ -170,7 +170,7 @@ def test_links_are_whole_again_when_the_answer_to_their_cut_is_lost(
 def test_other_partitions_are_observed_and_healed(text: str, laboratory: Laboratory) -> None:
     record = laboratory.do(f"{text} for 500ms")
     assert_healed(record)
-    assert "carry nothing" in record.observed
+    assert "are cut" in record.observed
 
 
 @pytest.mark.parametrize(
@@ -248,7 +248,7 @@ def test_kills_in_a_sequence(text: str, laboratory: Laboratory) -> None:
     again = [member.process.starts - before for member, before in zip(laboratory.cluster.members, starts, strict=True)]
     if text.startswith("rolling"):
         assert again == [1, 1, 1]
-        assert "were killed and came back in turn" in record.observed
+        assert "were killed and restarted in turn" in record.observed
     else:
         assert sorted(again) == [0, 1, 1]
         assert "during the election" in record.observed
@@ -287,7 +287,7 @@ def test_a_fault_can_wait_for_requests_in_flight_or_say_that_they_never_came(lab
     schedule = build_schedule([parse_fault("pause leader when 1000 in flight for 1s")], 1, None)
     seen.engine.begin(schedule, time.monotonic_ns())
     seen.engine.end_load()
-    assert "writes were in flight on the leader before the load ended, and 1000 were asked for" in seen.last(1).error
+    assert "writes were in flight on the leader before the load ended, and 1000 were required" in seen.last(1).error
     seen.history.close()
 
 
@@ -307,7 +307,7 @@ def test_what_two_faults_put_on_one_link_is_taken_away_one_by_one(laboratory: La
 
 def test_without_links_a_partition_is_refused_and_leaves_no_record(laboratory: Laboratory, tmp_path: Path) -> None:
     seen = Harness([laboratory.cluster], RunDirectory.create(tmp_path, "run"))
-    with pytest.raises(FaultMistake, match="raft has no links of its peers to act on; start it with links"):
+    with pytest.raises(FaultMistake, match="raft has no proxied links to its peers; start it with links"):
         seen.engine.inject_spec(parse_fault("partition leader @0s for 1s"))
     assert seen.written == []
 

@@ -70,15 +70,13 @@ def test_an_effect_may_come_late_but_not_never(strike: Strike, monkeypatch: pyte
     monkeypatch.setattr(UserCommand, "effect_within_s", 0.5)
     never = strike('command = "true"\ncheck = "echo it runs; exit 3"')
     assert not never.took_effect
-    assert (
-        "no effect was seen on system: `echo it runs; exit 3` ended with exit code 3; it says: it runs" in never.error
-    )
+    assert "no effect was seen on system: `echo it runs; exit 3` exited with code 3; its output: it runs" in never.error
 
 
 def test_a_command_that_fails_says_why_and_is_undone(strike: Strike, tmp_path: Path) -> None:
     record = strike('command = "echo no route to n1 >&2; exit 7"\nheal = "touch healed"')
     assert not record.took_effect
-    assert record.error == "`echo no route to n1 >&2; exit 7` ended with exit code 7; it says: no route to n1"
+    assert record.error == "`echo no route to n1 >&2; exit 7` exited with code 7; its output: no route to n1"
     assert (tmp_path / "healed").exists()
 
 
@@ -87,7 +85,7 @@ def test_a_command_that_does_not_end_is_ended_with_all_that_it_started(
 ) -> None:
     monkeypatch.setattr(commands, "ENDS_WITHIN_S", 2.0)
     record = strike('command = "setsid sleep 300 & echo $! > pid; wait"')
-    assert "did not end within 2" in record.error
+    assert "did not finish within 2" in record.error
     assert not Path(f"/proc/{(tmp_path / 'pid').read_text().strip()}").exists()
 
 

@@ -91,7 +91,7 @@ def test_a_program_that_ends_at_an_error_of_its_disk_is_started_again(
 ) -> None:
     record = strike(target, harness, kind)
     assert record.took_effect, record.error
-    assert record.observed == f"the disk of writer says: {error}; writer was started again: it exited with code 1"
+    assert record.observed == f"the disk of writer returned: {error}; writer was restarted: it exited with code 1"
     assert error in target.members[0].process.log_path.read_text()
 
 
@@ -103,7 +103,7 @@ def test_who_is_started_again_is_not_told_of_old_errors(
     target = CommandTarget(command, around, name="writer", ready="log:ready", cwd=tmp_path, data="data")
     target.start()
     record = strike(target, harness, "io-error")
-    assert record.observed.endswith("writer was started again: it exited with code 1")
+    assert record.observed.endswith("writer was restarted: it exited with code 1")
     assert not record.error
     target.stop()
 
@@ -129,7 +129,7 @@ def test_a_program_that_refuses_a_flipped_bit_gets_its_log_back(
         assert record.took_effect, record.error
         if "refused" in record.observed:
             break
-    assert "writer refused the damaged log (this is no number) and got the undamaged one back" in record.observed
+    assert "writer refused the damaged log (this is no number) and the original was restored" in record.observed
 
 
 @pytest.mark.parametrize(
@@ -169,7 +169,7 @@ def test_a_replica_that_answers_and_stores_nothing_more_is_started_again(
         with nats.member_of(leader.node).connect() as connection:
             while seen.engine.active():
                 connection.call(KvRequest(PUT, "key", str(time.monotonic_ns())))
-        assert seen.last(record.id).observed.endswith("was started again: it did not recover")
+        assert seen.last(record.id).observed.endswith("was restarted: it did not recover")
         assert nats.wait_until_all_answer(BACK_WITHIN_S) == []
     finally:
         nats.stop()

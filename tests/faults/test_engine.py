@@ -73,8 +73,8 @@ def test_a_victim_that_does_not_come_back_is_reported(
     monkeypatch.setattr(sleeper.members[0].process, "command", ["no-such-program"])
     record = seen.engine.inject("kill", "sleeper", AT_ONCE)
     seen.engine.end_load()
-    assert "sleeper did not come back" in seen.last(record.id).error
-    assert any("did not come back" in line for line in seen.lines)
+    assert "sleeper did not recover" in seen.last(record.id).error
+    assert any("did not recover" in line for line in seen.lines)
 
 
 def test_a_schedule_is_carried_out_from_the_start_of_the_load(sleeper: CommandTarget, harness: MakeHarness) -> None:
@@ -133,7 +133,7 @@ def test_a_scheduled_victim_that_is_still_down_is_waited_for(sleeper: CommandTar
     ]
     seen.engine.begin(build_schedule(specs, 1, 10.0), time.monotonic_ns())
     wait_until(lambda: any(r.id == 2 and r.took_effect for r in seen.written), "the second fault")
-    assert "because sleeper was not back yet" in seen.last(2).why
+    assert "because sleeper had not recovered yet" in seen.last(2).why
     seen.engine.end_load()
     assert sleeper.members[0].process.starts == 3
 
@@ -178,7 +178,7 @@ def test_the_leader_is_not_killed_while_the_last_victim_is_away(cluster: RaftTar
     seen.engine.begin(build_schedule(specs, 1, 10.0), time.monotonic_ns())
     wait_until(lambda: any(r.id == 2 and r.took_effect for r in seen.written), "the second kill", 60.0)
     first, second = seen.last(1), seen.last(2)
-    assert re.search(f"; waited .* because .*{first.chosen} was not back yet", second.why)
+    assert re.search(f"; waited .* because .*{first.chosen} had not recovered yet", second.why)
     assert first.healed_ns is not None
     assert second.requested_ns >= first.healed_ns
     seen.engine.end_load()

@@ -123,7 +123,7 @@ def test_the_second_kill_of_a_leader_is_refused_and_after_the_heal_it_is_not(
 def test_what_does_not_run_is_not_struck(sleeper: CommandTarget, harness: MakeHarness) -> None:
     seen = harness(sleeper)
     sleeper.members[0].process.kill()
-    with pytest.raises(FaultRefused, match="sleeper does not run"):
+    with pytest.raises(FaultRefused, match="sleeper is not running"):
         seen.engine.inject("kill", "sleeper")
     assert seen.written == []
 
@@ -138,7 +138,7 @@ def test_a_scheduled_fault_on_a_dead_process_has_no_effect(
     wait_until(lambda: seen.written and seen.last(1).error, "the fault")
     seen.engine.end_load()
     assert not seen.last(1).took_effect
-    assert seen.last(1).error == "sleeper did not run: it was killed by SIGKILL before the fault was injected"
+    assert seen.last(1).error == "sleeper was not running: it was killed by SIGKILL before the fault was injected"
 
 
 @pytest.mark.parametrize(
@@ -147,9 +147,9 @@ def test_a_scheduled_fault_on_a_dead_process_has_no_effect(
         ("disk-full sleeper", "disk-full sleeper: .*'data'"),
         ("mode n1 mode=TIMEOUT", "raft .*'modes'.*f00d"),
         ("partition sleeper", "sleeper .*'peer links'"),
-        ("partition leader", "raft has no links of its peers to act on"),
-        ("disconnect sleeper", "sleeper has no links of its clients to act on"),
-        ("link sleeper latency=5ms", "sleeper has no links of its clients to act on"),
+        ("partition leader", "raft has no proxied links to its peers"),
+        ("disconnect sleeper", "sleeper has no proxied links to its clients"),
+        ("link sleeper latency=5ms", "sleeper has no proxied links to its clients"),
         ("link sleeper duplicate=5%", "sleeper .*'frames'"),
         ("kill-election sleeper", "sleeper .*'leader'"),
         ("kill leader when 3 in flight", "immediately"),
@@ -179,7 +179,7 @@ def test_a_bug_in_the_healing_of_one_is_told_and_the_others_are_healed(
     monkeypatch.setattr(CATALOGUE["kill"], "heal", broken)
     record = seen.engine.inject("kill", "all")
     seen.engine.end_load()
-    assert "sleeper did not come back: KeyError: 'a bug'" in seen.last(record.id).error
+    assert "sleeper did not recover: KeyError: 'a bug'" in seen.last(record.id).error
     assert other.members[0].process.state is State.RUNNING
 
 

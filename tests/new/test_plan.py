@@ -35,7 +35,7 @@ def test_it_starts_kills_and_judges_the_server(script: Path, tmp_path: Path) -> 
     before = (tmp_path / "plan.toml").read_bytes()
     again = swarmproof("new", "plan", "load/pages.py", directory=tmp_path)
     assert (again.returncode, (tmp_path / "plan.toml").read_bytes()) == (3, before)
-    assert "plan.toml exists already and is left as it is" in again.stderr
+    assert "plan.toml already exists and was not changed" in again.stderr
 
 
 def test_without_a_command_its_lines_wait_as_comments(script: Path, tmp_path: Path) -> None:

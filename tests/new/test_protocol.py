@@ -72,7 +72,7 @@ def test_an_existing_file_is_left_as_it_is_and_nothing_is_written_beside_it(tmp_
     (tmp_path / "plan.toml").write_text("mine")
     done = swarmproof("new", "protocol", "lines", "--directory", ".", directory=tmp_path)
     assert done.returncode == 3
-    assert done.stderr.startswith("error: plan.toml exists already and is left as it is")
+    assert done.stderr.startswith("error: plan.toml already exists and was not changed")
     assert [(path.name, path.read_text()) for path in tmp_path.iterdir()] == [("plan.toml", "mine")]
 
 

@@ -36,7 +36,7 @@ def test_the_tests_that_it_writes_pass(written: Written) -> None:
 def test_files_that_exist_are_left_alone(written: Written) -> None:
     done = run("swarmproof.cli", "new", written.kind, written.folder.name, directory=written.folder.parent)
     assert done.returncode == 3
-    assert "exists already and is left as it is" in done.stderr
+    assert "already exists and was not changed" in done.stderr
 
 
 def test_a_name_that_cannot_be_is_refused(written: Written, tmp_path: Path) -> None:

@@ -56,7 +56,7 @@ def test_what_it_found_is_told(read: Read) -> None:
 def test_one_that_hangs_is_stopped(read: Read, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(own_reads, "ENDED_WITHIN_S", 0.3)
     facts, said = read("import time; time.sleep(1000)")
-    assert facts == {"keys": 2, "nodes": {}, "problem": "it did not end within 0.3 s and was stopped"}
+    assert facts == {"keys": 2, "nodes": {}, "problem": "it did not finish within 0.3 s and was stopped"}
     assert said[0] == f"no final read: {facts['problem']}"
 
 

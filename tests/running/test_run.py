@@ -181,7 +181,7 @@ def test_a_worker_that_is_lost_is_a_failure_of_the_harness(tmp_path: Path) -> No
     os.kill(int(worker.split()[0]), signal.SIGKILL)
     assert command.wait(90) == 3
     await_nothing_left(command.mark)
-    assert "died during the run, and what it had not reported is lost" in command.log()
+    assert "died during the run, and its unreported results are lost" in command.log()
     command.close()
 
 
@@ -200,7 +200,7 @@ def test_a_locustfile_that_cannot_be_imported_is_one_sentence(tmp_path: Path) ->
     ("load", "sentence"),
     [
         ('locustfile = "mixed"', "the scenario mixed needs a [[target]] of each kind; missing: f00d, websocket_echo"),
-        ('locustfile = "raft_kv"', "the scenario raft_kv has nothing to talk to; add a [[target]] of kind raft"),
+        ('locustfile = "raft_kv"', "the scenario raft_kv has no target; add a [[target]] of kind raft"),
         ('locustfile = "nothing"', "there is no scenario 'nothing'; the built-in ones are: envelope, f00d"),
     ],
 )
@@ -278,7 +278,7 @@ def test_a_link_that_repeats_replies_is_convicted_and_errors_on_request_are_seen
     assert "duplicate reply" in done.stdout
     (record,) = read_faults(latest(tmp_path))
     assert record.took_effect
-    assert "operations were done (100 were asked for)" in record.why
+    assert "operations were done (100 required)" in record.why
 
     (tmp_path / "errors.toml").write_text(
         '[[target]]\nkind = "websocket_rpc"\n'

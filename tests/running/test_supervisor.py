@@ -158,7 +158,7 @@ def test_links_can_be_cut_on_command_and_die_with_the_supervisor(up: Up, tmp_pat
     assert "there is no toxic 'poison'" in mistake.stderr
     struck = swarmproof("fault", "partition", "leader", directory=tmp_path)
     assert struck.returncode == 0, struck
-    assert "4 links carry nothing" in struck.stdout
+    assert "4 links are cut" in struck.stdout
     victim = next(name for name, row in rows.items() if row["role"] == "leader")
     wait_until(
         lambda: any(row["role"] == "leader" and name != victim for name, row in status(tmp_path).items()),

@@ -1,4 +1,4 @@
-"""`python -m swarmproof.network.proxy --control PATH`: all links of one supervisor, told what to do over PATH."""
+"""`python -m swarmproof.network.proxy --control PATH`: all links of one supervisor, controlled through PATH."""
 
 import argparse
 import signal

@@ -30,9 +30,7 @@ def resolve(address: tuple[str, int], option: str) -> tuple[str, int]:
     try:
         found = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
     except (OSError, UnicodeError) as error:
-        raise ToxicMistake(
-            f"{option} {host}:{port}: there is no address for {host!r}; write it like 127.0.0.1"
-        ) from error
+        raise ToxicMistake(f"{option} {host}:{port}: cannot resolve {host!r}; write it like 127.0.0.1") from error
     found.sort(key=lambda one: one[0] != socket.AF_INET)  # `localhost` has two, and most servers listen on this one
     return str(found[0][4][0]), port
 
@@ -63,7 +61,7 @@ def serve_alone(listen: str, upstream: str, toxics: Sequence[str], say: Callable
     say(
         f"carried {counters['up_bytes']} bytes up and {counters['down_bytes']} bytes down "
         f"on {counters['accepted']} connections; changed {counters['changed']}, "
-        f"swallowed {counters['up_swallowed_bytes'] + counters['down_swallowed_bytes']} bytes"
+        f"dropped {counters['up_swallowed_bytes'] + counters['down_swallowed_bytes']} bytes"
     )
     return 0
 

@@ -55,8 +55,8 @@ def test_a_mistake_is_a_sentence(arguments: list[str], sentence: str) -> None:
 @pytest.mark.parametrize(
     ("upstream", "sentence"),
     [
-        ("no such host:9000", "there is no address for 'no such host'"),
-        ("a..b:9000", "there is no address for 'a..b'"),
+        ("no such host:9000", "cannot resolve 'no such host'"),
+        ("a..b:9000", "cannot resolve 'a..b'"),
         ("ws://127.0.0.1:9000", "--upstream ws://127.0.0.1:9000 is not an address"),
         ("127.0.0.1:0", "--upstream 127.0.0.1:0 has no port"),
     ],

@@ -18,7 +18,7 @@ from swarmproof.network.proxy.toxics.stall import Stall
 from swarmproof.network.proxy.toxics.swap import Swap
 from swarmproof.network.proxy.toxics.timeout import Timeout
 
-#: In this order they act on what passes, whatever the order in which they were asked for.
+#: In this order they act on what passes, whatever the order in which they required.
 _KINDS: Final[tuple[type[Kind], ...]] = (
     Latency,
     Jitter,

@@ -22,5 +22,5 @@ def parse_share(text: str) -> float:
     number, percent, _ = text.partition("%")
     share = float(number) / (100 if percent else 1)
     if not 0 < share <= 1:
-        raise ValueError("a share must be above 0 and at most 100%")
+        raise ValueError("a percentage must be above 0 and at most 100%")
     return share

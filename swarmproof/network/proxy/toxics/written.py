@@ -50,7 +50,7 @@ def parse_toxic(text: str, default: Direction = "down") -> list[Toxic]:
     try:
         toxic = found.read(value) if value else Toxic(kind, "down")
     except ValueError as error:
-        raise ToxicMistake(f"{text.strip()!r} is not understood: {error}; write it like {found.example}") from error
+        raise ToxicMistake(f"{text.strip()!r} is invalid: {error}; write it like {found.example}") from error
     if directions is None:
         # A drop of a share of the frames is about replies; a drop of everything about the connection.
         whole = found.mode(toxic) != "carry" or found.ends_after(toxic) is not None
