@@ -29,7 +29,7 @@ from swarmproof.faults.selection import (
     normal_target,
     split_target,
 )
-from swarmproof.faults.triggers import Moment, NotReached
+from swarmproof.faults.triggers import Moment, NotReached, Resumption
 from swarmproof.network.links import Network
 from swarmproof.records.faults import FaultRecord
 from swarmproof.records.periods import show_s
@@ -65,6 +65,7 @@ class FaultEngine:
         link_control: Network | None = None,
         operations: Callable[[], int] = lambda: 0,
         commands: Commands | None = None,
+        successes: Callable[[], int] = lambda: 0,
     ) -> None:
         """`operations`: how many the load has done so far, for faults that are injected after so many."""
         self._targets = targets
@@ -74,6 +75,7 @@ class FaultEngine:
         self._probes = probes or {}
         self._link_control = link_control
         self._operations = operations
+        self._successes = successes
         self._commands = commands
         self._lock = threading.Lock()
         self._deciding = threading.Lock()
@@ -199,6 +201,8 @@ class FaultEngine:
         rng = random.Random(f"{self._seed}/victim/{record.id}")
         began = time.monotonic()
         reasons: list[str] = []
+        resumption = Resumption(self._successes)
+        is_planned_kill = CATALOGUE[spec.kind].is_deadly and not is_live
         while True:
             with self._deciding:  # a live request and the schedule must not each take half of a quorum
                 is_over = self._ending.is_set()
@@ -206,6 +210,8 @@ class FaultEngine:
                 try:
                     choice = self._choose(spec, rng)
                     reason = self._not_yet(record.target, choice)
+                    if is_planned_kill and reasons and not reason and resumption.is_pending(choice.cluster):
+                        reason = "no request had succeeded again"
                 except NotNow as error:
                     reason = str(error)
                 if not (reason or refused or is_over):

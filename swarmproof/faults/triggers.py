@@ -19,6 +19,8 @@ LOOK_AGAIN_S = 0.01
 LOAD_WITHIN_S = 1.0
 # Two looks and the answers to them; what takes longer is worth a word in the record.
 AT_ONCE_S = 0.1
+# Users have to time out and reconnect, and their next report has to arrive.
+RESUMED_WITHIN_S = 10.0
 
 
 class NotReached(Exception):
@@ -57,6 +59,27 @@ class Moment:
             most = max(most, seen)
             if ending.wait(LOOK_AGAIN_S):
                 raise NotReached(f"at most {most} {words} before the load ended, and {wanted} were required")
+
+
+class Resumption:
+    """Holds back a kill that had to wait for its cluster until the users are served again.
+
+    Nodes are back before their clients are. Where the leader reports its position, `await_commits` covers that.
+    """
+
+    def __init__(self, successes: Callable[[], int], within_s: float = RESUMED_WITHIN_S) -> None:
+        self._successes = successes
+        self._within_s = within_s
+        self._first: tuple[int, float] | None = None
+
+    def is_pending(self, cluster: ClusterTarget | None) -> bool:
+        """Whether nothing has succeeded since the first call. Users that were never served are not waited for."""
+        leader = cluster.leader() if cluster else None
+        status = cluster.watch.status(leader.node) if cluster and cluster.watch and leader else None
+        if status is None or status.position:
+            return False
+        before, since = self._first = self._first or (self._successes(), time.monotonic())
+        return 0 < before == self._successes() and time.monotonic() < since + self._within_s
 
 
 def in_flight(cluster: ClusterTarget) -> int:

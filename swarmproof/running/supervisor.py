@@ -18,6 +18,7 @@ from swarmproof.faults.probe import PROBE_KEY, Probe
 from swarmproof.faults.probe_history import SupervisorHistory
 from swarmproof.faults.schedule import parse_fault
 from swarmproof.network.links import CLIENTS, LinkControl, NetworkFactory
+from swarmproof.outages.affected import is_connection_attempt
 from swarmproof.plan.graph import Graph
 from swarmproof.records.faults import FaultRecord, append_fault
 from swarmproof.records.run_directory import CONTROL_SOCKET, FAULTS_JSONL, RunDirectory
@@ -97,6 +98,14 @@ class Supervisor(AbstractContextManager["Supervisor"]):
             link_control=self.link_control,
             operations=lambda: int(self.progress.get("count", 0)),
             commands=self._commands,
+            successes=self._successes,
+        )
+
+    def _successes(self) -> int:
+        return sum(
+            one["count"] - one["failed"] - one["unknown"]
+            for name, one in self.progress.get("operations", {}).items()
+            if not is_connection_attempt(name)
         )
 
     def begin_records(self, run: RunDirectory) -> None:

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from swarmproof.faults.triggers import await_commits
+from swarmproof.faults.triggers import Resumption, await_commits
 from swarmproof.protocols.kv import PUT, KvRequest
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.systems.raft.target import RaftTarget
@@ -83,3 +83,19 @@ def test_a_leader_that_does_not_tell_how_far_it_is_is_not_waited_for(
 
 def test_it_does_not_wait_for_a_load_that_is_given_up(cluster: RaftTarget) -> None:
     assert await_commits(cluster, lambda: True, within_s=300.0).startswith("no write was committed")
+
+
+def test_without_a_position_a_delayed_kill_waits_for_the_users(
+    cluster: RaftTarget, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    successes, position, leader = 7, 0, cluster.leader()
+    monkeypatch.setattr(cluster, "leader", lambda: leader)
+    monkeypatch.setattr(cluster.watch, "status", lambda *_: NodeStatus("leader", 1, position))
+    resumption = Resumption(lambda: successes, within_s=300.0)
+    assert resumption.is_pending(cluster)
+    successes += 1
+    assert not resumption.is_pending(cluster)
+    assert not Resumption(lambda: successes, within_s=0.0).is_pending(cluster)
+    assert not Resumption(lambda: 0).is_pending(cluster)
+    position = 1
+    assert not Resumption(lambda: successes).is_pending(cluster)
