@@ -254,11 +254,11 @@ class ActiveFault:
 
     def _heal(self) -> None:
         problems: list[str] = []
+        more = ""
         try:
             more = self._fault.end(self._injection)
         except Exception as error:  # a bug there must not leave the victims unhealed
             problems.append(_message(error))
-            more = ""
         if not self._fault.hits_members:
             for member in (member for target in self._injection.targets for member in target.members):
                 member.process.wait_until_reported()

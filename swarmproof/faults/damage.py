@@ -1,11 +1,7 @@
-"""Damage to the log of a node while it is down: its end is gone, or a bit is wrong.
+"""Damages a stopped node's most recently written log (`Member.logs`), ignoring the zeros of preallocation.
 
-The log is the file that the node wrote last among those that its kind keeps its writes in (`Member.logs`). Many stores
-make it longer than what is in it, so what counts is where its zeros begin.
-
-A node that forgets what it acknowledged is outside of what replicated stores promise, so it is done to a follower,
-whose writes the others have; a node that notices that it forgot, or that a bit is wrong, must refuse to go on. Healing
-then gives it back its log as it was.
+Stores do not promise to survive the loss of acknowledged data, so the victim is a follower, whose writes the others
+have. A node that detects the damage must refuse to run; healing then restores its log.
 """
 
 import os

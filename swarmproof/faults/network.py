@@ -110,14 +110,10 @@ class Toxics(_LinkFault):
     heals_from_injection = True  # its effect may take a while to be seen; it does not last longer for that
 
     def inject(self, injection: Injection) -> None:
-        link_control = injection.required_links()
-        where = links_of(injection)
-        names = [
-            name
-            for name in sorted(link_control.names)
-            for member in injection.choice.members
-            if _belongs(name, member.name, where)
-        ]
+        link_control, victims = injection.required_links(), {member.name for member in injection.choice.members}
+        of_clients = links_of(injection) == CLIENT_LINKS
+        names = [name for name in sorted(link_control.names) if name.startswith(f"{CLIENTS}>") == of_clients]
+        names = [name for name in names if victims & set(name.removeprefix(f"{CLIENTS}>").split(">"))]
         texts = [_with_direction(text, self._default_direction(injection)) for text in injection.toxics]
         injection.memory["asked"] = _acting(dict(zip(injection.toxics, map(parse_toxic, texts), strict=True)))
         unframed = [name for name in names if name not in link_control.framed]
@@ -125,7 +121,7 @@ class Toxics(_LinkFault):
             raise NoEffect(
                 f"{', '.join(injection.toxics)}: the link {unframed[0]} does not carry length-prefixed frames"
             )
-        self._apply(injection, dict.fromkeys(sorted(set(names)), texts))
+        self._apply(injection, dict.fromkeys(names, texts))
 
     def evidence(self, injection: Injection) -> Sequence[str | None]:
         """One text for each toxic that has really done something since the injection."""
@@ -240,13 +236,6 @@ def _sides(injection: Injection) -> tuple[list[str], list[str]]:
     return [member.name for member in injection.choice.members], [member.name for member in cluster.members]
 
 
-def _belongs(link: str, member: str, where: str) -> bool:
-    source, _, destination = link.partition(">")
-    if where == CLIENT_LINKS:
-        return source == CLIENTS and destination == member
-    return source != CLIENTS and member in (source, destination)
-
-
 def _with_direction(text: str, default: str) -> str:
     """As it is written where that says a direction, or where the toxic acts on whole connections."""
     if len(parse_toxic(text)) > 1 or ":" in text.partition("=")[0]:
@@ -260,7 +249,7 @@ def _acting(asked: Mapping[str, list[Toxic]]) -> Mapping[str, Sequence[Toxic]]:
     silenced = {toxic.direction for toxic in toxics if is_silent(toxic)}
     # A reset ends the connection, so it counts once for both directions.
     asked = {text: parts[:1] if _ends_connections(parts[0]) else parts for text, parts in asked.items()}
-    at_once = [text for text, parts in asked.items() if any(map(_resets_at_once, parts))]
+    at_once = [text for text, parts in asked.items() if _ends_connections(parts[0]) and not parts[0].delay_s]
     if at_once:
         return {text: asked[text] for text in at_once}
     acting = {
@@ -272,10 +261,6 @@ def _acting(asked: Mapping[str, list[Toxic]]) -> Mapping[str, Sequence[Toxic]]:
 
 def _ends_connections(toxic: Toxic) -> bool:
     return toxic.kind == "reset" and not toxic.mid_reply
-
-
-def _resets_at_once(toxic: Toxic) -> bool:
-    return _ends_connections(toxic) and not toxic.delay_s
 
 
 def _hits(toxic: Toxic, before: Counters, now: Counters) -> int:

@@ -1,8 +1,6 @@
-"""The power fails: a node is gone at once, and so is everything that it had not synced to its disk.
+"""Power failure: kills all victims at the same moment, and discards their unsynced writes.
 
-SIGKILL alone loses nothing that was written, since the page cache outlives the process. So the node's data lies on a
-disk that can forget (swarmproof/disks): its processes are killed, what they had not synced is undone, and the node
-starts again on what is left. With several victims it is one moment for all.
+SIGKILL alone loses nothing, because the page cache survives it. So the data is on a virtual disk (swarmproof/disks).
 """
 
 import signal

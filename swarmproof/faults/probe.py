@@ -1,7 +1,6 @@
-"""The probe: one write per outage, sent as soon as somebody leads, to know when writes are acknowledged again.
+"""Measures when writes resume after a fault.
 
-It writes to a key of its own, which users do not touch, in a session of its own: the same write goes out again until it
-is acknowledged, and is applied once. It stands in the history like every other operation, where there are keys.
+One write, with its own key and session, is retried until it is acknowledged. It is recorded in the history, if any.
 """
 
 import itertools

@@ -154,9 +154,8 @@ def _choose_by_role(cluster: ClusterTarget, wanted: str, rng: random.Random) -> 
             raise NotNow("fewer than two followers were running")
         return Choice([rng.choice(followers)], f"bridge chosen at random from the followers of {leader.name}", cluster)
     if wanted == "halves":
-        half = rng.sample(list(cluster.members), len(cluster.members) // 2)
-        half.sort(key=lambda member: member.node_id)
-        return Choice(half, f"the smaller half, chosen at random; {leader.name} led term {found.term}", cluster)
+        why = f"the smaller half, chosen at random; {leader.name} led term {found.term}"
+        return _choose_at_random(cluster, wanted, rng)._replace(why=why)
     count = len(cluster.members) // 2 + 1
     if len(followers) < count - 1:
         raise NotNow("fewer than a majority were running")

@@ -1,5 +1,4 @@
-"""Moments that are not times: after so many operations, when so many requests are in flight on the leader, or while
-writes are being committed."""
+"""Triggers other than time: a number of operations, writes in flight on the leader, or writes being committed."""
 
 import threading
 import time

@@ -1,10 +1,7 @@
-"""The network between processes as a target sees it: links that it asks for, each a port in front of another.
+"""The Network interface, and its implementation by the link proxy. Targets open links, and faults impair them.
 
-A LinkControl belongs to a supervisor and owns a proxy process (swarmproof/network/proxy), started through the
-guard like every other child; it is told what to do over a Unix socket. Targets ask for links before they start;
-faults change what the links do. Names: `n1>n2` is what n1 dials to reach n2, `clients>n1` what clients dial. Links with
-one port are told apart by who connects; `others>n1` is for those who are no nodes, such as a Sentinel. Where two nodes
-speak over several ports, a link has as many parts; whatever is done to it is done to each.
+n1 reaches n2 through `n1>n2`, clients use `clients>n2`, and other processes, such as a Sentinel, use `others>n2`.
+Links that share a port are distinguished by the caller. A link has one part per port; faults affect all its parts.
 """
 
 import json

@@ -99,11 +99,9 @@ def _commented(text: str) -> str:
 
 
 def _seen_from(folder: Path, locustfile: Path) -> str:
-    """A path that leads there from the plan, whichever folder it is run in."""
-    try:
-        return str(locustfile.resolve().relative_to(folder.resolve()))
-    except ValueError:
-        return str(locustfile.resolve())
+    """A path that is valid relative to the plan's folder."""
+    path, folder = locustfile.resolve(), folder.resolve()
+    return str(path.relative_to(folder) if path.is_relative_to(folder) else path)
 
 
 def _host_in(locustfile: Path) -> str | None:

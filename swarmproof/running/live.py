@@ -82,13 +82,12 @@ class LiveProgress:
         self._next_panel = time.monotonic() + PANEL_EVERY_S
         self._live.update(self.panel(), refresh=True)
 
-    # One line.
+    def _elapsed(self, elapsed_s: float, width: int = 1) -> str:
+        shown_s = min(elapsed_s, self._run_time_s or elapsed_s)  # stopping the users takes a moment
+        return f"{shown_s:{width}.0f}" + (f" of {self._run_time_s:.0f} s" if self._run_time_s else " s")
 
     def _text(self) -> str:
-        elapsed_s = float(self._last.get("elapsed_s", 0.0))
-        elapsed_s = min(elapsed_s, self._run_time_s or elapsed_s)  # stopping the users takes a moment
-        of = f" of {self._run_time_s:.0f}" if self._run_time_s else ""
-        parts = [f"{elapsed_s:5.0f}{of} s", *self._counts()]
+        parts = [self._elapsed(float(self._last.get("elapsed_s", 0.0)), width=5), *self._counts()]
         if self._last.get("p99_us"):
             parts.append(f"p99 {float(self._last['p99_us']) / 1000:.1f} ms")
         for cluster in (one for one in self._clusters if one.has_leader):
@@ -111,8 +110,6 @@ class LiveProgress:
         if line.get("lost_workers"):
             parts.append(f"{some(line['lost_workers'], 'worker')} LOST")
         return parts
-
-    # The panel.
 
     def panel(self) -> RenderableType:
         """Time and rates, the busiest operations, the clusters, the faults."""
@@ -137,15 +134,9 @@ class LiveProgress:
 
     def _clock(self, elapsed_s: float) -> RenderableType:
         grid = Table.grid(padding=(0, 2))
-        cells: list[RenderableType] = []
+        cells: list[RenderableType] = [Text(self._elapsed(elapsed_s), style="bold")]
         if self._run_time_s:
-            shown_s = min(elapsed_s, self._run_time_s)
-            cells = [
-                Text(f"{shown_s:.0f} of {self._run_time_s:.0f} s", style="bold"),
-                ProgressBar(total=self._run_time_s, completed=shown_s, width=_BAR_WIDTH),
-            ]
-        else:
-            cells = [Text(f"{elapsed_s:.0f} s", style="bold")]
+            cells.append(ProgressBar(total=self._run_time_s, completed=elapsed_s, width=_BAR_WIDTH))
         for part in self._counts():
             bad = not part.startswith("0 ") and part.endswith(("failed", "unknown", "DROPPED", "LOST"))
             cells.append(

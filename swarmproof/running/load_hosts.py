@@ -1,8 +1,6 @@
-"""Which addresses Locust is given: the targets of a plan that its scenario talks to.
+"""Chooses the addresses that Locust gets. Most scenarios take one, as `--host`.
 
-Most scenarios talk to one target, by `--host`. Those of MULTI_TARGET have an option for each of theirs and never look
-at `--host`: for them a single `host` would be ignored, and a missing target would leave the default port of a server
-that is none of the plan's.
+Those in MULTI_TARGET ignore `--host` and need an option per target; its default could reach a server outside the plan.
 """
 
 from collections.abc import Mapping, Sequence

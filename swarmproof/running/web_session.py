@@ -1,9 +1,6 @@
-"""`swarmproof run PLAN --web`: tests are started and stopped in the web UI, and each is judged when it has ended.
+"""`swarmproof run PLAN --web`: tests are started and stopped in the web UI, and each is checked when it ends.
 
-    web UI up -> a test begins -> it ends -> heal, read back, judge -> its report is in the web UI -> the next one ...
-
-Targets, web UI and control socket stay from the first test to Ctrl-C. Every test has a run directory of its own: the
-first that of the command, later ones are asked for by Locust (`next-run`) when they begin.
+Targets and web UI stay up until Ctrl-C. Locust requests a new run directory (`next-run`) for each test after the first.
 """
 
 import contextlib

@@ -1,9 +1,6 @@
-"""A link: a listening port, where it leads to, what is wrong with it, and what it carried.
+"""A link: a listening port, its upstream server, its toxics and its counters.
 
-Without toxics the bytes of one `recv` go out in one `send`, nothing in between. With `drop` the link swallows
-everything and says nothing, as a network that loses every packet; when it is healed, connections that lost bytes are
-reset, since TCP never delivers a stream with a hole. With `stall` nothing is read, and what was sent meanwhile arrives
-later, as after retransmissions.
+Connections that lost bytes to `drop` are reset when it is healed, because TCP never delivers a stream with a gap.
 """
 
 import errno
@@ -11,7 +8,7 @@ import random
 import socket
 import time
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from typing import Final
 
 from swarmproof.aliases import keep_released_names
@@ -159,7 +156,6 @@ class Connection:
         self.server: socket.socket | None = None
         self.connected = False
         self.lost_bytes = False
-        self._masks = {"client": 0, "server": 0}
         self.up = Stream(self, link.up)
         self.down = Stream(self, link.down)
 
@@ -192,8 +188,8 @@ class Connection:
             return
         self.link.connections.discard(self)
         self.link.resets += reset
-        for side, sock in (("client", self.client), ("server", self.server)):
-            self._drop_side(side, sock, reset=reset)
+        for sock in (self.client, self.server):
+            self._close(sock, reset=reset)
         self.client = self.server = None
 
     def broken(self, source: socket.socket | None) -> None:
@@ -202,9 +198,8 @@ class Connection:
             self.end(reset=True)
             return
         self.lost_bytes = True
-        side = "client" if source is self.client else "server"
-        self._drop_side(side, source, reset=True)
-        if side == "client":
+        self._close(source, reset=True)
+        if source is self.client:
             self.client = self.up.source = self.down.sink = None
         else:
             self.server = self.up.sink = self.down.source = None
@@ -222,32 +217,17 @@ class Connection:
         if self not in self.link.connections:
             return
         up, down = self.up, self.down
-        client_mask = (READ if up.wants_to_read() else 0) | (WRITE if down.backlog else 0)
-        server_mask = (READ if down.wants_to_read() and self.connected else 0) | (
-            WRITE if up.backlog or not self.connected else 0
-        )
-        self._set_mask("client", self.client, client_mask, self._client_ready)
-        self._set_mask("server", self.server, server_mask, self._server_ready)
+        if self.client is not None:
+            mask = (READ if up.wants_to_read() else 0) | (WRITE if down.backlog else 0)
+            self.loop.watch(self.client, mask, self._client_ready)
+        if self.server is not None:
+            mask = (READ if down.wants_to_read() else 0) | (WRITE if up.backlog else 0)
+            self.loop.watch(self.server, mask if self.connected else WRITE, self._server_ready)
 
-    def _set_mask(self, side: str, sock: socket.socket | None, mask: int, callback: Callable[[int], None]) -> None:
-        before = self._masks[side]
-        if sock is None or mask == before:
-            return
-        self._masks[side] = mask
-        if not before:
-            self.loop.watch(sock, mask, callback)
-        elif mask:
-            self.loop.change(sock, mask)
-        else:
+    def _close(self, sock: socket.socket | None, *, reset: bool) -> None:
+        if sock is not None:
             self.loop.forget(sock)
-
-    def _drop_side(self, side: str, sock: socket.socket | None, *, reset: bool) -> None:
-        if sock is None:
-            return
-        if self._masks[side]:
-            self._masks[side] = 0
-            self.loop.forget(sock)
-        close_socket(sock, reset=reset)
+            close_socket(sock, reset=reset)
 
     def _dial(self) -> None:
         host, port = self.link.upstream
@@ -285,7 +265,6 @@ class Connection:
                 return
             self._set_connected(True)
             self.up.flush()
-            self.update()
             return
         if mask != WRITE:
             self.down.pull()

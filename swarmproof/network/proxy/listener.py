@@ -39,7 +39,6 @@ class Listener:
         self.is_open = False
         self._closed = False
         self._looking: socket.socket | None = None
-        self._resting = False
         self.open()
 
     def open(self) -> None:
@@ -49,7 +48,7 @@ class Listener:
         self.listener.listen(BACKLOG)
         self.listener.setblocking(False)
         self.is_open = True
-        self._loop.watch(self.listener, READ, self._accept)
+        self._update()
 
     def shut(self) -> None:
         """Refuse, until the server can be reached again. Where a system cannot do that, the port stays open."""
@@ -59,7 +58,8 @@ class Listener:
             self.listener.shutdown(socket.SHUT_RDWR)
         except OSError:
             return
-        self._stop_watching()
+        self.is_open = False
+        self._update()
         self._look_later()
 
     def _accept(self, mask: int) -> None:
@@ -68,33 +68,19 @@ class Listener:
                 sock, _ = self.listener.accept()
             except OSError as error:  # nothing more, or gone again
                 if error.errno in (errno.EMFILE, errno.ENFILE):
-                    self._rest()
+                    self._loop.forget(self.listener)  # out of descriptors: leave the clients queued, and do not spin
+                    self._loop.call_at(time.monotonic() + REST_S, self._update)
                 return
             self._take(sock)
 
-    def _rest(self) -> None:
-        """Out of descriptors: leave those who knock in the queue for a moment, instead of asking again at once."""
-        if self.is_open and not self._resting:
-            self._loop.forget(self.listener)
-            self._resting = True
-            self._loop.call_at(time.monotonic() + REST_S, self._go_on)
-
-    def _go_on(self) -> None:
-        if self._resting:
-            self._resting = False
-            self._loop.watch(self.listener, READ, self._accept)
-
-    def _stop_watching(self) -> None:
-        if self.is_open and not self._resting:
-            self._loop.forget(self.listener)
-        self.is_open = self._resting = False
+    def _update(self) -> None:
+        self._loop.watch(self.listener, READ if self.is_open else 0, self._accept)
 
     def close(self) -> None:
         """Give the port back. Idempotent."""
-        if self._closed:
-            return
         self._closed = True
-        self._stop_watching()
+        self.is_open = False
+        self._update()
         self._stop_looking()
         self.listener.close()
 

@@ -1,7 +1,4 @@
-"""One thread that waits for sockets and for times: epoll and a heap; poll where there is no epoll.
-
-Straight to epoll because what `selectors` adds to each event is a good part of what a link costs.
-"""
+"""An event loop on epoll or poll, with timers. `selectors` would add a large part of a link's cost per event."""
 
 import heapq
 import itertools
@@ -27,6 +24,7 @@ class Loop:
         self._epoll = select.epoll() if hasattr(select, "epoll") else None
         self._poller = self._epoll or select.poll()
         self._callbacks: dict[int, Callable[[int], None]] = {}
+        self._masks: dict[int, int] = {}
         self._timers: list[tuple[float, int, Callable[[], None]]] = []
         self._order = itertools.count()
         self._stopped = False
@@ -42,15 +40,23 @@ class Loop:
         signal.set_wakeup_fd(self._alarm.fileno())
 
     def watch(self, sock: socket.socket, mask: int, callback: Callable[[int], None]) -> None:
-        self._poller.register(sock.fileno(), mask)
-        self._callbacks[sock.fileno()] = callback
+        """Replace the events that this socket is watched for; 0 for none."""
+        descriptor = sock.fileno()
+        before = self._masks.get(descriptor, 0)
+        if not mask:
+            self.forget(sock)
+            return
+        if mask != before:
+            (self._poller.modify if before else self._poller.register)(descriptor, mask)
+        self._masks[descriptor], self._callbacks[descriptor] = mask, callback
 
     def change(self, sock: socket.socket, mask: int) -> None:
-        self._poller.modify(sock.fileno(), mask)
+        self.watch(sock, mask, self._callbacks[sock.fileno()])
 
     def forget(self, sock: socket.socket) -> None:
-        del self._callbacks[sock.fileno()]
-        self._poller.unregister(sock.fileno())
+        if self._masks.pop(sock.fileno(), 0):
+            del self._callbacks[sock.fileno()]
+            self._poller.unregister(sock.fileno())
 
     def call_at(self, due_s: float, callback: Callable[[], None]) -> None:
         """`due_s` as `time.monotonic` has it. It cannot be taken back: the callback looks whether it still counts."""
