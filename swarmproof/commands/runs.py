@@ -75,7 +75,7 @@ def compare_runs(
         for line in comparison_lines(found):
             printer.result(line)
         for one in outcomes:
-            printer.result(labelled("fail-if", f"{one.outcome:<7} {one.text}"))
+            printer.result(labelled("fail-if", f"{one.label:<7} {one.text}"))
     if markdown is not None:
         _write(markdown, comparison_markdown(found, outcomes), "--markdown")
     if html is not None:

@@ -28,6 +28,7 @@ from swarmproof.own_options import PREFIX
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.redaction import environment_for_children
 from swarmproof.runtime.guard import Guard
+from swarmproof.runtime.node import Node
 from swarmproof.runtime.own_python import own_environment, own_program
 from swarmproof.runtime.ports import free_ports
 from swarmproof.runtime.process import ChildProcess
@@ -266,7 +267,7 @@ class LocustFleet:
             arguments += [f"--{name}", address]
         return arguments
 
-    def _on_end(self, child: ChildProcess, sentence: str) -> None:
+    def _on_end(self, child: Node, sentence: str) -> None:
         if child is self.commander:
             self.finished.set()
         elif child.exit_code not in LOCUST_EXITS and not self._stopping:
