@@ -167,9 +167,9 @@ def test_writes_stop_while_the_size_is_unknown(etcd: Etcd, monkeypatch: pytest.M
 def test_writes_stop_before_the_quota_alarm(etcd: Etcd) -> None:
     """The last test of the module: it uses up the space."""
     fill(etcd, 60)
-    assert int(etcd.as_root("maintenance/status")["dbSize"]) < 0.9 * QUOTA
+    largest = max(int(etcd.as_root("maintenance/status", member)["dbSize"]) for member in (0, 1))
+    assert 0.8 <= largest / QUOTA < 0.9
     etcd.as_root("kv/put", key=b"/orders", value=b"x" * 200_000)
-    wait_until(lambda: int(etcd.as_root("maintenance/status")["dbSizeInUse"]) > 0.81 * QUOTA, "the size on disk")
     with pytest.raises(ClusterError, match="quota"):
         Housekeeper.at(etcd.url(), MARK).preflight()
     assert Housekeeper.at(etcd.url()).remove(MARK)

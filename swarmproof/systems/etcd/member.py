@@ -41,7 +41,7 @@ class Member:
         return self.token
 
     def space(self) -> tuple[int, float]:
-        """The bytes in use and the quota. Raises EtcdError, OSError and ConnectFailed."""
+        """The size of the database file and the quota. Raises EtcdError, OSError and ConnectFailed."""
         with closing(Gateway(self._node, self.log_in())) as gateway:
             try:
                 self._quota = self._quota or gateway.quota()

@@ -29,9 +29,9 @@ _POLL_S: Final = 0.01
 class QuotaGuard:
     """Shared by all members, since each stores every write."""
 
-    def __init__(self) -> None:
+    def __init__(self, members: frozenset[Member]) -> None:
         self._quota = 0.0  # 0 until the first measurement
-        self._used = 0
+        self._sizes = dict.fromkeys(members, 0)  # they differ, and the largest raises the alarm for all
         # Running totals of bytes.
         self._reserved = self._released = self._measured = 0
         self._checks: dict[Member, Any] = {}
@@ -44,12 +44,13 @@ class QuotaGuard:
         """
         deadline = monotonic() + WAIT_S
         while True:
-            free, unmeasured = self._quota - self._used, self._reserved - self._measured
+            used = max(self._sizes.values())
+            free, unmeasured = self._quota - used, self._reserved - self._measured
             limit = free * UNMEASURED_SHARE
             if unmeasured + size > limit / 2 or monotonic() > self._checked_at + RECHECK_S:
                 self.check(member)
             if self._quota:
-                if self._used >= self._quota * STOP_AT or size > free * SINGLE_WRITE_SHARE:
+                if used >= self._quota * STOP_AT or size > free * SINGLE_WRITE_SHARE:
                     return False
                 if not unmeasured or unmeasured + size <= limit:
                     self._reserved += size
@@ -62,21 +63,20 @@ class QuotaGuard:
         """The write is no longer in flight, whatever its outcome."""
         self._released += size
 
-    def check(self, member: Member) -> None:
-        """Measure in the background. A member that hangs does not delay the measurement at another."""
-        if not self._checks.get(member):
-            self._checked_at = monotonic()
-            self._checks[member] = gevent.spawn(self._measure, member)
+    def check(self, in_use: Member) -> None:
+        """Measure all members in the background. Only `in_use` is known to have the writes; others may be cut off."""
+        self._checked_at = monotonic()
+        for member in self._sizes:
+            if not self._checks.get(member):
+                self._checks[member] = gevent.spawn(self._measure, member, self._released if member is in_use else 0)
 
-    def _measure(self, member: Member) -> None:
-        released = self._released
+    def _measure(self, member: Member, released: int) -> None:
         if self._quota:
             gevent.sleep(COMMITTED_WITHIN_S)
         with suppress(EtcdError, OSError, ConnectFailed):
-            used, quota = member.space()
+            self._sizes[member], quota = member.space()
             self._quota = min(quota, self._quota or quota)
-            if released >= self._measured:  # otherwise a later measurement has overtaken this one
-                self._used, self._measured = used, released
+            self._measured = max(released, self._measured)
 
 
 _guards: dict[frozenset[Member], QuotaGuard] = {}
@@ -84,4 +84,4 @@ _guards: dict[frozenset[Member], QuotaGuard] = {}
 
 def guard_of(members: frozenset[Member]) -> QuotaGuard:
     """The same object for the same members."""
-    return _guards.setdefault(members, QuotaGuard())
+    return _guards.setdefault(members, QuotaGuard(members))

@@ -16,7 +16,7 @@ FOLDER: Final = "swarmproof/"
 # Beyond its quota etcd refuses everybody's writes until an operator steps in, so ours stop at this share of it.
 STOP_AT: Final = 0.8
 DEFAULT_QUOTA_BYTES: Final = 2**31
-TOO_FULL: Final = "etcd is close to its space quota, beyond which it refuses all writes; compact it or raise the quota"
+TOO_FULL: Final = "etcd is close to its space quota, which would stop all writes; compact and defragment it"
 # One large delete would block the other clients.
 BATCH: Final = 5000
 MAX_RESPONSE_BYTES: Final = 2**24
@@ -82,9 +82,8 @@ class Gateway:
         return (float(found[1]) if found else 0) or DEFAULT_QUOTA_BYTES
 
     def size(self) -> int:
-        """The bytes in use; pages that a compaction freed are filled again before the file grows."""
-        status = self.post(STATUS_PATH, {})
-        return int(status.get("dbSizeInUse") or status.get("dbSize", 0))
+        """The size of the file, to which the quota applies. Its free pages may be too scattered to be used again."""
+        return int(self.post(STATUS_PATH, {}).get("dbSize", 0))
 
     def close(self) -> None:
         self._http.close()
