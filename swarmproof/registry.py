@@ -1,9 +1,10 @@
 """Systems, faults and workloads by name. Built-in ones and plugins are both entry points of an installed package."""
 
 import pkgutil
+import sys
 from collections.abc import Iterator, Mapping
-from functools import cached_property
-from importlib.metadata import EntryPoint, entry_points
+from functools import cache, cached_property
+from importlib.metadata import EntryPoint, EntryPoints, entry_points
 from typing import Any, TypeVar
 
 T = TypeVar("T")
@@ -11,6 +12,13 @@ T = TypeVar("T")
 
 class PluginError(Exception):
     """An entry point cannot be used."""
+
+
+@cache
+def _scan(search_path: tuple[str, ...]) -> EntryPoints:
+    """A scan reads the metadata of every installed package, so all registries share one for each `sys.path`."""
+    found = entry_points()
+    return EntryPoints(point for group in found.groups for point in found.select(group=group))  # a dict in 3.11
 
 
 class Registry(Mapping[str, T]):
@@ -27,7 +35,7 @@ class Registry(Mapping[str, T]):
     @cached_property
     def _points(self) -> dict[str, list[EntryPoint]]:
         found: dict[str, list[EntryPoint]] = {}
-        for point in sorted(entry_points(group=self._group), key=lambda point: point.name):
+        for point in sorted(_scan(tuple(sys.path)).select(group=self._group), key=lambda point: point.name):
             found.setdefault(point.name, []).append(point)
         if not found:
             raise PluginError(f"no {self._group} are registered; install swarmproof again (in a checkout: make setup)")

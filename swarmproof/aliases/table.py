@@ -17,17 +17,17 @@ _ADAPTERS: Final = "aliases.adapters"
 _WIRE: Final = _in("protocols.hostile_wire", "CONNECT_TIMEOUT_S RECEIVE_BYTES")
 _TABLES: Final = {
     "ServerTable": "systems.reference.config",
-    "RaftTable": "systems.raft.config",
+    "RaftTable": "targets.tables:QuorumTable",
     "EtcdTable": "systems.etcd.config",
-    "PySyncObjTable": "systems.pysyncobj.config",
-    "PostgresTable": "systems.postgres.config",
-    "PatroniTable": "systems.patroni.config",
+    "PySyncObjTable": "targets.tables:QuorumTable",
+    "PostgresTable": "targets.tables:QuorumStoreTable",
+    "PatroniTable": "targets.tables:QuorumStoreTable",
     "RedisTable": "systems.redis.config",
     "RedisClusterTable": "systems.redis.config",
-    "ZooKeeperTable": "systems.zookeeper.config",
-    "NatsTable": "systems.nats.config",
-    "GaleraTable": "systems.mysql.config",
-    "RabbitMqTable": "systems.rabbitmq.config",
+    "ZooKeeperTable": "targets.tables:QuorumStoreTable",
+    "NatsTable": "targets.tables:QuorumStoreTable",
+    "GaleraTable": "targets.tables:QuorumStoreTable",
+    "RabbitMqTable": "targets.tables:QuorumStoreTable",
     "CommandTable": "systems.command.config",
 }
 
@@ -128,6 +128,10 @@ NAMES: Final[dict[str, Renamed]] = {
     },
     "servers.metrics": {"metrics_door": ":serve_metrics_port"},
     "servers.worker_metrics": {"WorkersDoor": ":WorkersMetrics"},
+    "runtime.ending": _in(
+        "exit_codes",
+        "EXIT_HARNESS EXIT_INTERRUPTED EXIT_INVALID EXIT_TERMINATED EXIT_THRESHOLD EXIT_UNKNOWN EXIT_VALID",
+    ),
     "plan.text": {"with_home": "targets.tables"},
     "targets.tables": {**_TABLES, "AnyClusterTable": ":ClusterTable"},
     "plan.schema": {**_TABLES, "ClusterTable": "targets.tables"},

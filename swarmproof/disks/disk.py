@@ -1,13 +1,7 @@
-"""A disk below a node's data directory that can lose its power, be slow, full or broken.
+"""A simulated disk that can lose unsynced data, or be slow, full or failing.
 
-    disk = Disk(data_directory, guard=guard)
-    disk.mount()            # what is in the directory stays there
-    ...                     # the node runs, and is killed with everything that it has started
-    disk.cut(seed=1)        # what it had not synced is gone
-    disk.close()
-
-The file system is a process of its own (source/). It is mounted over the directory and passes everything on to it. When
-the process is killed, the directory answers nothing more until the next `mount`, so no program goes on without it.
+A FUSE process (source/) is mounted over the data directory and forwards everything to it. If that process is killed,
+the directory is inaccessible until the next `mount`, so no program continues without it.
 """
 
 import contextlib

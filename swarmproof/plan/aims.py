@@ -1,7 +1,6 @@
 """Which targets of a plan its faults hit, whether that can be done, and what it needs: links, disks, clocks."""
 
 from collections.abc import Sequence
-from typing import Any
 
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.preconditions import Victim, check_fit, needed_disk, needed_links
@@ -11,7 +10,7 @@ from swarmproof.plan.fault_table import FaultTable
 from swarmproof.runtime.errors import NoSuchTarget
 from swarmproof.stores.systems import CLOCK, LEADER
 from swarmproof.targets.cluster import node_names
-from swarmproof.targets.disks import STRICT, Names
+from swarmproof.targets.disks import STRICT
 from swarmproof.targets.tables import ClusterTable, TargetTable
 
 
@@ -58,34 +57,23 @@ class Aims:
 
     def with_links(self, faults: Sequence[FaultTable]) -> list[TargetTable]:
         """The targets, those with links that have a fault which needs them. Nobody else pays for a proxy."""
-        needed: dict[int, set[str]] = {}
-        for fault in faults:
-            if links := self._links_for(fault):
-                for table in self.hit_by(fault):
-                    needed.setdefault(id(table), set()).add(links)
-        tables: list[TargetTable] = []
+        needs = [(links, self.hit_by(fault)) for fault in faults if (links := self._links_for(fault))]
+        tables = []
         for table in self._targets:
-            wanted = table.link_kinds | needed.get(id(table), set())
-            value: Any = True if len(wanted) == 2 else next(iter(wanted), False)
-            tables.append(table.model_copy(update={"links": value}))
+            wanted = table.link_kinds | {links for links, hit in needs if table in hit}
+            tables.append(table.model_copy(update={"links": len(wanted) == 2 or next(iter(wanted), False)}))
         return tables
 
     def with_all_needed(self, faults: Sequence[FaultTable]) -> list[TargetTable]:
         """The same, with disks and clocks where a fault needs them."""
-        disks: dict[int, set[Names]] = {}
-        clocks: set[int] = set()
-        for fault in faults:
-            for table in self.hit_by(fault):
-                if CLOCK in CATALOGUE[fault.kind].requires:
-                    clocks.add(id(table))
-                if names := needed_disk(fault.spec(), _victim(table)):
-                    disks.setdefault(id(table), set()).add(names)
-        tables: list[TargetTable] = []
+        hits = [(fault, self.hit_by(fault)) for fault in faults]
+        tables = []
         for table, linked in zip(self._targets, self.with_links(faults), strict=True):
-            wanted = disks.get(id(table), set())
-            disk = {"disk": STRICT if STRICT in wanted else True} if wanted else {}
-            clock = {"clock": True} if id(table) in clocks else {}
-            tables.append(linked.model_copy(update={**disk, **clock}))
+            own = [fault for fault, hit in hits if table in hit]
+            disks = {needed_disk(fault.spec(), _victim(table)) for fault in own}
+            disk = {"disk": STRICT if STRICT in disks else True} if any(disks) else {}
+            clock = table.clock or any(CLOCK in CATALOGUE[fault.kind].requires for fault in own)
+            tables.append(linked.model_copy(update={**disk, "clock": clock}))
         return tables
 
     def _service(self, table: TargetTable) -> Service:

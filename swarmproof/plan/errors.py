@@ -84,9 +84,7 @@ def _what(
         return f"{table}: {reason}" if not place or isinstance(place[-1], int) else f"{subject}: {reason}"
     message = mistake["msg"].partition(", unable to parse")[0]
     message = message.replace("Input should be", "must be").replace("a valid", "a")
-    message = (
-        message.replace("valid integer", "whole number").replace("integer", "whole number").replace("string", "text")
-    )
+    message = message.replace("integer", "whole number").replace("string", "text")
     return f"{subject} {message[:1].lower()}{message[1:]}"
 
 
@@ -102,16 +100,17 @@ def _words_for(place: Sequence[int | str]) -> tuple[str, str]:
 def line_of(text: str, place: Sequence[int | str]) -> int | None:
     """The line of the key in the TOML text (or of its table); None when it is written in a way not understood here."""
     table: list[int | str] = []
-    counts: dict[str, int] = {}
+    counts: dict[Place, int] = {}
     best: int | None = None
     for number, line in enumerate(text.splitlines(), start=1):
         header = re.match(r"\s*(\[\[?)\s*([A-Za-z0-9_.\"-]+)\s*\]\]?", line)
         if header:
-            name = header[2]
-            table = list(name.split("."))
-            if header[1] == "[[":
-                table = [name, counts.get(name, 0)]
-                counts[name] = counts.get(name, 0) + 1
+            table, names = [], header[2].split(".")
+            for depth, name in enumerate(names, start=1):
+                path = (*table, name)
+                if header[1] == "[[" and depth == len(names):
+                    counts[path] = counts.get(path, -1) + 1
+                table = [*path, counts[path]] if path in counts else [*path]
             if table and list(place[: len(table)]) == table:
                 best = number
             continue

@@ -41,15 +41,15 @@ def override(plan: Plan, given: Overrides) -> Plan:
         if (value := getattr(given, name)) is not None:
             load[name] = value
     if given.run_time is not None:
-        load["run_time"] = _parsed("-t", parse_duration_s, given.run_time)
+        load["run_time"] = _parsed("-t: ", parse_duration_s, given.run_time)
     if given.rate is not None:
-        load |= {"rate": _parsed("--rate", parse_load_rate, given.rate), "stage": []}
+        load |= {"rate": _parsed("--rate: ", parse_load_rate, given.rate), "stage": []}
     if given.arrivals is not None:
         if given.arrivals not in ("constant", "poisson"):
             raise PlanError(f"--arrivals {given.arrivals!r} must be constant or poisson")
         load["arrivals"] = given.arrivals
     if given.options:
-        load["options"] = {**plan.load.options, **_options(given.options)}
+        load["options"] = {**plan.load.options, **_parsed("", read_options, given.options)}
     changes: dict[str, Any] = {"load": plan.load.model_copy(update=load)}
     if given.seed is not None:
         changes["seed"] = given.seed
@@ -58,7 +58,8 @@ def override(plan: Plan, given: Overrides) -> Plan:
             raise PlanError(f"--claims {given.claims!r} must be one of: {', '.join(known_claims())}")
         changes["claims"] = claims
     if given.thresholds:
-        changes["thresholds"] = {**plan.thresholds, **dict(_threshold(text) for text in given.thresholds)}
+        added = dict(_parsed("--threshold ", split_limit, text) for text in given.thresholds)
+        changes["thresholds"] = plan.thresholds | added
     if given.faults:
         changes["fault"] = [*plan.fault, *(_fault(text) for text in given.faults)]
     if changes["load"].arrivals != "constant" and changes["load"].schedule() is None:
@@ -75,25 +76,11 @@ def override(plan: Plan, given: Overrides) -> Plan:
     return changed
 
 
-def _parsed(option: str, parse: Callable[[str], T], text: str) -> T:
+def _parsed(prefix: str, parse: Callable[[Any], T], text: str | list[str]) -> T:
     try:
         return parse(text)
-    except ValueError as error:
-        raise PlanError(f"{option}: {error}") from error
-
-
-def _options(texts: list[str]) -> dict[str, Any]:
-    try:
-        return read_options(texts)
-    except ValueError as error:
-        raise PlanError(str(error)) from error
-
-
-def _threshold(text: str) -> tuple[str, str]:
-    try:
-        return split_limit(text)
-    except ThresholdError as error:
-        raise PlanError(f"--threshold {error}") from error
+    except (ValueError, ThresholdError) as error:
+        raise PlanError(f"{prefix}{error}") from error
 
 
 def _fault(text: str) -> FaultTable:

@@ -1,7 +1,4 @@
-"""Plans: what to start, how to load it, what to break, and what must hold. One TOML file, checked before any start.
-
-Every mistake becomes one sentence that names the file, the line, the key and what is allowed there.
-"""
+"""The schema of a plan. It is validated before anything starts; errors give the file, line and key."""
 
 import os
 import re
@@ -18,7 +15,7 @@ from swarmproof.faults.schedule import FaultMistake, FaultSpec
 from swarmproof.judge.checks.limits import read_limit
 from swarmproof.judge.claims import ESTABLISHED_BY, KEYS, LINEARIZABLE, AnyClaim, known_claims, why_uncheckable
 from swarmproof.plan.aims import Aims
-from swarmproof.plan.errors import PlanError, sentence_for
+from swarmproof.plan.errors import PlacedError, PlanError, sentence_for
 from swarmproof.plan.fault_table import FaultTable
 from swarmproof.plan.for_locustfile import LOCUSTFILE_SUFFIX, text_for_locustfile
 from swarmproof.plan.graph import Graph
@@ -42,6 +39,8 @@ def _threshold(value: object) -> object:
     if isinstance(value, dict):
         if set(value) - {"limit", "abort"} or not isinstance(value.get("limit"), str):
             raise ValueError('a threshold is a text such as "< 50ms", or { limit = "< 50ms", abort = true }')
+        if not isinstance(value.get("abort", False), bool):
+            raise ValueError("abort must be true or false")
         return f"{value['limit']} abort" if value.get("abort") is True else value["limit"]
     return value
 
@@ -92,7 +91,13 @@ class Plan(BaseModel):
             if names.count(name) > 1:
                 raise ValueError(f"two targets are called {name!r}; give one of them another `name`")
         self.check_references()
-        self.check_fault_targets()
+        aims = Aims(self.target)
+        aims.check_names()
+        for number, fault in enumerate(self.fault):
+            try:
+                aims.check(fault)
+            except FaultMistake as error:
+                raise PlacedError(str(error), ("fault", number, "target")) from error
         return self
 
     def check_references(self) -> list[Reference]:
@@ -193,10 +198,7 @@ def load_plan(name_or_path: str) -> tuple[str, Plan, str]:
             f"there is no plan {name_or_path!r}; the built-in plans are: {', '.join(built_in)} "
             "(or give the path of a TOML file)"
         )
-    if path.suffix == LOCUSTFILE_SUFFIX:
-        text = text_for_locustfile(path.name)
-        return path.stem, parse_plan(text, str(path)), text
-    text = read_plan_text(path)
+    text = text_for_locustfile(path.name) if path.suffix == LOCUSTFILE_SUFFIX else read_plan_text(path)
     return path.stem, parse_plan(text, str(path)), text
 
 
@@ -212,8 +214,6 @@ def check_plan(values: Mapping[str, Any], text: str, where: str) -> Plan:
         return Plan.model_validate(values)
     except ValidationError as error:
         raise PlanError(sentence_for(error, _MODELS, TARGET_KINDS, text, where)) from error
-    except FaultMistake as error:  # pragma: no cover - pydantic wraps it; kept so that no traceback can escape
-        raise PlanError(f"{where}: {error}") from error
 
 
 keep_released_names(__name__)

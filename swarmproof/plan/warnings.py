@@ -5,6 +5,7 @@ from collections.abc import Sequence
 
 from swarmproof.faults.schedule import FaultSpec, ScheduledFault
 from swarmproof.judge.checks.limits import RECOVERY, read_limit
+from swarmproof.plan.aims import Aims
 from swarmproof.plan.schema import Plan
 from swarmproof.records.periods import show_s
 from swarmproof.targets.tables import ClusterTable
@@ -24,9 +25,9 @@ def warnings(plan: Plan, schedule: Sequence[ScheduledFault]) -> list[str]:
 
 
 def _of_systems(plan: Plan) -> list[str]:
-    found = []
+    found, aims = [], Aims(plan.target)
     for table in plan.target:
-        faults = [fault for fault in reversed(plan.fault) if table.kind in plan.kinds_hit_by(fault)]
+        faults = [fault for fault in reversed(plan.fault) if table in aims.hit_by(fault)]
         found += table.warnings({fault.kind: fault.spec().describe() for fault in faults})
     return list(dict.fromkeys(found))
 

@@ -11,7 +11,7 @@ import socket
 import struct
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -119,12 +119,8 @@ class ControlServer:
 
 def ask(run: RunDirectory, request: Request, timeout_s: float = 60.0) -> Reply:
     """Send one request to the supervisor of `run`. Errors: ControlError, also when it answered with an error."""
-    path = run.file(CONTROL_SOCKET)
-    directory = os.open(run.path, os.O_RDONLY | os.O_DIRECTORY)
     try:
-        with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as connection:
-            connection.settimeout(timeout_s)
-            connection.connect(bindable(path, directory))
+        with _connected(run, timeout_s) as connection:
             connection.sendall(json.dumps(request).encode() + b"\n")
             line = _read_line(connection)
     except PermissionError as error:
@@ -135,8 +131,6 @@ def ask(run: RunDirectory, request: Request, timeout_s: float = 60.0) -> Reply:
         raise ControlError(
             f"no supervisor runs in {run.path}; start one with `swarmproof up` or `swarmproof run PLAN`"
         ) from error
-    finally:
-        os.close(directory)
     try:
         reply = json.loads(line)
     except ValueError as error:
@@ -156,8 +150,9 @@ def find_run(path: Path | None, root: Path) -> RunDirectory:
     if path is None:
         sockets = sorted(root.glob(f"*/{CONTROL_SOCKET}"), key=lambda found: found.lstat().st_mtime, reverse=True)
         for found in sockets:
-            if _answers(RunDirectory(found.parent.resolve())):
-                return RunDirectory(found.parent.resolve())
+            run = RunDirectory(found.parent.resolve())
+            with contextlib.suppress(OSError), _connected(run, READ_WITHIN_S):
+                return run
     chosen = path or root / LATEST
     if not chosen.is_dir():
         where = f"{chosen}" if path else f"{root}/"
@@ -167,17 +162,16 @@ def find_run(path: Path | None, root: Path) -> RunDirectory:
     return RunDirectory(chosen.resolve())
 
 
-def _answers(run: RunDirectory) -> bool:
+@contextlib.contextmanager
+def _connected(run: RunDirectory, timeout_s: float) -> Iterator[socket.socket]:
     directory = os.open(run.path, os.O_RDONLY | os.O_DIRECTORY)
     try:
         with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as connection:
-            connection.settimeout(READ_WITHIN_S)
+            connection.settimeout(timeout_s)
             connection.connect(bindable(run.file(CONTROL_SOCKET), directory))
-    except OSError:
-        return False
+            yield connection
     finally:
         os.close(directory)
-    return True
 
 
 def bindable(path: Path, directory: int) -> str:
@@ -200,13 +194,6 @@ def may_speak(connection: socket.socket) -> bool:
 
 
 def _read_line(connection: socket.socket) -> bytes:
-    data = bytearray()
-    while not data.endswith(b"\n") and len(data) < MAX_LINE_BYTES:
-        try:
-            part = connection.recv(64 * 1024)
-        except ConnectionError:
-            break
-        if not part:
-            break
-        data += part
-    return bytes(data)
+    with contextlib.suppress(ConnectionError), connection.makefile("rb") as stream:
+        return stream.readline(MAX_LINE_BYTES)
+    return b""

@@ -1,7 +1,4 @@
-"""How a command ends: signals as exceptions, so that every `finally` runs.
-
-Ctrl-C raises KeyboardInterrupt as ever; SIGTERM and SIGHUP raise Terminated. While cleaning up, further signals wait.
-"""
+"""Turns SIGTERM and SIGHUP into an exception, as Python does with Ctrl-C, so that every `finally` runs."""
 
 import contextlib
 import signal
@@ -9,28 +6,7 @@ import threading
 from collections.abc import Iterator
 from types import FrameType
 
-from swarmproof.exit_codes import (  # names of release 0.1.0
-    EXIT_HARNESS,
-    EXIT_INTERRUPTED,
-    EXIT_INVALID,
-    EXIT_TERMINATED,
-    EXIT_THRESHOLD,
-    EXIT_UNKNOWN,
-    EXIT_VALID,
-)
-
-__all__ = [
-    "EXIT_HARNESS",
-    "EXIT_INTERRUPTED",
-    "EXIT_INVALID",
-    "EXIT_TERMINATED",
-    "EXIT_THRESHOLD",
-    "EXIT_UNKNOWN",
-    "EXIT_VALID",
-    "Terminated",
-    "install_signal_handlers",
-    "undisturbed",
-]
+from swarmproof.aliases import keep_released_names
 
 _SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
@@ -64,3 +40,6 @@ def undisturbed() -> Iterator[None]:
     finally:
         for number, handler in before.items():
             signal.signal(number, handler)
+
+
+keep_released_names(__name__)

@@ -1,10 +1,4 @@
-"""What can go wrong with a target, as sentences for the person at the terminal.
-
-TargetError              anything below; str() is one sentence that says what and how to mend it
-+-- TargetNotStarted     it could not be started: missing binary, port in use, it exited at once
-+-- TargetNotReady       it runs, but did not answer within its deadline
-+-- NoSuchTarget         a name that nothing here has
-"""
+"""Errors of targets. Each message is one sentence that says what failed and how to fix it."""
 
 
 class TargetError(Exception):

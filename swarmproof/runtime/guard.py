@@ -10,7 +10,6 @@ import contextlib
 import json
 import os
 import queue
-import shutil
 import socket
 import subprocess
 import sys
@@ -18,11 +17,11 @@ import threading
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future
 from pathlib import Path
-from types import TracebackType
 from typing import IO
 
 from swarmproof.runtime.accounts import account_for
 from swarmproof.runtime.tree import ProcessTree
+from swarmproof.runtime.watchdog import remove_paths
 
 LAUNCHER = Path(__file__).with_name("launcher.py")
 KEEPER = Path(__file__).with_name("keeper.py")
@@ -37,11 +36,7 @@ _Job = tuple[Callable[[], ProcessTree], "Future[ProcessTree]"]
 
 
 class Guard:
-    """Starts processes that die with this one, whatever it dies of. Use as a context manager.
-
-    >>> with Guard() as guard:
-    ...     process = guard.spawn(["sleep", "60"], output=log_file)
-    """
+    """Starts processes that die with this one, however it dies. Use it as a context manager."""
 
     def __init__(self) -> None:
         self._jobs: queue.SimpleQueue[_Job | None] = queue.SimpleQueue()
@@ -57,9 +52,7 @@ class Guard:
     def __enter__(self) -> "Guard":
         return self
 
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
-    ) -> None:
+    def __exit__(self, *_: object) -> None:
         self.close()
 
     def spawn(
@@ -135,12 +128,17 @@ class Guard:
             self._paths.add(absolute)
             self._tell("+path", absolute)
 
+    def write_secret(self, path: Path, text: str, mode: int = 0o600) -> None:
+        """Create a protected file that other users can never read."""
+        path.parent.mkdir(parents=True, exist_ok=True)
+        self.protect(path)
+        path.unlink(missing_ok=True)
+        with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode), "w") as file:
+            file.write(text)
+
     def remove(self, path: Path) -> None:
         """Remove a protected file or directory now."""
-        if path.is_dir() and not path.is_symlink():
-            shutil.rmtree(path, ignore_errors=True)
-        else:
-            path.unlink(missing_ok=True)
+        remove_paths({str(path)})
         with self._lock:
             self._paths.discard(str(path.absolute()))
             self._tell("-path", str(path.absolute()))
@@ -159,11 +157,7 @@ class Guard:
                 self.release(tree)
         with self._lock:
             self._closed = True
-        for path in paths:
-            if os.path.isdir(path):
-                shutil.rmtree(path, ignore_errors=True)
-            else:
-                Path(path).unlink(missing_ok=True)
+        remove_paths(set(paths))
         if watchdog is not None and watchdog.stdin is not None:
             with contextlib.suppress(BrokenPipeError):
                 watchdog.stdin.close()  # whatever slipped through is killed there
@@ -181,21 +175,20 @@ class Guard:
         """Write one line to the watchdog; start it, or a new one when somebody killed it. Under the lock."""
         if self._closed:
             return
-        line = json.dumps([verb, subject]).encode() + b"\n"
-        if self._watchdog is None or not self._write(line):
+        if self._watchdog is None or not self._write(verb, subject):
             self._watchdog = self._start_watchdog()
             for tree in self._trees:
-                self._write(json.dumps(["+tree", tree.identity]).encode() + b"\n")
+                self._write("+tree", tree.identity)
             for entry in self._last_commands:
-                self._write(json.dumps(["+command", entry]).encode() + b"\n")
+                self._write("+command", entry)
             for path in self._paths:
-                self._write(json.dumps(["+path", path]).encode() + b"\n")
+                self._write("+path", path)
 
-    def _write(self, line: bytes) -> bool:
+    def _write(self, verb: str, subject: object) -> bool:
         assert self._watchdog is not None
         assert self._watchdog.stdin is not None
         try:
-            self._watchdog.stdin.write(line)
+            self._watchdog.stdin.write(json.dumps([verb, subject]).encode() + b"\n")
             self._watchdog.stdin.flush()
         except (BrokenPipeError, ValueError):
             self._watchdog.poll()  # reap it

@@ -7,7 +7,10 @@ own, and is then connected to itself, or holds the port when the node comes back
 import random
 import socket
 import threading
+from contextlib import ExitStack
 from pathlib import Path
+
+from swarmproof.runtime.errors import TargetNotStarted
 
 EPHEMERAL_RANGE = Path("/proc/sys/net/ipv4/ip_local_port_range")
 EPHEMERAL_START_ELSEWHERE = 49152  # IANA's, which macOS and the BSDs use
@@ -20,14 +23,17 @@ _lock = threading.Lock()
 
 def is_free(port: int, host: str = "127.0.0.1") -> bool:
     """Whether a server could listen on `port` now (a TIME_WAIT left by an earlier one does not count)."""
-    with socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET) as probe:
-        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        try:
-            probe.bind((host, port))
-            probe.listen(1)
-        except OSError:
-            return False
+    try:
+        socket.create_server((host, port), family=socket.AF_INET6 if ":" in host else socket.AF_INET).close()
+    except OSError:
+        return False
     return True
+
+
+def require_free(name: str, port: int, host: str = "127.0.0.1") -> None:
+    if not is_free(port, host):
+        remedy = "stop the program that uses it or choose another port"
+        raise TargetNotStarted(f"cannot start {name}: port {port} is in use; {remedy}")
 
 
 def free_ports(count: int, host: str = "127.0.0.1") -> list[int]:
@@ -57,13 +63,7 @@ def _ephemeral_start() -> int:
 
 
 def _kernels_choice(count: int, host: str) -> list[int]:
-    sockets = []
-    try:
-        for _ in range(count):
-            taken = socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET)
-            sockets.append(taken)
-            taken.bind((host, 0))
-        return [taken.getsockname()[1] for taken in sockets]
-    finally:
-        for taken in sockets:
-            taken.close()
+    family = socket.AF_INET6 if ":" in host else socket.AF_INET
+    with ExitStack() as held:
+        servers = [held.enter_context(socket.create_server((host, 0), family=family)) for _ in range(count)]
+        return [server.getsockname()[1] for server in servers]

@@ -1,9 +1,4 @@
-"""One child process of the supervisor: started, waited for until it answers, watched, faulted, stopped.
-
-A thread waits for the child's death and knows of it at once; whoever waits for readiness waits for death at the same
-time, so a child that crashes at start is reported with the last lines of its log and not after a timeout.
-Deaths are either asked for (a fault, a stop) or unexpected; only the latter are reported to `on_death`.
-"""
+"""A child process. A thread waits for its exit, so a crash at startup is reported at once and with its log."""
 
 import contextlib
 import os
@@ -31,6 +26,7 @@ KILL_WITHIN_S = 5.0
 LOOK_AGAIN_S = 0.01
 TAIL_LINES = 5
 TAIL_BYTES = 16 * 1024
+SCAN_BYTES = 1024 * 1024
 LOG_NAME = "log"
 
 
@@ -194,11 +190,18 @@ class ChildProcess:
 
     def wait_for_line(self, pattern: "re.Pattern[str]", timeout_s: float) -> "re.Match[str]":
         """The first match of `pattern` in what this start wrote to its log. Errors as `wait_until`."""
-        return self.wait_until(
-            lambda: pattern.search(self._log_text(from_start=True)),
-            timeout_s,
-            f"write a line like {pattern.pattern!r} to its log",
-        )
+        offset, window = self._log_offset_bytes, b""
+
+        def search() -> re.Match[str] | None:
+            nonlocal offset, window
+            with contextlib.suppress(OSError), self.log_path.open("rb") as log:
+                log.seek(offset)
+                # Overlap the previous read, from the start of a line: a match may span both.
+                kept = window if len(window) <= TAIL_BYTES else window[-TAIL_BYTES:].split(b"\n", 1)[-1]
+                window, offset = kept + log.read(SCAN_BYTES), log.tell()
+            return pattern.search(window.decode("utf-8", "replace"))
+
+        return self.wait_until(search, timeout_s, f"write a line like {pattern.pattern!r} to its log")
 
     def wait_for_exit(self, timeout_s: float | None = None) -> bool:
         """Wait for the end of the process; whether it has ended."""
@@ -225,7 +228,7 @@ class ChildProcess:
             self._end_is_wanted = wanted
 
     def pause(self) -> None:
-        """Stop it with everything that it has started; returns when all of it stands still."""
+        """Stop it with everything that it has started; returns when all of it is paused."""
         with self._lock:
             if self._tree is not None and not self._exited.is_set() and self._tree.pause():
                 self._paused = True
@@ -287,13 +290,12 @@ class ChildProcess:
         said = "; it says: " + " | ".join(lines) if lines else "; its log is empty"
         return f"{self.name} {verb}: it {self.describe_end()}{said} ({self.log_path})"
 
-    def _log_text(self, *, from_start: bool = False) -> str:
-        """What this start wrote: its first or its last TAIL_BYTES."""
+    def _log_text(self) -> str:
+        """What this start wrote: its last TAIL_BYTES."""
         try:
             with self.log_path.open("rb") as log:
                 end = log.seek(0, os.SEEK_END)
-                begin = self._log_offset_bytes if from_start else max(self._log_offset_bytes, end - TAIL_BYTES)
-                log.seek(begin)
+                log.seek(max(self._log_offset_bytes, end - TAIL_BYTES))
                 return log.read(TAIL_BYTES).decode("utf-8", "replace")
         except OSError:
             return ""

@@ -95,6 +95,10 @@ class ServerPrograms:
         if self.user is not None:
             shutil.chown(path, self.user, pwd.getpwnam(self.user).pw_gid)
 
+    def write(self, path: Path, text: str) -> None:
+        path.write_text(text)
+        self.give(path)
+
     def folder_for_data(self, nodes_dir: Path, kind: str) -> Path:
         """The run directory, or a temporary one where the server's user cannot enter that."""
         nodes_dir = nodes_dir.resolve()
@@ -108,6 +112,7 @@ class ServerPrograms:
 
     def make_data_dir(self, data_dir: Path) -> None:
         """For that user alone."""
+        self._guard.protect(data_dir)
         home = data_dir.parent
         home.mkdir(parents=True, exist_ok=True)
         if self.user is not None:  # who could not pass it after a strict umask

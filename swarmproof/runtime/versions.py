@@ -25,3 +25,11 @@ def ask_version(
     if found is None:
         raise TargetNotStarted(f"cannot start {kind}: {program} --version names no version; is it {store}?")
     return found
+
+
+def require_version(kind: str, program: str | Path, pattern: re.Pattern[str], store: str, *oldest: int) -> None:
+    """`pattern` has a group for each number of `oldest`, then one for the rest. Errors: TargetNotStarted."""
+    *numbers, rest = ask_version(kind, program, pattern, store).groups()
+    if tuple(map(int, numbers)) < oldest:
+        found, wanted = ".".join(numbers) + rest, ".".join(map(str, oldest))
+        raise TargetNotStarted(f"cannot start {kind}: {program} is version {found}; install {wanted} or newer")

@@ -2,7 +2,8 @@
 
 import re
 from collections.abc import Callable
-from typing import Any, Final
+from functools import cache
+from typing import Any
 
 from swarmproof.protocols.kv import (
     APPEND,
@@ -22,14 +23,10 @@ from swarmproof.protocols.kv import (
 )
 from swarmproof.redaction import redact
 from swarmproof.stores.store import NotDone, Store
+from swarmproof.stores.systems import SYSTEMS
 
 # Of a library's error, for the failure table: longer texts are whole statements.
 MAX_ERROR_CHARACTERS = 200
-# What PostgreSQL's own library says around that: the address, and what may be the matter with the server.
-_AROUND: Final = re.compile(
-    r"^(connection failed: )?connection to server .*? failed: |^consuming input failed: "
-    r"| (Is the server running on|This probably means the server) .*"
-)
 
 
 class WrongAnswer(TypeError):
@@ -48,10 +45,8 @@ def answer(store: Store, request: KvRequest) -> KvReply:
     """
     try:
         return _asked(store, request)
-    except WrongAnswer as mistake:
-        return KvReply(ERROR if request.op == GET else UNKNOWN, error=str(mistake))
     except Exception as error:
-        return _reply_to(store, error)
+        return _reply_to(store, error, reads=request.op == GET)
 
 
 class Question:
@@ -71,15 +66,15 @@ class Question:
             self.answer = self._call(store)
         except NotDone as refusal:
             self.not_done = words_of(refusal)
-        except WrongAnswer as mistake:
-            return KvReply(ERROR if self._reads else UNKNOWN, error=str(mistake))
         except Exception as error:
-            return _reply_to(store, error)
+            return _reply_to(store, error, reads=self._reads)
         self.is_answered = True
         return KvReply(OK)
 
 
-def _reply_to(store: Store, error: Exception) -> KvReply:
+def _reply_to(store: Store, error: Exception, *, reads: bool) -> KvReply:
+    if isinstance(error, WrongAnswer):
+        return KvReply(ERROR if reads else UNKNOWN, error=str(error))
     if isinstance(error, Withheld):
         return KvReply(ERROR, error=words_of(error))
     return KvReply(NOT_LEADER if store.is_refusal(error) else UNKNOWN, error=words_of(error))
@@ -92,8 +87,13 @@ def words_of(error: BaseException) -> str:
             pass
         case _:
             said = str(error)
-    text = _AROUND.sub("", " ".join(redact(said).split())) or type(error).__name__
+    text = _noise().sub("", " ".join(redact(said).split())) or type(error).__name__
     return text if len(text) <= MAX_ERROR_CHARACTERS else f"{text[:MAX_ERROR_CHARACTERS]}..."
+
+
+@cache
+def _noise() -> re.Pattern[str]:
+    return re.compile("|".join(system.error_noise for system in SYSTEMS.usable().values() if system.error_noise))
 
 
 def as_text(value: Value | None) -> Value | None:

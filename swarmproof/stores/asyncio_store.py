@@ -6,18 +6,15 @@ from collections.abc import Callable, Coroutine
 from functools import partial
 from typing import Any, Final
 
-from swarmproof.protocols.kv import Value
-from swarmproof.stores.store import FURTHER_METHODS, HOUSEKEEPING_METHODS, Node, Standing, Store
+from swarmproof.stores.store import FURTHER_METHODS, HOUSEKEEPING_METHODS, Node, Store
 
-_FORWARDED: Final = (*FURTHER_METHODS, *HOUSEKEEPING_METHODS)
+_BASIC: Final = ("disconnect", "prepare", "standing", "get", "put", "append", "cas", "delete")
+_FORWARDED: Final = (*_BASIC, *FURTHER_METHODS, *HOUSEKEEPING_METHODS)
 
 
 def is_asyncio(store_class: type[Store]) -> bool:
     """Whether any method of it is `async def`."""
-    return any(
-        inspect.iscoroutinefunction(getattr(store_class, name))
-        for name in ("connect", "disconnect", "prepare", "standing", *store_class.offered(), *_FORWARDED)
-    )
+    return any(inspect.iscoroutinefunction(getattr(store_class, name)) for name in ("connect", *_FORWARDED))
 
 
 class AsyncioStore(Store):
@@ -32,56 +29,26 @@ class AsyncioStore(Store):
         connection = self._store.connection = self._wait(self._store.connect, node)
         return connection
 
-    def disconnect(self) -> Any:
-        return self._wait(self._store.disconnect)
-
-    def prepare(self) -> None:
-        self._wait(self._store.prepare)
-
-    def get(self, key: str) -> Value | None:
-        value: Value | None = self._wait(self._store.get, key)
-        return value
-
-    def put(self, key: str, value: str) -> Any:
-        return self._wait(self._store.put, key, value)
-
-    def append(self, key: str, value: str) -> Any:
-        return self._wait(self._store.append, key, value)
-
-    def cas(self, key: str, expect: str | None, value: str) -> bool:
-        done: bool = self._wait(self._store.cas, key, expect, value)
-        return done
-
-    def delete(self, key: str) -> Any:
-        return self._wait(self._store.delete, key)
-
     def is_refusal(self, error: BaseException) -> bool:
         return self._store.is_refusal(error)
-
-    def standing(self) -> Standing | None:
-        standing: Standing | None = self._wait(self._store.standing)
-        return standing
 
     def __getattr__(self, name: str) -> Any:
         """The methods that a plugin's workload adds."""
         if name.startswith("_"):
             raise AttributeError(name)
         found = getattr(self._store, name)
-        return (lambda *more, **named: self._wait(partial(found, *more, **named))) if callable(found) else found
+        return partial(self._wait, found) if callable(found) else found
 
-    def _wait(self, method: Callable[..., Any], *arguments: Any) -> Any:
+    def _wait(self, method: Callable[..., Any], /, *arguments: Any, **keywords: Any) -> Any:
         async def run() -> Any:
-            outcome = method(*arguments)
+            outcome = method(*arguments, **keywords)
             return await outcome if inspect.isawaitable(outcome) else outcome
 
         return self._wait_for(run())
 
 
 def _forwarding(name: str) -> Callable[..., Any]:
-    def method(self: AsyncioStore, *arguments: Any) -> Any:
-        return self._wait(getattr(self._store, name), *arguments)
-
-    return method
+    return lambda self, *arguments, **keywords: self._wait(getattr(self._store, name), *arguments, **keywords)
 
 
 for _name in _FORWARDED:

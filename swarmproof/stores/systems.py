@@ -82,6 +82,8 @@ class System:
     starts_by_default: bool = False
     #: The load options that it adds. Systems may share one.
     options: tuple[StoreOption, ...] = ()
+    #: A regular expression for boilerplate to remove from its client library's error messages.
+    error_noise: str = ""
 
 
 SYSTEMS: Final = Registry("swarmproof.systems", System)

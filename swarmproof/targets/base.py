@@ -1,15 +1,11 @@
-"""What every target has: a name, members (processes), an address for clients, and start / stop.
-
-A target is one system under test: a single server, a command of the user's, or a cluster. Its members are the processes
-that faults can hit, each by its own name (`envelope`, `n1`).
-"""
+"""A target is one system under test. Its members are the processes that faults can select by name."""
 
 import socket
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping, Sequence, Set
 from functools import cached_property
 from pathlib import Path
-from typing import ClassVar, NamedTuple
+from typing import Any, ClassVar, NamedTuple
 from urllib.parse import urlsplit
 
 from swarmproof.aliases import keep_released_names
@@ -85,6 +81,7 @@ class Target(ABC):
     name: str
     kind: str
     address: str  # what `--host` gets, such as tcp://127.0.0.1:9000 or kv://a:1,b:2,c:3
+    _members: Sequence[Member]
     #: By what it prevents (`swarmproof.stores.advice` has the names): what the store's documentation recommends.
     advice: ClassVar[Mapping[str, Advice]] = {}
     #: Operations in the store's own words, such as {"put": "SET"}.
@@ -119,9 +116,9 @@ class Target(ABC):
         return ()
 
     @property
-    @abstractmethod
     def members(self) -> Sequence[Member]:
         """Its processes."""
+        return self._members
 
     @abstractmethod
     def start(self) -> None:
@@ -170,6 +167,10 @@ class Context(NamedTuple):
     def node(self, spec: NodeSpec) -> Node:
         """A node in this context's runtime, not started yet."""
         return (self.runtime or LocalRuntime(self.guard)).create(spec)
+
+    def member_node(self, name: str, command: Sequence[str], **more: Any) -> Node:
+        """The same for a member: it has its own folder, and an unexpected exit is reported."""
+        return self.node(NodeSpec(name, command, self.nodes_dir / name, on_death=self.on_death, **more))
 
 
 def room_for(users: int, arguments: Sequence[str], *options: str) -> list[str]:

@@ -1,8 +1,4 @@
-"""What every replicated store has as a target: nodes with numbers, a watch that knows who leads, a start in one go.
-
-A system says how one node is started (`_make_members`) and how it is spoken to
-(`ClusterMember.connection_class`); faults, probe, final reads and tables then work on all of them alike.
-"""
+"""The base of all clusters. A system defines `_make_members` and `ClusterMember.connection_class`."""
 
 import shutil
 import time
@@ -15,8 +11,7 @@ from urllib.parse import urlsplit
 
 from swarmproof.network.links import CLIENTS, OTHERS, PEERS, LinkPlan, link_name
 from swarmproof.runtime.errors import TargetNotReady, TargetNotStarted
-from swarmproof.runtime.node import NodeSpec
-from swarmproof.runtime.ports import free_ports, is_free
+from swarmproof.runtime.ports import free_ports, is_free, require_free
 from swarmproof.runtime.process import State
 from swarmproof.stores.systems import LEADER, REPLICATED, SYSTEMS
 from swarmproof.targets.base import (
@@ -30,7 +25,7 @@ from swarmproof.targets.base import (
 )
 from swarmproof.targets.clocks import give_clocks
 from swarmproof.targets.disks import check_disk, put_on_disks, settle_disks
-from swarmproof.targets.kv_client import CALL_TIMEOUT_S, KvConnection, KvUnavailable, NodeConnection
+from swarmproof.targets.kv_client import CALL_TIMEOUT_S, KvConnection, NodeConnection
 from swarmproof.targets.leader_watch import ClusterWatch, Leadership
 
 LEADER_WITHIN_S = 15.0  # at most 2 s on a quiet machine; the rest is room for a loaded one
@@ -61,9 +56,7 @@ class ClusterMember(Member):
         self.port = port
         self.peer_port = peer_port
         self.data_dir: Path = around.nodes_dir / name / "data"
-        self.process = around.node(
-            NodeSpec(name, command, around.nodes_dir / name, env=env, user=user, on_death=around.on_death)
-        )
+        self.process = around.member_node(name, command, env=env, user=user)
 
     def connect(self, timeout_s: float = CALL_TIMEOUT_S) -> NodeConnection:
         """A connection to it, which dials when first used."""
@@ -72,6 +65,11 @@ class ClusterMember(Member):
     @property
     def data(self) -> Path:
         return self.data_dir
+
+    def configure(self, file: str, lines: Sequence[str]) -> None:
+        """Write a configuration file into its folder, and create its data folder."""
+        self.data_dir.mkdir(parents=True, exist_ok=True)
+        (self.process.directory / file).write_text("\n".join(lines) + "\n")
 
     def launch(self) -> None:
         """Start the process without waiting."""
@@ -96,12 +94,8 @@ class ClusterMember(Member):
         self.wait_ready(timeout_s)
 
     def answers(self) -> bool:
-        try:
-            with self.connect(STATUS_TIMEOUT_S) as connection:
-                connection.node_status()
-        except KvUnavailable:
-            return False
-        return True
+        with self.connect(STATUS_TIMEOUT_S) as connection:
+            return connection.answers()
 
 
 M = TypeVar("M", bound=ClusterMember)
@@ -110,6 +104,8 @@ M = TypeVar("M", bound=ClusterMember)
 class ClusterTarget(Target):
     """A cluster on loopback. `ports`: the client ports to use; None means free ones."""
 
+    _members: Sequence[ClusterMember]
+    members: Sequence[ClusterMember]
     #: Whether it can read back what the probe has written: only then does that belong into the history.
     has_keys: ClassVar[bool] = True
     leader_within_s: ClassVar[float] = LEADER_WITHIN_S
@@ -163,6 +159,17 @@ class ClusterTarget(Target):
     ) -> M:
         name = self._node_names()[node - 1]
         return kind(node, name, port=port, peer_port=peer_port, command=command, around=self._around, **more)
+
+    def _allocate(self, prefix: str, *, framed: bool = False) -> tuple[list[str], Sequence[int]]:
+        """The nodes' names and client ports. Plans the client links and sets `address`, so call it first."""
+        names, ports = self._node_names(), self._node_ports()
+        self._advertised = self._client_ports(names, ports, framed=framed)
+        self._set_address(prefix, self._advertised)
+        return names, ports
+
+    @property
+    def has_peer_links(self) -> bool:
+        return PEERS in self._links and self._count > 1
 
     def _node_ports(self) -> Sequence[int]:
         return self._asked_ports or free_ports(self._count)
@@ -220,18 +227,10 @@ class ClusterTarget(Target):
                 self._link_plans.append(LinkPlan(name, link_port, port, upstream_host=behind))
         return announced
 
-    @property
-    def members(self) -> Sequence[ClusterMember]:
-        return self._members
-
     def start(self) -> None:
         """Start all nodes, wait until each answers and one leads. Errors: TargetError, with nothing left running."""
         for port in self._asked_ports or ():
-            if not is_free(port):
-                raise TargetNotStarted(
-                    f"cannot start {self.name}: port {port} is in use; "
-                    "stop the program that uses it or choose other ports"
-                )
+            require_free(self.name, port)
         for attempt in range(1, START_ATTEMPTS + 1):
             try:
                 self._start_once()
@@ -305,19 +304,10 @@ class ClusterTarget(Target):
     def rows(self) -> list[MemberRow]:
         before_host = self.address.partition(LOOPBACK)[0]  # scheme and login
         rows = []
-        for member in self._members:
+        for row, member in zip(super().rows(), self.members, strict=True):
             status = self.watch.status(member.node_id) if self.watch is not None else None
-            rows.append(
-                MemberRow(
-                    member.name,
-                    self.kind,
-                    f"{before_host}{LOOPBACK}:{member.port}",
-                    member.process.pid,
-                    member.process.state.value,
-                    status.role if status else "",
-                    status.term if status and self.has_leader else None,
-                )
-            )
+            role, term = (status.role, status.term if self.has_leader else None) if status else ("", None)
+            rows.append(row._replace(address=f"{before_host}{LOOPBACK}:{member.port}", role=role, term=term))
         return rows
 
     def _start_once(self) -> None:

@@ -1,8 +1,4 @@
-"""The supervisor's own key-value client: plain blocking sockets on the sans-I/O codec, one connection, one thread.
-
-It asks for status, writes the probe after a fault, and reads every key back at the end. It is not the load: users
-have their own.
-"""
+"""The supervisor's blocking key-value client, for node status and for the probe write after a fault."""
 
 import itertools
 import secrets
@@ -10,7 +6,6 @@ import socket
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from types import TracebackType
 from typing import TYPE_CHECKING, Any, NamedTuple, Self
 
 from swarmproof.aliases import keep_released_names
@@ -80,9 +75,7 @@ class NodeConnection(ABC):
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
-    ) -> None:
+    def __exit__(self, *_: object) -> None:
         self.close()
 
     @abstractmethod
@@ -101,6 +94,13 @@ class NodeConnection(ABC):
         raft = self.status()
         in_flight = max(raft.last_log_index - raft.commit_index, 0)
         return NodeStatus(raft.role, raft.term, raft.applied_index, raft.leader is not None, in_flight)
+
+    def answers(self) -> bool:
+        try:
+            self.node_status()
+        except KvUnavailable:
+            return False
+        return True
 
     def call(self, request: KvRequest, timeout_s: float | None = None) -> KvReply:
         """Send one request, give its reply. Errors: KvUnavailable, and the connection is closed."""
@@ -124,12 +124,7 @@ class NodeConnection(ABC):
 
 
 class KvConnection(NodeConnection):
-    """A node that speaks our own protocol, on a plain blocking socket.
-
-    >>> with KvConnection("127.0.0.1", 9001) as node:
-    ...     node.call(KvRequest("get", "k"))
-    KvReply(result='NOT_FOUND', ...)
-    """
+    """A node that speaks the reference protocol, on a blocking socket."""
 
     def __init__(self, host: str, port: int, timeout_s: float = CALL_TIMEOUT_S) -> None:
         super().__init__(host, port, timeout_s)

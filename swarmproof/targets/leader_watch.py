@@ -85,12 +85,7 @@ class ClusterWatch:
         with self.urgently(), self._changed:
             while True:
                 found = self._leader()
-                if (
-                    found is not None
-                    and found.since_ns >= after_ns
-                    and found.node != not_node
-                    and found.term >= min_term
-                ):
+                if found and found.since_ns >= after_ns and found.node != not_node and found.term >= min_term:
                     return found
                 left_s = deadline - time.monotonic()
                 if left_s <= 0 or self._closed:

@@ -50,8 +50,8 @@ class SimpleCluster(StoreTarget):
 
     def _make_members(self) -> Sequence[ClusterMember]:
         member_class = self._member_class()
-        names, ports, peer_ports = self._node_names(), self._node_ports(), free_ports(self._count)
-        self._set_address(f"{SYSTEMS[self.kind].schemes[0].name}://", self._client_ports(names, ports))
+        names, ports = self._allocate(f"{SYSTEMS[self.kind].schemes[0].name}://")
+        peer_ports = free_ports(self._count)
         members = []
         rows = zip(names, ports, peer_ports, self._ways(names, peer_ports), strict=True)
         for number, (name, port, peer_port, ways) in enumerate(rows, start=1):

@@ -4,8 +4,9 @@ import importlib.util
 import shutil
 import time
 from abc import abstractmethod
-from collections.abc import Collection, Mapping, Sequence
-from typing import Final
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from typing import Any, Final
 
 from swarmproof.runtime.errors import TargetNotStarted
 from swarmproof.runtime.process import State
@@ -21,25 +22,12 @@ Setting = str | int | float | bool
 
 
 class StoreTarget(ClusterTarget):
-    """A leader and its replicas, spoken to by the store's own client library (`StoreConnection`).
+    """A cluster that is probed through its client library. `settings` are the store's own, for each node."""
 
-    `settings` are the store's own, for each node.
-    """
-
-    def __init__(
-        self,
-        nodes: int,
-        around: Context,
-        *,
-        name: str = "",
-        ports: Sequence[int] | None = None,
-        arguments: Sequence[str] = (),
-        links: Collection[str] = (),
-        settings: Mapping[str, Setting] | None = None,
-    ) -> None:
+    def __init__(self, nodes: int, around: Context, *, settings: Mapping[str, Setting] | None = None, **more: Any):
         self._around = around  # settings may depend on it
         self._take_settings(settings or {})
-        super().__init__(nodes, around, name=name, ports=ports, arguments=arguments, links=links)
+        super().__init__(nodes, around, **more)
 
     @abstractmethod
     def _take_settings(self, settings: Mapping[str, Setting]) -> None:
@@ -82,12 +70,12 @@ class StoreTarget(ClusterTarget):
         return [member.node_id for member in self.members if member.name in late]
 
 
-def require_library(module: str, kind: str) -> None:
+def require_library(module: str, kind: str, extra: str = "stores") -> None:
     """Errors: TargetNotStarted when the client library that the supervisor speaks to `kind` with is missing."""
     if importlib.util.find_spec(module) is None:
         raise TargetNotStarted(
             f"cannot start {kind}: the library {module} is not installed; install the extra with "
-            "pip install 'swarmproof[stores]'"
+            f"pip install 'swarmproof[{extra}]'"
         )
 
 
@@ -108,10 +96,11 @@ def check_setting(kind: str, name: str, *, reserved: object, valid: object = Tru
         raise TargetNotStarted(f"cannot start {kind}: its setting {name!r} {why}")
 
 
-def prepare_store(store: Store, node: Node) -> None:
-    """Create what the load needs at this node. Raises what the client library raises."""
+@contextmanager
+def connected(store: Store, node: Node) -> Iterator[Store]:
+    """Raises what the client library raises."""
     store.connection = store.connect(node)
     try:
-        store.prepare()
+        yield store
     finally:
         store.disconnect()

@@ -26,11 +26,8 @@ class StoreConnection(NodeConnection):
 
     def node_status(self) -> NodeStatus:
         store = self._connected(self.timeout_s)
-        try:
+        with self._closing_on_error():
             return self._status_of(store)
-        except Exception as error:
-            self.close()
-            raise KvUnavailable(f"{self.host}:{self.port}: {words_of(error)}") from error
 
     def _status_of(self, store: Store) -> NodeStatus:
         standing = store.standing()
@@ -58,6 +55,14 @@ class StoreConnection(NodeConnection):
                 self.close()
             yield position, reply
 
+    @contextlib.contextmanager
+    def _closing_on_error(self) -> Iterator[None]:
+        try:
+            yield
+        except Exception as error:
+            self.close()
+            raise KvUnavailable(f"{self.host}:{self.port}: {words_of(error)}") from error
+
     def _node(self, timeout_s: float) -> Node:
         return Node(0, self.host, self.port, timeout_s)
 
@@ -66,10 +71,8 @@ class StoreConnection(NodeConnection):
             store = self.store_class()
             if is_asyncio(self.store_class):
                 store = LoneAsyncioStore(store)
-            try:
+            with self._closing_on_error():
                 store.connection = store.connect(self._node(timeout_s))
-            except Exception as error:
-                raise KvUnavailable(f"{self.host}:{self.port}: {words_of(error)}") from error
             self._store = store
         return self._store
 

@@ -140,6 +140,8 @@ class ClusterTable(DataTable):
     def _one_port_per_node(self) -> "ClusterTable":
         if self.ports is not None and len(self.ports) != self.nodes:
             raise ValueError(f"ports must hold {self.nodes} numbers, one per node, not {len(self.ports)}")
+        if self.ports is not None and len(set(self.ports)) != self.nodes:
+            raise ValueError("ports must be different from each other")
         return self
 
     @property
@@ -167,6 +169,14 @@ class StoreTable(ClusterTable):
 
     def build(self, context: Context, **options: Any) -> Target:
         return super().build(context, settings=self.settings, **options)
+
+
+class QuorumTable(ClusterTable):
+    nodes: OneThreeOrFive = 3
+
+
+class QuorumStoreTable(StoreTable):
+    nodes: OneThreeOrFive = 3
 
 
 class _Tables(Mapping[str, type[TargetTableBase]]):

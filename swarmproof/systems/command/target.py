@@ -13,8 +13,7 @@ from urllib.parse import urlsplit
 from swarmproof.network.linked_hosts import through_links
 from swarmproof.network.links import CLIENTS, LinkPlan, link_name
 from swarmproof.runtime.errors import TargetError, TargetNotStarted
-from swarmproof.runtime.node import NodeSpec
-from swarmproof.runtime.ports import free_ports, is_free
+from swarmproof.runtime.ports import free_ports, require_free
 from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, Context, Member, Target, accepts
 from swarmproof.targets.clocks import give_clocks, refuse_without_clocks
 from swarmproof.targets.disks import check_disk, is_dead, put_on_disks, settle_disks
@@ -117,9 +116,7 @@ class CommandMember(Member):
         self._data = data
         self._ready = ready
         self._ready_within_s = ready_within_s
-        self.process = around.node(
-            NodeSpec(name, command, around.nodes_dir / name, env=env, cwd=cwd, on_death=around.on_death)
-        )
+        self.process = around.member_node(name, command, env=env, cwd=cwd)
 
     @property
     def data(self) -> Path | None:
@@ -226,6 +223,7 @@ class CommandTarget(Target):
             port=self._port if self._has_port else None,
             probes_itself=self._probes_itself,
         )
+        self._members = [self._member]
 
     def references(self) -> Mapping[str, str]:
         if self._has_port:  # `host` need not be a URL
@@ -233,20 +231,13 @@ class CommandTarget(Target):
         return {"url": self.address}
 
     @property
-    def members(self) -> Sequence[CommandMember]:
-        return [self._member]
-
-    @property
     def links(self) -> Mapping[int, int]:
         return {self._port: self._client_port} if self._link_control is not None else {}
 
     def start(self) -> None:
         ready = self._ready
-        if self._probes_itself and not isinstance(ready, LogReady) and not is_free(ready.port, ready.host):
-            raise TargetNotStarted(
-                f"cannot start {self.name}: port {ready.port} is in use; "
-                "stop the program that uses it or choose another port"
-            )
+        if self._probes_itself and not isinstance(ready, LogReady):
+            require_free(self.name, ready.port, ready.host)
         if self._makes_data and self._data is not None:
             self._data.mkdir(parents=True, exist_ok=True)
         try:

@@ -10,7 +10,7 @@ _DRIVERS = "pymysql|mysqldb|mysqlconnector|mariadbconnector|aiomysql|asyncmy|cym
 
 GALERA = System(
     f"{__name__}.galera:GaleraTarget",
-    f"{__name__}.config:GaleraTable",
+    "swarmproof.targets.tables:QuorumStoreTable",
     capabilities=REPLICATED,
     schemes=(
         Scheme("mysql", f"{__name__}.store:MySqlStore", 3306, "pymysql", aliases=f"(mysql|mariadb)([+]({_DRIVERS}))?"),

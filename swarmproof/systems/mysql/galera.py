@@ -6,10 +6,8 @@ after a power cut tells them that they belong together: they begin as after one,
 
 import uuid
 from collections.abc import Mapping, Sequence
-from pathlib import Path
 from typing import ClassVar, Final
 
-from swarmproof.network.links import PEERS
 from swarmproof.runtime.errors import TargetError, TargetNotReady, TargetNotStarted
 from swarmproof.runtime.ports import free_ports
 from swarmproof.stores.advice import LOST_UPDATE, NOT_STORED, NOT_SYNCED, STALE_READ, Advice
@@ -18,7 +16,7 @@ from swarmproof.systems.mysql.galera_node import ROLE, GaleraMember, Views
 from swarmproof.systems.mysql.galera_programs import INSTALLER, SERVER, MariaDbPrograms, options
 from swarmproof.systems.mysql.store import DATABASE, MySqlStore
 from swarmproof.targets.base import LOOPBACK
-from swarmproof.targets.store_cluster import Setting, StoreTarget, prepare_store, require_library
+from swarmproof.targets.store_cluster import Setting, StoreTarget, connected, require_library
 
 # On a busy machine; they take five seconds each on a quiet one.
 INSTALLED_WITHIN_S: Final = 120.0
@@ -51,6 +49,7 @@ _EACH_COMMIT: Final = Advice(
 class GaleraTarget(StoreTarget):
     """Nodes that all take writes. `settings` are those of each server."""
 
+    members: Sequence[GaleraMember]
     kind = "galera"
     leader_within_s = LEADER_WITHIN_S
     stops_by_kill = True
@@ -79,26 +78,21 @@ class GaleraTarget(StoreTarget):
         self._folder = self._programs.folder_for_data(self._around.nodes_dir, self.kind)
         self._views = Views()
 
-    @property
-    def members(self) -> Sequence[GaleraMember]:
-        return self._nodes
-
     def prepare(self) -> None:
         """Make the first node's data, and copies of it for the others. Errors: TargetError."""
         super().prepare()
         first = self.members[0]
         for member in self.members:
-            self._around.guard.protect(member.data_dir)
             self._programs.make_data_dir(member.data_dir)
         schema = first.data_dir / "schema.sql"
-        self._write(schema, _SCHEMA)
+        self._programs.write(schema, _SCHEMA)
         command: list[str] = [INSTALLER, "--no-defaults", f"--datadir={first.data_dir}", f"--extra-file={schema}"]
         command += ["--skip-test-db", "--skip-name-resolve", *(one for one in self._settings if "innodb" in one)]
         try:
             self._programs.run(first.process.directory, command, INSTALLED_WITHIN_S)
         except TargetError as error:
             raise TargetNotStarted(f"cannot start galera: {error}") from error
-        self._write(first.data_dir / "grastate.dat", _STATE.format(uuid.uuid1()))
+        self._programs.write(first.data_dir / "grastate.dat", _STATE.format(uuid.uuid1()))
         for member in self.members[1:]:
             copy: list[str] = ["cp", "-a", f"{first.data_dir}/.", str(member.data_dir)]
             self._programs.run(member.process.directory, copy, INSTALLED_WITHIN_S)
@@ -112,10 +106,10 @@ class GaleraTarget(StoreTarget):
 
     def _start_once(self) -> None:
         super()._start_once()
-        store = MySqlStore()
         first = self.members[0]
         try:
-            prepare_store(store, Node(1, LOOPBACK, first.port, FIRST_WRITE_WITHIN_S, ROLE))
+            with connected(MySqlStore(), Node(1, LOOPBACK, first.port, FIRST_WRITE_WITHIN_S, ROLE)) as store:
+                store.prepare()
         except Exception as error:
             raise TargetNotReady(f"{first.name} cannot create the workload's table: {error}") from error
 
@@ -130,24 +124,17 @@ class GaleraTarget(StoreTarget):
             "#vwend",
         ]
         for member, name in zip(self.members, names, strict=True):
-            self._write(member.data_dir / "gvwstate.dat", "\n".join([f"my_uuid: {name}", *view]) + "\n")
-
-    def _write(self, path: Path, text: str) -> None:
-        path.write_text(text)
-        self._programs.give(path)
+            self._programs.write(member.data_dir / "gvwstate.dat", "\n".join([f"my_uuid: {name}", *view]) + "\n")
 
     def _make_members(self) -> Sequence[GaleraMember]:
-        ports = self._node_ports()
+        names, ports = self._allocate(f"mysql://{ROLE}@")
         group_ports = free_ports(self._count)
-        names = self._node_names()
-        client_ports = self._client_ports(names, ports)
-        has_links = PEERS in self._links and self._count > 1
-        if has_links:
+        if self.has_peer_links:
             self._announced_ports(names, group_ports, behind=BEHIND_LINKS)
-        self._nodes: list[GaleraMember] = []
+        members: list[GaleraMember] = []
         for node, (name, port, group_port) in enumerate(zip(names, ports, group_ports, strict=True), start=1):
             others = [f"{LOOPBACK}:{other}" for other in group_ports if other != group_port]
-            listen = f"{BEHIND_LINKS if has_links else LOOPBACK}:{group_port}"
+            listen = f"{BEHIND_LINKS if self.has_peer_links else LOOPBACK}:{group_port}"
             data_dir = self._folder / name / "data"
             command = [str(self._programs.folder / SERVER), "--no-defaults", f"--datadir={data_dir}", f"--port={port}"]
             command += [f"--bind-address={LOOPBACK}", "--socket=mysqld.sock", "--pid-file=mysqld.pid"]
@@ -161,10 +148,9 @@ class GaleraTarget(StoreTarget):
                 GaleraMember, node, port, group_port, command, env=self._programs.env, user=self._programs.user
             )
             member.data_dir, member.usual_command = data_dir, member.process.command
-            member.programs, member.views, member.members = self._programs, self._views, self._nodes
-            self._nodes.append(member)
-        self._set_address(f"mysql://{ROLE}@", client_ports)
-        return self._nodes
+            member.programs, member.views, member.members = self._programs, self._views, members
+            members.append(member)
+        return members
 
     def _transfer_options(self, listen: str, group_port: int) -> list[str]:
         """Where the node listens for its group, and for what it has missed."""

@@ -4,15 +4,14 @@ import re
 import threading
 from typing import Any, Final
 
-from swarmproof.runtime.errors import TargetError, TargetNotStarted
+from swarmproof.runtime.errors import TargetError
 from swarmproof.runtime.process import State
-from swarmproof.stores.answering import words_of
-from swarmproof.stores.store import Node
+from swarmproof.stores.store import Node, Store
 from swarmproof.systems.mysql.galera_programs import MariaDbPrograms
 from swarmproof.systems.mysql.store import MySqlStore
 from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S
 from swarmproof.targets.cluster import ClusterMember
-from swarmproof.targets.kv_client import CALL_TIMEOUT_S, KvUnavailable, NodeStatus
+from swarmproof.targets.kv_client import CALL_TIMEOUT_S, NodeStatus
 from swarmproof.targets.store_connection import StoreConnection
 
 # Whom the load comes as: an account that may do nothing but keep its own database.
@@ -70,17 +69,12 @@ class GaleraConnection(StoreConnection):
         super().__init__(host, port, timeout_s)
         self._views = views
 
-    def node_status(self) -> NodeStatus:
+    def _status_of(self, store: Store) -> NodeStatus:
         """Any node takes writes. The first of its view stands for the leader, whom faults are aimed at."""
-        store = self._connected(self.timeout_s)
-        try:
-            cursor = store.connection.cursor()
-            cursor.execute(_STATUS, (_NAMES,))
-            said = dict(cursor.fetchall())
-            place, view, position = (int(said[name]) for name in (_NAMES[3], _NAMES[2], _NAMES[5]))
-        except Exception as error:
-            self.close()
-            raise KvUnavailable(f"{self.host}:{self.port}: {words_of(error)}") from error
+        cursor = store.connection.cursor()
+        cursor.execute(_STATUS, (_NAMES,))
+        said = dict(cursor.fetchall())
+        place, view, position = (int(said[name]) for name in (_NAMES[3], _NAMES[2], _NAMES[5]))
         if (said["wsrep_ready"], said["wsrep_cluster_status"]) != ("ON", "Primary"):
             return NodeStatus("follower", 0, position, leader_known=False)
         leads = place == 0 and said["wsrep_local_state_comment"] == "Synced"
@@ -118,10 +112,8 @@ class GaleraMember(ClusterMember):
         super().launch()
 
     def wait_ready(self, timeout_s: float = READY_WITHIN_S) -> None:
-        try:
-            super().wait_ready(max(timeout_s, BACK_WITHIN_S))
-        except TargetNotStarted as error:
-            said = _REFUSAL.findall("\n".join(self.process.last_lines(REFUSAL_LINES)))
-            if not said:
-                raise
-            raise TargetNotStarted(f"cannot start galera: {said[0]}") from error
+        super().wait_ready(max(timeout_s, BACK_WITHIN_S))
+
+    def _configuration_error(self) -> str:
+        said = _REFUSAL.findall("\n".join(self.process.last_lines(REFUSAL_LINES)))
+        return f"cannot start galera: {said[0]}" if said else ""

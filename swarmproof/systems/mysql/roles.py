@@ -9,9 +9,9 @@ from contextlib import suppress
 from time import monotonic
 from typing import Any, Final
 
-from swarmproof.stores.accounts import NotCommitted
+from swarmproof.stores.accounts import NotCommitted, SqlStore
 from swarmproof.stores.answering import words_of
-from swarmproof.stores.store import Standing, Store
+from swarmproof.stores.store import Standing
 
 #: A write needs a role that this process has seen at most so long ago.
 ROLE_VALID_S: Final = 0.1
@@ -38,7 +38,7 @@ class IsReplica(NotCommitted):
         super().__init__("the server is read-only or a replica")
 
 
-class MySqlRoles(Store):
+class MySqlRoles(SqlStore):
     """Abstract. Everything that changes data goes through `_write`, `_commit` or `_define`."""
 
     _is_in_transaction = False

@@ -3,7 +3,13 @@
 import re
 from typing import Final
 
-from swarmproof.stores.accounts import OUR_COMMENT, TABLE, TableTaken, accounts_table, describe_tables, rows_removed
+from swarmproof.stores.accounts import (
+    OUR_COMMENT,
+    TABLE,
+    accounts_table,
+    rows_removed,
+    table_exists,
+)
 from swarmproof.stores.store import RUN_KEY_SUFFIX, Preflight
 from swarmproof.systems.mysql.transactions import NO_SUCH_TABLE, MySqlTransactions
 
@@ -30,8 +36,6 @@ union all select 1 from information_schema.events where event_schema = database(
 class MySqlTables(MySqlTransactions):
     """Abstract."""
 
-    #: The value of --workload.
-    workload: str = ""
     _database = DATABASE
     _is_named = False
 
@@ -57,7 +61,7 @@ class MySqlTables(MySqlTransactions):
             return Preflight()
         exists = self._has_table()
         creates = [] if self._use_database() else [f"the database {self._database}"]
-        creates += describe_tables(self._database, self.run_mark, self.workload, exists=exists)
+        creates += self._describe_tables(self._database, exists=exists)
         for form in (
             "select * from {}",
             "insert into {} values ('', '')",
@@ -70,7 +74,7 @@ class MySqlTables(MySqlTransactions):
                 if error.args[0] not in (NO_SUCH_TABLE, _NO_SUCH_DATABASE):
                     raise
         warnings = []
-        if (not exists or self.workload == "bank") and not re.search(r"\b(ALL PRIVILEGES|DROP)\b", self._grants):
+        if (not exists or self._needs_accounts) and not re.search(r"\b(ALL PRIVILEGES|DROP)\b", self._grants):
             warnings.append("the account lacks the privilege DROP, so the tables that it creates will stay")
         if not self._sees_sources and not self._is_galera:
             privilege = "SLAVE MONITOR" if self._is_mariadb else "REPLICATION CLIENT"
@@ -79,7 +83,7 @@ class MySqlTables(MySqlTransactions):
 
     def register_run(self, mark: str, note: str) -> None:
         self.put(mark + RUN_KEY_SUFFIX, note)
-        if self.workload == "bank":
+        if self._needs_accounts:
             self.balances()
 
     def list_runs(self) -> dict[str, bytes | None]:
@@ -133,10 +137,7 @@ class MySqlTables(MySqlTransactions):
 
     def _has_table(self) -> bool:
         """Errors: TableTaken."""
-        found = self._columns(TABLE)
-        if found and found != COLUMNS:
-            raise TableTaken.with_columns(self._database, found)
-        return bool(found)
+        return table_exists(self._database, self._columns(TABLE), COLUMNS)
 
     def _columns(self, table: str) -> list[tuple[str, str]]:
         return list(self._run(_FOUND_COLUMNS, self._database, table).fetchall())

@@ -1,4 +1,4 @@
-"""MariaDB and MySQL: several statements in one transaction, and the accounts of the workload `bank`.
+"""MariaDB and MySQL: several statements in one transaction, and transfers between accounts.
 
 With `updates` values are changed as applications do it: they read them, compute, and write them back. Money is always
 moved like that. At the server's default, repeatable read, two of them may read the same and undo each other.
@@ -27,8 +27,6 @@ T = TypeVar("T")
 class MySqlTransactions(MySqlRoles):
     """Abstract. `_table` gives the full name of a table."""
 
-    #: Of transactions; "": the server's default.
-    isolation: str = ""
     #: How values are changed: "" in one statement; READ_WRITE by reading and writing; LOCKED with the row locked.
     updates: str = ""
     load_options: ClassVar[tuple[str, ...]] = ("isolation", "updates", "workload")

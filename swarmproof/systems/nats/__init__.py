@@ -6,7 +6,7 @@ from swarmproof.stores.systems import CLOCK, REPLICATED, Scheme, System
 
 NATS = System(
     f"{__name__}.target:NatsTarget",
-    f"{__name__}.config:NatsTable",
+    "swarmproof.targets.tables:QuorumStoreTable",
     capabilities=REPLICATED - {CLOCK},
     schemes=(
         Scheme(

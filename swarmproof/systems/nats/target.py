@@ -1,8 +1,4 @@
-"""NATS as a target: servers with JetStream, and a key-value bucket with a replica on each.
-
-The program is that of PATH. What each server knows by itself, such as how far its
-replica is, it tells on its monitoring port: its clients are answered by the bucket's leader, whichever server they ask.
-"""
+"""NATS JetStream servers. Status comes from the monitoring port, because the leader answers all client requests."""
 
 import functools
 import json
@@ -10,7 +6,7 @@ import re
 import shutil
 import time
 from collections.abc import Mapping, Sequence
-from http.client import HTTPConnection, HTTPException
+from http.client import HTTPConnection
 from typing import ClassVar, Final
 
 from swarmproof.runtime.errors import TargetNotReady, TargetNotStarted
@@ -23,8 +19,14 @@ from swarmproof.stores.store import Node
 from swarmproof.systems.nats.store import NatsStore
 from swarmproof.targets.base import LOOPBACK
 from swarmproof.targets.cluster import ClusterMember
-from swarmproof.targets.kv_client import CALL_TIMEOUT_S, KvUnavailable, NodeStatus
-from swarmproof.targets.store_cluster import Setting, StoreTarget, check_setting, prepare_store, require_library
+from swarmproof.targets.kv_client import CALL_TIMEOUT_S, NodeStatus
+from swarmproof.targets.store_cluster import (
+    Setting,
+    StoreTarget,
+    check_setting,
+    connected,
+    require_library,
+)
 from swarmproof.targets.store_connection import StoreConnection
 
 PROGRAM: Final = "nats-server"
@@ -111,12 +113,9 @@ class NatsConnection(StoreConnection):
 
     def node_status(self) -> NodeStatus:
         """Of its replica of the bucket; a server that is alone has no cluster, and leads."""
-        try:
+        with self._closing_on_error():
             self._monitor.request("GET", f"/raftz?acc={ACCOUNT}")
             text = self._monitor.getresponse().read()
-        except (OSError, HTTPException) as error:
-            self._monitor.close()
-            raise KvUnavailable(f"{self.host}:{self.port}: {words_of(error)}") from error
         if not text.startswith(b"{"):  # "No Raft nodes registered"
             return NodeStatus("leader", 1)
         replicas = json.loads(text).get(ACCOUNT, {})
@@ -146,6 +145,7 @@ class NatsMember(ClusterMember):
 class NatsTarget(StoreTarget):
     """Servers, and a bucket with a replica on each. `settings` go into the configuration of each server."""
 
+    members: Sequence[NatsMember]
     kind = "nats"
     _refusal = ""
     words: ClassVar[Mapping[str, str]] = {"append": "update", "cas": "update"}
@@ -171,9 +171,8 @@ class NatsTarget(StoreTarget):
     def prepare(self) -> None:
         """Write each server's configuration."""
         super().prepare()
-        for member in self._servers:
-            member.data_dir.mkdir(parents=True, exist_ok=True)
-            (member.process.directory / CONFIGURATION).write_text("\n".join(self._lines(member)) + "\n")
+        for member in self.members:
+            member.configure(CONFIGURATION, self._lines(member))
 
     def wait_until_all_answer(self, timeout_s: float, *, skip_the_dead: bool = False) -> list[str]:
         """Also make the bucket where it is gone, as applications do that start: servers that sync rarely forget it."""
@@ -200,7 +199,7 @@ class NatsTarget(StoreTarget):
             *(f"  {line}" for line in (f"store_dir: {_written(str(member.data_dir.absolute()))}", *self._jetstream)),
             "}",
         ]
-        if len(self._servers) > 1:
+        if len(self.members) > 1:
             routes = [f'"nats://{LOOPBACK}:{port}"' for port in self._announced if port != self._announced[place]]
             lines += [
                 "cluster {",
@@ -215,16 +214,16 @@ class NatsTarget(StoreTarget):
     def _introduce(self) -> None:
         """Make the bucket, which takes until the servers have found each other."""
         try:
-            self._servers[0].process.wait_until(self._makes_bucket, BUCKET_WITHIN_S, "make a bucket")
+            self.members[0].process.wait_until(self._makes_bucket, BUCKET_WITHIN_S, "make a bucket")
         except TargetNotReady as error:
             raise TargetNotReady(f"{error}; it answered: {self._refusal}") from error
 
     def _makes_bucket(self) -> bool:
         nats = NatsStore()
-        nats.replicas = len(self._servers)
-        store = LoneAsyncioStore(nats)
+        nats.replicas = len(self.members)
         try:
-            prepare_store(store, Node(1, LOOPBACK, self._servers[0].port, CALL_TIMEOUT_S))
+            with connected(LoneAsyncioStore(nats), Node(1, LOOPBACK, self.members[0].port, CALL_TIMEOUT_S)) as store:
+                store.prepare()
         except Exception as error:  # whatever the library says of servers that have no leader yet
             self._refusal = words_of(error)
             return False
@@ -233,16 +232,13 @@ class NatsTarget(StoreTarget):
     def _make_members(self) -> Sequence[ClusterMember]:
         require_library("nats", self.kind)
         program = find_nats()
-        ports = self._node_ports()
+        names, ports = self._allocate("nats://")
         route_ports, monitor_ports = free_ports(self._count), free_ports(self._count)
-        names = self._node_names()
-        self._advertised = self._client_ports(names, ports)
         self._announced = self._announced_ports(names, route_ports)
-        self._servers: list[NatsMember] = []
+        members: list[NatsMember] = []
         for node, (name, port) in enumerate(zip(names, ports, strict=True), start=1):
             command = [program, "-c", str(self._around.nodes_dir / name / CONFIGURATION), *self._arguments]
             member = self._new_member(NatsMember, node, port, route_ports[node - 1], command)
             member.monitor_port = monitor_ports[node - 1]
-            self._servers.append(member)
-        self._set_address(f"{self.kind}://", self._advertised)
-        return self._servers
+            members.append(member)
+        return members

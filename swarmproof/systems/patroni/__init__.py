@@ -7,7 +7,7 @@ from swarmproof.systems.postgres import POSTGRES
 
 PATRONI = System(
     f"{__name__}.target:PatroniTarget",
-    f"{__name__}.config:PatroniTable",
+    "swarmproof.targets.tables:QuorumStoreTable",
     capabilities=REPLICATED,
     references=POSTGRES.references,
     plans=Path(__file__).with_name("plans"),

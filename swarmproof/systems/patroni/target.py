@@ -1,7 +1,4 @@
-"""PostgreSQL under Patroni as a target: Patroni starts the servers, replaces their primary, and lets it rejoin.
-
-It keeps who leads in an etcd of one node beside it, which no fault hits.
-"""
+"""PostgreSQL under Patroni, which performs failovers. Its single etcd node is not subject to faults."""
 
 import json
 import re
@@ -68,9 +65,8 @@ class PatroniTarget(PostgresCluster):
             path = _configuration_file(member.data_dir)
             path.parent.mkdir(mode=0o700, exist_ok=True)
             self._around.guard.protect(path.parent)
-            path.write_text(text)
-            for given in (path.parent, path):
-                self._programs.give(given)
+            self._programs.write(path, text)
+            self._programs.give(path.parent)
 
     def stop(self) -> None:
         super().stop()

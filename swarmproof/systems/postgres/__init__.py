@@ -11,23 +11,23 @@ _ASYNCPG_SSL = {
 
 POSTGRES = System(
     f"{__name__}.target:PostgresTarget",
-    f"{__name__}.config:PostgresTable",
+    "swarmproof.targets.tables:QuorumStoreTable",
     capabilities=REPLICATED,
-    schemes=(
-        *(
-            Scheme(
-                name,
-                f"{__name__}.store:PostgresStore",
-                5432,
-                "psycopg",
-                "psycopg[binary]",
-                aliases=rf"{name}\+(psycopg\w*|asyncpg|pg8000)",
-                parameter_aliases=_ASYNCPG_SSL,
-            )
-            for name in ("postgres", "postgresql")
-        ),
+    schemes=tuple(
+        Scheme(
+            name,
+            f"{__name__}.store:PostgresStore",
+            5432,
+            "psycopg",
+            "psycopg[binary]",
+            aliases=rf"{name}\+(psycopg\w*|asyncpg|pg8000)",
+            parameter_aliases=_ASYNCPG_SSL,
+        )
+        for name in ("postgres", "postgresql")
     ),
     references={"user": "swarmproof", "database": "postgres"},
     plans=Path(__file__).with_name("plans"),
     options=(ISOLATION,),
+    error_noise=r"^(connection failed: )?connection to server .*? failed: |^consuming input failed: "
+    r"| (Is the server running on|This probably means the server) .*",
 )

@@ -1,8 +1,4 @@
-"""What clusters of PostgreSQL servers have in common as targets, whoever replaces their primary.
-
-The load comes as a role that may do nothing but keep its table; everything else takes a password that nobody is told.
-Data is removed in the end.
-"""
+"""The base of PostgreSQL clusters. The load uses an unprivileged role; all others need a random password."""
 
 import contextlib
 import secrets
@@ -20,7 +16,14 @@ from swarmproof.systems.postgres.node import PostgresMember
 from swarmproof.systems.postgres.programs import Programs
 from swarmproof.systems.postgres.store import PostgresStore
 from swarmproof.targets.base import LOOPBACK
-from swarmproof.targets.store_cluster import LOOK_AGAIN_S, Setting, StoreTarget, check_setting, prepare_store
+from swarmproof.targets.store_cluster import (
+    LOOK_AGAIN_S,
+    Setting,
+    StoreTarget,
+    check_setting,
+    connected,
+    require_library,
+)
 
 ROLE: Final = "swarmproof"
 FIRST_WRITE_WITHIN_S: Final = 15.0
@@ -57,6 +60,7 @@ _WHOLE_RECORD: Final = (
 class PostgresCluster(StoreTarget):
     """Abstract: subclasses say how a server is started, and who replaces a primary."""
 
+    members: Sequence[PostgresMember]
     words: ClassVar[Mapping[str, str]] = {"put": "INSERT", "append": "UPDATE", "cas": "UPDATE"}
 
     def _take_settings(self, settings: Mapping[str, Setting]) -> None:
@@ -66,11 +70,8 @@ class PostgresCluster(StoreTarget):
         self._settings: dict[str, Setting] = {**DEFAULTS, "max_connections": room, **settings}
         self._password = secrets.token_urlsafe(24)
         self._programs = Programs(self._around.guard, {"PGPASSWORD": self._password})
+        require_library("psycopg", self.kind)
         self._folder = self._programs.folder_for_data(self._around.nodes_dir, "postgres")
-
-    @property
-    def members(self) -> Sequence[PostgresMember]:
-        return self._servers
 
     @abstractmethod
     def _command(self, name: str, port: int, data_dir: Path) -> Sequence[str]:
@@ -89,7 +90,6 @@ class PostgresCluster(StoreTarget):
     def prepare(self) -> None:
         super().prepare()
         for member in self.members:
-            self._around.guard.protect(member.data_dir)
             self._programs.make_data_dir(member.data_dir)
 
     def wait_until_all_answer(self, timeout_s: float, *, skip_the_dead: bool = False) -> list[str]:
@@ -120,11 +120,9 @@ class PostgresCluster(StoreTarget):
         self._let_users_in(self.members[self.wait_for_leader().node - 1])
 
     def _make_members(self) -> Sequence[PostgresMember]:
-        ports = self._node_ports()
-        names = self._node_names()
-        client_ports = self._client_ports(names, ports)
+        names, ports = self._allocate(f"postgres://{ROLE}@")
         ways = self._addresses(names, ports)
-        self._servers = []
+        members = []
         for node, (name, port) in enumerate(zip(names, ports, strict=True), start=1):
             data_dir = self._folder / name / "data"
             command = [*self._command(name, port, data_dir), *self._arguments]
@@ -133,17 +131,16 @@ class PostgresCluster(StoreTarget):
             )
             member.data_dir, member.password, member.programs = data_dir, self._password, self._programs
             member.ways = ways[node - 1]
-            self._servers.append(member)
-        self._set_address(f"postgres://{ROLE}@", client_ports)
-        return self._servers
+            members.append(member)
+        return members
 
     def _let_users_in(self, leader: PostgresMember) -> None:
         """Errors: TargetNotReady when not even this is acknowledged."""
-        store = PostgresStore()
         try:
             leader.ask(f"create role {ROLE} login in role pg_monitor", FIRST_WRITE_WITHIN_S)
             leader.ask(f"grant create on schema public to {ROLE}", FIRST_WRITE_WITHIN_S)
-            prepare_store(store, Node(1, LOOPBACK, leader.port, FIRST_WRITE_WITHIN_S, ROLE))
+            with connected(PostgresStore(), Node(1, LOOPBACK, leader.port, FIRST_WRITE_WITHIN_S, ROLE)) as store:
+                store.prepare()
         except Exception as error:
             waited_for = self._settings.get("synchronous_standby_names")
             names = ", ".join(member.name for member in self.members)

@@ -19,7 +19,6 @@ from swarmproof.runtime.errors import TargetError
 from swarmproof.runtime.process import State
 from swarmproof.systems.postgres.node import SIGNAL, PostgresConnection, PostgresMember
 from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S
-from swarmproof.targets.kv_client import KvUnavailable
 
 LOOK_EVERY_S: Final = 0.1
 GONE_AFTER_S: Final = 1.0
@@ -160,19 +159,13 @@ class Failover:
             connection = self._connections.setdefault(
                 port, PostgresConnection(LOOPBACK, port, GONE_AFTER_S / len(ports), member.password)
             )
-            with contextlib.suppress(KvUnavailable):
-                connection.node_status()
-                found = True
+            found |= connection.answers()
         return found
 
     def _has_way(self, member: PostgresMember) -> bool:
         """Whether it reaches the primary."""
         with PostgresConnection(LOOPBACK, member.ways[self.primary.node_id], GONE_AFTER_S, member.password) as way:
-            try:
-                way.node_status()
-            except KvUnavailable:
-                return False
-            return True
+            return way.answers()
 
     def _fail_over(self) -> None:
         old, began = self.primary, self._missing_since or time.monotonic()
@@ -250,10 +243,8 @@ class Failover:
         self.primary.ask("checkpoint", CHECKPOINT_WITHIN_S)  # before it, pg_rewind sees no new timeline
         self._check_open()
         (member.data_dir / SIGNAL).unlink(missing_ok=True)  # pg_rewind ends its recovery first, which no replica can
-        source, home = (
-            f"host={LOOPBACK} port={self.primary.port} user=postgres dbname=postgres",
-            member.process.directory,
-        )
+        source = f"host={LOOPBACK} port={self.primary.port} user=postgres dbname=postgres"
+        home = member.process.directory
         rewind: list[str | Path] = ["pg_rewind", "-D", member.data_dir, "--source-server", source, "--no-sync"]
         program = "pg_rewind"
         if SAME_TIMELINE in member.programs.run(home, rewind, REWOUND_WITHIN_S):

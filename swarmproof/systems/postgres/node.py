@@ -12,6 +12,7 @@ from swarmproof.systems.postgres.store import PostgresStore
 from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S
 from swarmproof.targets.cluster import ClusterMember
 from swarmproof.targets.kv_client import CALL_TIMEOUT_S
+from swarmproof.targets.store_cluster import connected
 from swarmproof.targets.store_connection import StoreConnection
 
 if TYPE_CHECKING:
@@ -68,14 +69,11 @@ class PostgresMember(ClusterMember):
 
     def ask(self, statement: str, within_s: float = ASK_WITHIN_S) -> Any:
         """The first value of the answer, None without one. Errors: TargetError."""
-        store = PostgresStore()
+        node = Node(0, LOOPBACK, self.port, within_s, ADMINISTRATOR, self.password)
         try:
-            store.connection = store.connect(Node(0, LOOPBACK, self.port, within_s, ADMINISTRATOR, self.password))
-            try:
+            with connected(PostgresStore(), node) as store:
                 cursor = store.connection.execute(statement)
                 row = cursor.fetchone() if cursor.description else None
-            finally:
-                store.disconnect()
         except Exception as error:  # whatever the library raises
             raise TargetError(
                 f"{self.name} does not answer `{statement.partition(' to ')[0]}`: {words_of(error)}"
@@ -89,11 +87,8 @@ class PostgresMember(ClusterMember):
 
     def will_follow(self, primary: "PostgresMember") -> None:
         """When it is started next."""
-        settings, signal = self.data_dir / "postgresql.auto.conf", self.data_dir / SIGNAL
-        settings.write_text(f"primary_conninfo = '{self._way_to(primary)}'\n")
-        signal.touch()
-        for path in (settings, signal):
-            self.programs.give(path)
+        self.programs.write(self.data_dir / "postgresql.auto.conf", f"primary_conninfo = '{self._way_to(primary)}'\n")
+        self.programs.write(self.data_dir / SIGNAL, "")
 
     def _way_to(self, primary: "PostgresMember | None") -> str:
         """The server has the password in its environment: it writes this into its log."""

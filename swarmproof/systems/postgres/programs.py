@@ -10,7 +10,7 @@ from typing import Final
 from swarmproof.runtime.errors import TargetNotStarted
 from swarmproof.runtime.guard import Guard
 from swarmproof.runtime.programs import ServerPrograms, user_of
-from swarmproof.runtime.versions import ask_version
+from swarmproof.runtime.versions import require_version
 
 SERVER: Final = "postgres"
 NEEDED: Final = (SERVER, "initdb", "pg_basebackup", "pg_rewind")
@@ -29,11 +29,7 @@ def find_postgres() -> Path:
             "cannot start postgres: its programs are not installed; install the package postgresql "
             "(Debian, Ubuntu: apt-get install postgresql)"
         )
-    found = ask_version("postgres", folder / SERVER, VERSION, "PostgreSQL")
-    if int(found[1]) < OLDEST:
-        raise TargetNotStarted(
-            f"cannot start postgres: {folder / SERVER} is version {found[1]}{found[2]}; install {OLDEST} or newer"
-        )
+    require_version("postgres", folder / SERVER, VERSION, "PostgreSQL", OLDEST)
     return folder
 
 

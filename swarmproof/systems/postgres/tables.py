@@ -2,7 +2,13 @@
 
 from typing import Any, Final
 
-from swarmproof.stores.accounts import OUR_COMMENT, TABLE, TableTaken, accounts_table, describe_tables, rows_removed
+from swarmproof.stores.accounts import (
+    OUR_COMMENT,
+    TABLE,
+    accounts_table,
+    rows_removed,
+    table_exists,
+)
 from swarmproof.stores.store import RUN_KEY_SUFFIX, Preflight
 from swarmproof.systems.postgres.transactions import PostgresTransactions
 
@@ -31,9 +37,6 @@ from pg_class where oid = to_regclass(%s)
 class PostgresTables(PostgresTransactions):
     """Abstract."""
 
-    #: The value of --workload.
-    workload: str = ""
-
     def prepare(self) -> None:
         """Create the table. Errors: TableTaken."""
         if self._has_table():
@@ -54,18 +57,18 @@ class PostgresTables(PostgresTransactions):
         for privilege in ("SELECT", "INSERT", "UPDATE", "DELETE") if exists else ():
             if not self._value("select has_table_privilege(%s, %s)", TABLE, privilege):
                 raise PermissionError(f"the user {user} needs the privilege {privilege} on the table {TABLE}")
-        if not exists or self.workload == "bank":
+        if not exists or self._needs_accounts:
             if not self._value("select has_schema_privilege(current_schema(), 'CREATE')"):
                 schema = self._value("select current_schema()") or "of its search_path"
                 raise PermissionError(f"the user {user} needs the privilege CREATE on the schema {schema}")
             warnings += self._check_publications()
         if subscription := self._value(_SUBSCRIPTIONS):
             warnings.append(f"{database} has the subscription {subscription}; logical replication is not tested")
-        return Preflight(describe_tables(database, self.run_mark, self.workload, exists=exists), warnings)
+        return Preflight(self._describe_tables(database, exists=exists), warnings)
 
     def register_run(self, mark: str, note: str) -> None:
         self.put(mark + RUN_KEY_SUFFIX, note)
-        if self.workload == "bank" and not self._columns(accounts_table(mark)):
+        if self._needs_accounts and not self._columns(accounts_table(mark)):
             self._open_accounts()
 
     def list_runs(self) -> dict[str, str | None]:
@@ -105,10 +108,7 @@ class PostgresTables(PostgresTransactions):
 
     def _has_table(self) -> bool:
         """Errors: TableTaken."""
-        found = self._columns(TABLE)
-        if found and found != COLUMNS:
-            raise TableTaken.with_columns(self.connection.info.dbname, found)
-        return bool(found)
+        return table_exists(self.connection.info.dbname, self._columns(TABLE), COLUMNS)
 
     def _columns(self, table: str) -> list[tuple[str, str]]:
         found: list[tuple[str, str]] = self.connection.execute(_FOUND_COLUMNS, (table,)).fetchall()

@@ -1,9 +1,5 @@
-"""PostgreSQL as a target: a primary and its streaming replicas, from the programs that the distribution has.
+"""A PostgreSQL primary with streaming replicas, copied from one `initdb`. failover.py replaces the primary."""
 
-`initdb` runs once; each node gets a copy. PostgreSQL itself replaces no primary: see postgres_failover.py.
-"""
-
-import os
 import signal
 import time
 from collections.abc import Mapping, Sequence
@@ -112,9 +108,7 @@ class PostgresTarget(PostgresCluster):
     def _make_data(self, first: PostgresMember) -> None:
         """Errors: TargetError; when the server refuses a setting, in its own words."""
         password_file = first.data_dir.with_name("password")
-        self._around.guard.protect(password_file)
-        with os.fdopen(os.open(password_file, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w") as file:
-            file.write(self._password)
+        self._around.guard.write_secret(password_file, self._password)
         self._programs.give(password_file)
         data, home = first.data_dir, first.process.directory
         words: list[str | Path] = ["initdb", "-D", data, "-U", ADMINISTRATOR]

@@ -1,4 +1,4 @@
-"""PostgreSQL: several statements in one transaction, and the accounts of the workload `bank`.
+"""PostgreSQL: several statements in one transaction, and transfers between accounts.
 
 Transfers are as people write them: read both balances, compute, write them back. At the server's default, read
 committed, that loses updates.
@@ -9,8 +9,8 @@ from collections.abc import Callable, Sequence
 from functools import cache
 from typing import Any, ClassVar, Final, TypeVar
 
-from swarmproof.stores.accounts import ROWS, NotCommitted, accounts_table
-from swarmproof.stores.store import NotDone, Store
+from swarmproof.stores.accounts import ROWS, NotCommitted, SqlStore, accounts_table
+from swarmproof.stores.store import NotDone
 
 #: Whoever gets one may try again: serialization_failure and deadlock_detected.
 _LOST_TO_ANOTHER: Final = ("40001", "40P01")
@@ -30,11 +30,9 @@ def _warn_of_replica_reads() -> None:
     )
 
 
-class PostgresTransactions(Store):
+class PostgresTransactions(SqlStore):
     """Abstract. `_write` executes a statement that is to be on disk when it returns."""
 
-    #: Of transactions; "": the server's default.
-    isolation: str = ""
     _leads = True
     #: By what a step does: its statement.
     _steps: ClassVar[dict[str, str]]

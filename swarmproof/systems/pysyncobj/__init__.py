@@ -6,7 +6,7 @@ from swarmproof.stores.systems import CLIENT_LINKS_FIRST, COMPACTION, FRAMES, RE
 
 PYSYNCOBJ = System(
     f"{__name__}.target:PySyncObjTarget",
-    f"{__name__}.config:PySyncObjTable",
+    "swarmproof.targets.tables:QuorumTable",
     capabilities=REPLICATED | {CLIENT_LINKS_FIRST, FRAMES, COMPACTION},
     plans=Path(__file__).with_name("plans"),
     scenarios=("raft_kv", "store_kv", "mixed:kv-host"),

@@ -7,7 +7,7 @@ from swarmproof.stores.systems import PEER_LINKS, REPLICATED, Scheme, System
 
 RABBITMQ = System(
     f"{__name__}.target:RabbitMqTarget",
-    f"{__name__}.config:RabbitMqTable",
+    "swarmproof.targets.tables:QuorumStoreTable",
     capabilities=REPLICATED - {PEER_LINKS},
     schemes=(
         Scheme(

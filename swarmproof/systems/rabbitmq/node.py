@@ -9,12 +9,11 @@ import socket
 import threading
 from typing import Final, NamedTuple
 
-from swarmproof.stores.answering import words_of
 from swarmproof.stores.store import Store
 from swarmproof.systems.rabbitmq.store import PREFIX, RabbitMqStore
 from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S
 from swarmproof.targets.cluster import ClusterMember
-from swarmproof.targets.kv_client import CALL_TIMEOUT_S, KvUnavailable, NodeStatus
+from swarmproof.targets.kv_client import CALL_TIMEOUT_S, NodeStatus
 from swarmproof.targets.store_connection import StoreConnection
 
 # Three Erlang machines start at the same time, and the second and third then join the first.
@@ -116,10 +115,8 @@ class RabbitMqConnection(StoreConnection):
 
     def node_status(self) -> NodeStatus:
         """Of the users' queue, or of one of ours while they have none."""
-        try:
+        with self._closing_on_error():
             found = queues_at(self.host, self._member.asking_port, self.timeout_s)
-        except OSError as error:
-            raise KvUnavailable(f"{self.host}:{self.port}: {words_of(error)}") from error
         if not found:
             return NodeStatus("follower", 0, leader_known=False)
         queue = min(found, key=lambda queue: (queue.name.startswith(PREFIX + PROBE), queue.name))

@@ -1,8 +1,4 @@
-"""RabbitMQ as a target: servers that make one cluster, in which classic queues are mirrored to all of them.
-
-It comes with the distribution. Its servers find each other through a name server of Erlang (epmd), which would stay
-behind as a daemon: they are given one of their own.
-"""
+"""A RabbitMQ cluster with mirrored classic queues. It gets its own epmd, which would otherwise remain as a daemon."""
 
 import json
 import re
@@ -84,6 +80,7 @@ def configuration(settings: Mapping[str, Setting]) -> list[str]:
 class RabbitMqTarget(StoreTarget):
     """A cluster. `settings` go into the configuration of each server."""
 
+    members: Sequence[RabbitMqMember]
     kind = "rabbitmq"
     stops_by_kill = True
     has_keys = False
@@ -100,19 +97,14 @@ class RabbitMqTarget(StoreTarget):
     def prepare(self) -> None:
         """Start the name server, write each server's configuration. Errors: TargetError."""
         super().prepare()
-        self._home.mkdir(parents=True, exist_ok=True)
-        cookie = self._home / COOKIE
-        self._around.guard.protect(cookie)
-        cookie.unlink(missing_ok=True)
-        cookie.touch(0o600)
-        cookie.write_text(secrets.token_hex())
-        cookie.chmod(0o400)  # else Erlang refuses it
+        self._around.guard.write_secret(
+            self._home / COOKIE, secrets.token_hex(), 0o400
+        )  # the mode that Erlang requires
         (self._home / "definitions.json").write_text(json.dumps(self._definitions()))
         for name in (PLUGINS, ADVANCED):  # without its own a server reads those of the machine in /etc
             (self._home / name).write_text("[].\n")
-        for member, port in zip(self._servers, self._distribution_ports, strict=True):
-            member.process.directory.mkdir(parents=True, exist_ok=True)
-            (member.process.directory / CONFIGURATION).write_text("\n".join(self._lines(member, port)) + "\n")
+        for member in self.members:
+            member.configure(CONFIGURATION, self._lines(member))
         self._epmd.start()
         self._epmd.wait_until(lambda: accepts(LOOPBACK, self._epmd_port), READY_WITHIN_S, "accept connections")
 
@@ -122,15 +114,13 @@ class RabbitMqTarget(StoreTarget):
         self._around.guard.remove(self._home / COOKIE)
 
     def _ports(self) -> list[int]:
-        return [*super()._ports(), self._epmd_port, *(member.asking_port for member in self._servers)]
+        return [*super()._ports(), self._epmd_port, *(member.asking_port for member in self.members)]
 
     def _introduce(self) -> None:
         """Make a queue, which proves that they are one cluster: before that nobody leads any."""
-        with self._servers[0].connect() as connection:
+        with self.members[0].connect() as connection:
             message = KvRequest(PUT, "", "hello")
-            self._servers[0].process.wait_until(
-                lambda: _is_taken(connection, message), READY_WITHIN_S, "take a message"
-            )
+            self.members[0].process.wait_until(lambda: _is_taken(connection, message), READY_WITHIN_S, "take a message")
 
     def _definitions(self) -> object:
         everything = {"configure": ".*", "write": ".*", "read": ".*"}
@@ -142,7 +132,7 @@ class RabbitMqTarget(StoreTarget):
             "policies": [{**mirrored, "priority": 0, "definition": {"ha-mode": "all"}}] if self._has_mirrors else [],
         }
 
-    def _lines(self, member: RabbitMqMember, distribution_port: int) -> list[str]:
+    def _lines(self, member: RabbitMqMember) -> list[str]:
         if member.first is None:
             beginning = [f"load_definitions = {(self._home / 'definitions.json').absolute()}"]
         else:
@@ -154,8 +144,8 @@ class RabbitMqTarget(StoreTarget):
         return [
             f"listeners.tcp.1 = {LOOPBACK}:{member.port}",
             f"distribution.listener.interface = {LOOPBACK}",
-            f"distribution.listener.port_range.min = {distribution_port}",
-            f"distribution.listener.port_range.max = {distribution_port}",
+            f"distribution.listener.port_range.min = {member.peer_port}",
+            f"distribution.listener.port_range.max = {member.peer_port}",
             *beginning,
             "log.console = true",
             "log.file = false",
@@ -167,8 +157,8 @@ class RabbitMqTarget(StoreTarget):
         program, version = find_rabbitmq()
         self._has_mirrors = version[0] < WITHOUT_MIRRORS
         self._home = self._around.nodes_dir / f"{self.name}-{NAME_SERVER}"
-        ports = self._node_ports()
-        self._distribution_ports, asking_ports = free_ports(self._count), free_ports(self._count)
+        names, ports = self._allocate("amqp://")
+        peer_ports, asking_ports = free_ports(self._count), free_ports(self._count)
         self._epmd_port = free_ports(1)[0]
         environment = {
             "HOME": str(self._home.absolute()),  # of the cookie
@@ -178,8 +168,7 @@ class RabbitMqTarget(StoreTarget):
         }
         command = [NAME_SERVER, "-port", str(self._epmd_port), "-address", LOOPBACK]
         self._epmd = self._around.node(NodeSpec(self._home.name, command, directory=self._home, env=environment))
-        names = self._node_names()
-        self._servers: list[RabbitMqMember] = []
+        members: list[RabbitMqMember] = []
         for place, (name, port, asking_port) in enumerate(zip(names, ports, asking_ports, strict=True)):
             folder = (self._around.nodes_dir / name).absolute()
             own = {
@@ -192,19 +181,18 @@ class RabbitMqTarget(StoreTarget):
                 "RABBITMQ_LOG_BASE": str(folder / "logs"),
                 "RABBITMQ_GENERATED_CONFIG_DIR": str(folder / "generated"),
                 "RABBITMQ_PID_FILE": str(folder / "pid"),
-                "RABBITMQ_DIST_PORT": str(self._distribution_ports[place]),
+                "RABBITMQ_DIST_PORT": str(peer_ports[place]),
                 "RUNNING_UNDER_SYSTEMD": "true",  # without a shell above it
             }
             command = [program, "-eval", ANSWERING % asking_port, *self._arguments]
             member = self._new_member(
-                RabbitMqMember, place + 1, port, self._distribution_ports[place], command, env=environment | own
+                RabbitMqMember, place + 1, port, peer_ports[place], command, env=environment | own
             )
             member.asking_port = asking_port
             member.leaderships = self._leaderships
-            member.first = self._servers[0] if self._servers else None
-            self._servers.append(member)
-        self._set_address("amqp://", self._client_ports(names, ports))
-        return self._servers
+            member.first = members[0] if members else None
+            members.append(member)
+        return members
 
 
 def _is_taken(connection: NodeConnection, message: KvRequest) -> bool:

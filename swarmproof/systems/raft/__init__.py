@@ -6,7 +6,7 @@ from swarmproof.stores.systems import COMPACTION, DISK_FAULT_FILE, FRAMES, IN_FL
 
 RAFT = System(
     f"{__name__}.target:RaftTarget",
-    f"{__name__}.config:RaftTable",
+    "swarmproof.targets.tables:QuorumTable",
     capabilities=REPLICATED | {FRAMES, PEER_FRAMES, IN_FLIGHT, DISK_FAULT_FILE, COMPACTION},
     plans=Path(__file__).with_name("plans"),
     scenarios=("raft_kv", "store_kv", "mixed:kv-host"),

@@ -1,18 +1,14 @@
-"""A Raft cluster of reference nodes as a target: `python -m swarmproof.servers.raft`, three or five of them.
+"""A cluster of `python -m swarmproof.servers.raft` nodes. A restarted node recovers from `nodes/NAME/data`."""
 
-Each node keeps its data in `nodes/nX/data` of the run directory, so a killed node that starts again recovers from disk.
-The cluster's shared secret is a file of mode 0600 that is removed with the cluster.
-"""
-
-import os
 import re
 import secrets
 from collections.abc import Collection, Sequence
+from pathlib import Path
 
 from swarmproof.faults.storage import DISK_FAULTS_NAME
 from swarmproof.runtime.own_python import own_environment, own_program
 from swarmproof.runtime.ports import free_ports
-from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, Context, room_for
+from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, room_for
 from swarmproof.targets.cluster import ClusterMember, ClusterTarget
 
 STARTUP_LINE = re.compile(r"^raft listening on (\S+):(\d+)", re.MULTILINE)
@@ -35,64 +31,38 @@ class RaftTarget(ClusterTarget):
 
     kind = "raft"
 
-    def __init__(
-        self,
-        nodes: int,
-        around: Context,
-        *,
-        name: str = "raft",
-        ports: Sequence[int] | None = None,
-        arguments: Sequence[str] = (),
-        links: Collection[str] = (),
-    ) -> None:
-        self._secret_file = around.nodes_dir / f"{name}.secret"
-        self._cluster_id = f"{name}-{secrets.token_hex(4)}"
-        super().__init__(nodes, around, name=name, ports=ports, arguments=arguments, links=links)
+    @property
+    def _secret_file(self) -> Path:
+        return self._around.nodes_dir / f"{self.name}.secret"
 
     def prepare(self) -> None:
         """Write the secret, open the links."""
         super().prepare()
-        path = self._secret_file
-        path.parent.mkdir(parents=True, exist_ok=True)
-        self._around.guard.protect(path)
-        path.unlink(missing_ok=True)
-        handle = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
-        with os.fdopen(handle, "w") as file:
-            file.write(secrets.token_hex(SECRET_BYTES) + "\n")
+        self._around.guard.write_secret(self._secret_file, secrets.token_hex(SECRET_BYTES) + "\n")
 
     def stop(self) -> None:
         super().stop()
         self._around.guard.remove(self._secret_file)
 
     def _make_members(self) -> Sequence[ClusterMember]:
-        ports = self._node_ports()
+        names, ports = self._allocate("kv://", framed=True)
         peer_ports = free_ports(self._count)
         ids = range(1, self._count + 1)
         members = []
-        names = self._node_names()
-        client_ports = self._client_ports(names, ports, framed=True)
-        clients = _addresses(ids, client_ports)
+        cluster = ["--clients", _addresses(self._advertised), "--cluster-id", f"{self.name}-{secrets.token_hex(4)}"]
         ways = self._ways(names, peer_ports, framed=True)
         for name, node, port, peer_port in zip(names, ids, ports, peer_ports, strict=True):
             command = own_program("swarmproof.servers.raft", "--id", str(node), "--host", LOOPBACK)
             command += ["--port", str(port), "--peer-port", str(peer_port)]
-            command += [
-                "--peers",
-                _addresses(ids, [ways[node - 1][other] for other in ids]),
-                "--clients",
-                clients,
-                "--cluster-id",
-                self._cluster_id,
-            ]
+            command += ["--peers", _addresses(ways[node - 1].values()), *cluster]
             command += ["--data-dir", str(self._around.nodes_dir / name / "data")]
             command += ["--secret-file", str(self._secret_file)]
             command += ["--disk-faults", str(self._around.nodes_dir / name / DISK_FAULTS_NAME)]
             command += [*room_for(self._around.users, self._arguments, "--max-clients"), *self._arguments]
             members.append(self._new_member(RaftMember, node, port, peer_port, command, env=own_environment()))
-        self._set_address("kv://", client_ports)
         return members
 
 
-def _addresses(ids: Sequence[int], ports: Sequence[int]) -> str:
+def _addresses(ports: Collection[int]) -> str:
     """As --peers and --clients want them: `1=127.0.0.1:9101,2=127.0.0.1:9102`."""
-    return ",".join(f"{node}={LOOPBACK}:{port}" for node, port in zip(ids, ports, strict=True))
+    return ",".join(f"{node}={LOOPBACK}:{port}" for node, port in enumerate(ports, start=1))

@@ -9,9 +9,8 @@ from collections.abc import Mapping, Sequence
 from contextlib import closing
 from typing import Any, ClassVar, Final
 
-from swarmproof.network.links import OTHERS, PEERS, LinkPlan, link_name
+from swarmproof.network.links import OTHERS, LinkPlan, link_name
 from swarmproof.runtime.errors import TargetNotReady
-from swarmproof.runtime.node import NodeSpec
 from swarmproof.runtime.ports import free_ports
 from swarmproof.stores.answering import words_of
 from swarmproof.stores.store import Node
@@ -49,9 +48,7 @@ class OtherMaster(Member):
         self.name = name
         self.port, self.bus_port, self.announced_bus_port = free_ports(3)
         self.configuration = around.nodes_dir / name / CONFIGURATION
-        self.process = around.node(
-            NodeSpec(name, [find_redis(), str(self.configuration)], around.nodes_dir / name, on_death=around.on_death)
-        )
+        self.process = around.member_node(name, [find_redis(), str(self.configuration)])
 
     def start(self, timeout_s: float = READY_WITHIN_S) -> None:
         self.process.start()
@@ -64,6 +61,7 @@ class OtherMaster(Member):
 class OtherMasters(Target):
     """The masters beside that of `redis`. Started last, they join its cluster."""
 
+    members: Sequence[OtherMaster]
     kind = "redis-cluster"
 
     def __init__(self, redis: "RedisClusterTarget", around: Context) -> None:
@@ -71,18 +69,14 @@ class OtherMasters(Target):
         self.capabilities = {CLOCK}
         self._redis = redis
         self._members = [OtherMaster(name, around) for name in other_masters(redis.name, redis.kind)]
-        self.address = "redis-cluster://" + ",".join(f"{LOOPBACK}:{member.port}" for member in self._members)
-
-    @property
-    def members(self) -> Sequence[OtherMaster]:
-        return self._members
+        self.address = "redis-cluster://" + ",".join(f"{LOOPBACK}:{member.port}" for member in self.members)
 
     def start(self) -> None:
         """Until every node knows all masters: before that there would be no failover."""
         first = self._redis.members[0]
         try:
-            self._redis.open_links_to(self._members)
-            for number, member in enumerate(self._members, start=2):
+            self._redis.open_links_to(self.members)
+            for number, member in enumerate(self.members, start=2):
                 member.configuration.parent.mkdir(parents=True, exist_ok=True)
                 lines = [*common_lines(member.port, member.configuration.parent), *cluster_lines(member.bus_port)]
                 if self._redis.has_peer_links:
@@ -93,7 +87,7 @@ class OtherMasters(Target):
                 _ask(member.port, "CLUSTER ADDSLOTS", SLOTS - number + 1)
                 _ask(member.port, "CLUSTER MEET", LOOPBACK, first.announced_port, self._redis.bus_ports[1])
             ports = {one.process: one.port for one in self._redis.members}
-            ports |= {one.process: one.port for one in self._members}
+            ports |= {one.process: one.port for one in self.members}
             for process, port in ports.items():
                 process.wait_until(functools.partial(self._knows_all, port), READY_WITHIN_S, "find all masters")
         except BaseException:
@@ -109,7 +103,7 @@ class OtherMasters(Target):
     def rows(self) -> list[MemberRow]:
         return [
             row._replace(address=f"{self.kind}://{LOOPBACK}:{member.port}", role="other master")
-            for row, member in zip(super().rows(), self._members, strict=True)
+            for row, member in zip(super().rows(), self.members, strict=True)
         ]
 
 
@@ -122,10 +116,6 @@ class RedisClusterTarget(RedisTarget):
     @property
     def client_options(self) -> Mapping[str, str]:
         return {}
-
-    @property
-    def has_peer_links(self) -> bool:
-        return PEERS in self._links and self._count > 1
 
     def open_links_to(self, masters: Sequence[OtherMaster]) -> None:
         """What the nodes say to those beside them. Their answer would do to keep a node that is cut off the master."""

@@ -5,10 +5,10 @@ from typing import Literal
 
 from swarmproof.systems.redis.cluster_target import other_masters
 from swarmproof.systems.redis.sentinel_target import sentinel_names
-from swarmproof.targets.tables import OneThreeOrFive, StoreTable
+from swarmproof.targets.tables import QuorumStoreTable
 
 
-class _Table(StoreTable):
+class _Table(QuorumStoreTable):
     def warnings(self, faults: Mapping[str, str]) -> list[str]:
         settings = {name.lower(): str(value).lower() for name, value in self.settings.items()}
         policy = settings.get("maxmemory-policy", "")
@@ -21,7 +21,6 @@ class RedisTable(_Table):
     """Redis: a master and its replicas, with a Sentinel for each."""
 
     kind: Literal["redis"]
-    nodes: OneThreeOrFive = 3
 
     @property
     def companions(self) -> list[str]:
@@ -36,7 +35,6 @@ class RedisClusterTable(_Table):
     """Redis in cluster mode: a master and its replicas, with two masters more."""
 
     kind: Literal["redis-cluster"]
-    nodes: OneThreeOrFive = 3
 
     @property
     def companions(self) -> list[str]:

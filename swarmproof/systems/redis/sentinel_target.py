@@ -1,8 +1,4 @@
-"""The Sentinels of a Redis target: processes that watch the master and promote a replica when it does not answer.
-
-They are a target of their own, started after the nodes, so that faults can hit them by name and a majority of the
-nodes is still one of nodes.
-"""
+"""Redis Sentinels. They are a separate target, so faults select them by name only and `majority` counts nodes."""
 
 import contextlib
 import functools
@@ -10,7 +6,6 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
-from swarmproof.runtime.node import NodeSpec
 from swarmproof.runtime.ports import free_ports
 from swarmproof.stores.store import Node
 from swarmproof.systems.redis.store import RedisStore
@@ -37,14 +32,7 @@ class SentinelMember(Member):
         self.name = name
         self.port = port
         self.configuration = around.nodes_dir / name / "sentinel.conf"
-        self.process = around.node(
-            NodeSpec(
-                name,
-                [program, str(self.configuration), "--sentinel"],
-                around.nodes_dir / name,
-                on_death=around.on_death,
-            )
-        )
+        self.process = around.member_node(name, [program, str(self.configuration), "--sentinel"])
 
     def start(self, timeout_s: float = READY_WITHIN_S) -> None:
         self.process.start()
@@ -66,6 +54,7 @@ class SentinelMember(Member):
 class SentinelTarget(Target):
     """The Sentinels of `redis`."""
 
+    members: Sequence[SentinelMember]
     kind = "sentinel"
 
     def __init__(self, redis: "RedisTarget", around: Context, program: str) -> None:
@@ -76,18 +65,14 @@ class SentinelTarget(Target):
         self._members = [SentinelMember(name, port, program, around) for name, port in zip(names, ports, strict=True)]
         self.address = "redis://" + ",".join(f"{LOOPBACK}:{port}" for port in ports)
 
-    @property
-    def members(self) -> Sequence[SentinelMember]:
-        return self._members
-
     def start(self) -> None:
         """Until each of them knows all replicas and the other Sentinels: before that there would be no failover."""
         try:
-            for member in self._members:
+            for member in self.members:
                 member.configuration.parent.mkdir(parents=True, exist_ok=True)
                 member.configuration.write_text("\n".join(self._lines(member)) + "\n")
                 member.process.start()
-            for member in self._members:
+            for member in self.members:
                 member.process.wait_until(
                     functools.partial(self._knows_all, member), READY_WITHIN_S, "find the replicas"
                 )
@@ -98,7 +83,7 @@ class SentinelTarget(Target):
     def rows(self) -> list[MemberRow]:
         return [
             row._replace(address=f"redis://{LOOPBACK}:{member.port}")
-            for row, member in zip(super().rows(), self._members, strict=True)
+            for row, member in zip(super().rows(), self.members, strict=True)
         ]
 
     def _knows_all(self, member: SentinelMember) -> bool:

@@ -1,18 +1,12 @@
-"""Redis as a target: a master with its replicas, and three Sentinels (sentinel.py) that replace it when it is gone.
+"""Redis with Sentinel. Sentinel rewrites each node's configuration file, so a restarted node keeps its last role."""
 
-The program comes with the distribution (package `redis-server`). Each node has a configuration file of its own, which
-Sentinel rewrites when roles change, as on any machine: a node that is started again follows what its file says.
-"""
-
-import bisect
 import functools
 import re
 import threading
 from collections.abc import Mapping, Sequence
 from typing import ClassVar, Final
 
-from swarmproof.runtime.errors import TargetNotStarted
-from swarmproof.runtime.versions import ask_version
+from swarmproof.runtime.versions import require_version
 from swarmproof.stores.advice import LOST_WRITE, NOT_STORED, NOT_SYNCED, Advice
 from swarmproof.systems.redis.sentinel_target import MASTER, SentinelTarget, common_lines
 from swarmproof.systems.redis.store import RedisStore
@@ -42,11 +36,7 @@ _OURS: Final = (
 def find_redis() -> str:
     """The program's path. Errors: TargetNotStarted when it is missing, does not say its version, or is too old."""
     path = require_program("redis", PACKAGE, PROGRAM, VALKEY)
-    found = ask_version("redis", path, VERSION, "Redis")
-    if (int(found[1]), int(found[2])) < OLDEST:
-        raise TargetNotStarted(
-            f"cannot start redis: {path} is version {found[1]}.{found[2]}{found[3]}; install 5.0 or newer"
-        )
+    require_version("redis", path, VERSION, "Redis", *OLDEST)
     return path
 
 
@@ -65,15 +55,13 @@ class Failovers:
     """Numbers the terms of RedisStore, which are places in a stream, by their order: people read 1, 2, 3."""
 
     def __init__(self) -> None:
-        self._known: list[int] = []
+        self._known: set[int] = set()
         self._lock = threading.Lock()
 
     def number(self, term: int) -> int:
         with self._lock:
-            place = bisect.bisect_left(self._known, term)
-            if place == len(self._known) or self._known[place] != term:
-                self._known.insert(place, term)
-            return place + 1
+            self._known.add(term)
+            return sum(known <= term for known in self._known)
 
 
 class RedisConnection(StoreConnection):
@@ -120,6 +108,7 @@ _EACH_WRITE = Advice(
 class RedisTarget(StoreTarget):
     """A master, its replicas, and Sentinels beside them. `settings` go into the configuration of each node."""
 
+    members: Sequence[RedisMember]
     kind = "redis"
     member_class: ClassVar[type[RedisMember]] = RedisMember
     words: ClassVar[Mapping[str, str]] = {"put": "SET", "append": "APPEND", "delete": "DEL", "get": "GET"}
@@ -144,10 +133,6 @@ class RedisTarget(StoreTarget):
         return self._make_watchers() if self._count > 1 else None
 
     @property
-    def members(self) -> Sequence[RedisMember]:
-        return self._nodes
-
-    @property
     def companions(self) -> Sequence[Target]:
         return [self._watchers] if self._watchers is not None else []
 
@@ -164,10 +149,8 @@ class RedisTarget(StoreTarget):
         """Write each node's configuration."""
         super().prepare()
         for member in self.members:
-            member.data_dir.mkdir(parents=True, exist_ok=True)
             lines = [*common_lines(member.port, member.data_dir), "repl-diskless-sync-delay 0"]
-            lines += [*self._lines(member), *self._settings]
-            (member.process.directory / CONFIGURATION).write_text("\n".join(lines) + "\n")
+            member.configure(CONFIGURATION, [*lines, *self._lines(member), *self._settings])
 
     def _lines(self, member: RedisMember) -> list[str]:
         """The first is the master, the others follow it."""
@@ -182,18 +165,15 @@ class RedisTarget(StoreTarget):
     def _make_members(self) -> Sequence[ClusterMember]:
         require_library("redis", self.kind)
         program = find_redis()
-        ports = self._node_ports()
-        names = self._node_names()
-        client_ports = self._client_ports(names, ports)
+        names, ports = self._allocate(f"{self.kind}://")
         announced = self._announced_ports(names, ports)
-        self._nodes: list[RedisMember] = []
+        members: list[RedisMember] = []
         for node, (name, port) in enumerate(zip(names, ports, strict=True), start=1):
             command = [program, str(self._around.nodes_dir / name / CONFIGURATION), *self._arguments]
             member = self._new_member(self.member_class, node, port, self._peer_port(port), command)
             member.failovers, member.announced_port = self._failovers, announced[node - 1]
-            self._nodes.append(member)
-        self._set_address(f"{self.kind}://", client_ports)
-        return self._nodes
+            members.append(member)
+        return members
 
     def _peer_port(self, port: int) -> int:
         """Where the other nodes find it."""

@@ -2,9 +2,10 @@
 
 import json
 import re
-import urllib.error
-import urllib.request
 from collections.abc import Sequence
+from contextlib import closing
+from http import HTTPStatus
+from http.client import HTTPConnection, HTTPException
 from pathlib import Path
 from typing import Any, ClassVar, Final
 
@@ -136,16 +137,13 @@ def _admin(member: Member, method: str, body: dict[str, Any] | None = None) -> d
     ports = ADMIN_LINE.findall(member.process.log_path.read_text("utf-8", "replace"))
     if not ports:
         raise NoEffect(f"{member.name} has no admin port; only a f00d server has modes")
-    request = urllib.request.Request(
-        f"http://{LOOPBACK}:{ports[-1]}/mode",
-        data=json.dumps(body).encode() if body is not None else None,
-        method=method,
-    )
-    try:
-        with urllib.request.urlopen(request, timeout=ANSWER_WITHIN_S) as reply:
-            answer: dict[str, Any] = json.loads(reply.read())
-    except urllib.error.HTTPError as error:
-        raise NoEffect(f"{member.name} refused: {error.read().decode('utf-8', 'replace').strip()}") from error
-    except (OSError, ValueError) as error:
+    try:  # not urllib, which would send this through $http_proxy
+        with closing(HTTPConnection(LOOPBACK, int(ports[-1]), timeout=ANSWER_WITHIN_S)) as connection:
+            connection.request(method, "/mode", json.dumps(body).encode() if body is not None else None)
+            reply = connection.getresponse()
+            if reply.status >= HTTPStatus.BAD_REQUEST:
+                raise NoEffect(f"{member.name} refused: {reply.read().decode('utf-8', 'replace').strip()}")
+            answer: dict[str, Any] = json.load(reply)
+    except (OSError, HTTPException, ValueError) as error:
         raise TargetError(f"the admin port of {member.name} does not answer: {error}") from error
     return answer

@@ -5,9 +5,8 @@ from collections.abc import Collection, Mapping, Sequence
 
 from swarmproof.network.links import CLIENTS, LinkPlan, link_name
 from swarmproof.runtime.errors import TargetNotStarted
-from swarmproof.runtime.node import NodeSpec
 from swarmproof.runtime.own_python import own_environment, own_program
-from swarmproof.runtime.ports import free_ports, is_free
+from swarmproof.runtime.ports import free_ports, is_free, require_free
 from swarmproof.targets.base import (
     LOOPBACK,
     READY_WITHIN_S,
@@ -48,9 +47,7 @@ class ServerMember(Member):
         self.port = port
         self._startup_line = re.compile(rf"^{kind} listening on (\S+):(\d+)", re.MULTILINE)
         command = own_program(f"swarmproof.servers.{kind}", "--host", LOOPBACK, "--port", str(port), *arguments)
-        self.process = around.node(
-            NodeSpec(name, command, around.nodes_dir / name, env=own_environment(), on_death=around.on_death)
-        )
+        self.process = around.member_node(name, command, env=own_environment())
 
     def start(self, timeout_s: float = READY_WITHIN_S) -> None:
         self.process.start()
@@ -85,16 +82,9 @@ class ServerTarget(Target):
         self._asked_port = port
         self._make_member(port if port is not None else free_ports(1)[0])
 
-    @property
-    def members(self) -> Sequence[ServerMember]:
-        return [self._member]
-
     def start(self) -> None:
-        if self._asked_port is not None and not is_free(self._asked_port):
-            raise TargetNotStarted(
-                f"cannot start {self.name}: port {self._asked_port} is in use; "
-                "stop the program that uses it or choose another port"
-            )
+        if self._asked_port is not None:
+            require_free(self.name, self._asked_port)
         for attempt in range(1, START_ATTEMPTS + 1):
             try:
                 if self._around.link_control is not None and self._has_link:
@@ -117,6 +107,7 @@ class ServerTarget(Target):
 
     def _make_member(self, port: int) -> None:
         self._member = ServerMember(self.name, self.kind, port, self._arguments, self._around)
+        self._members = [self._member]
         self._client_port = free_ports(1)[0] if self._has_link else port
         self.address = f"{SCHEMES[self.kind]}://{LOOPBACK}:{self._client_port}"
 

@@ -7,7 +7,7 @@ from swarmproof.stores.systems import REPLICATED, Scheme, System
 
 ZOOKEEPER = System(
     f"{__name__}.target:ZooKeeperTarget",
-    f"{__name__}.config:ZooKeeperTable",
+    "swarmproof.targets.tables:QuorumStoreTable",
     capabilities=REPLICATED,
     schemes=(
         Scheme(

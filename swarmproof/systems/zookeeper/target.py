@@ -3,10 +3,11 @@
 import re
 import shutil
 from collections.abc import Mapping, Sequence
+from itertools import permutations
 from pathlib import Path
 from typing import ClassVar, Final
 
-from swarmproof.network.links import PEERS, LinkPlan, link_name
+from swarmproof.network.links import LinkPlan, link_name
 from swarmproof.runtime.errors import TargetNotStarted
 from swarmproof.runtime.ports import free_ports
 from swarmproof.stores.advice import NOT_SYNCED, STALE_READ, Advice
@@ -102,12 +103,10 @@ class ZooKeeperTarget(StoreTarget):
         """Write each server's configuration and number."""
         super().prepare()
         for member in self.members:
-            member.data_dir.mkdir(parents=True, exist_ok=True)
-            (member.data_dir / "myid").write_text(f"{member.node_id}\n")
-            lines = [f"dataDir={member.data_dir.absolute()}", *self._settings, *self._servers]
-            (member.process.directory / "zoo.cfg").write_text("\n".join(lines) + "\n")
-            if self._has_peer_links:
-                (member.process.directory / HOSTS).write_text("\n".join(_hosts(member.node_id, self._count)) + "\n")
+            member.configure("zoo.cfg", [f"dataDir={member.data_dir.absolute()}", *self._settings, *self._servers])
+            member.configure("data/myid", [str(member.node_id)])
+            if self.has_peer_links:
+                member.configure(HOSTS, _hosts(member.node_id, self._count))
 
     def _make_members(self) -> Sequence[ClusterMember]:
         require_library("kazoo", self.kind)
@@ -115,12 +114,10 @@ class ZooKeeperTarget(StoreTarget):
         if java is None or not LIBRARY.exists():
             lacking = "there is no program 'java'" if java is None else f"there is no {LIBRARY}"
             raise TargetNotStarted(f"cannot start zookeeper: {lacking}; install both packages {INSTALL}")
-        ports = self._node_ports()
+        names, ports = self._allocate("zookeeper://")
         peer_ports, election_ports = free_ports(self._count), free_ports(self._count)
-        names = self._node_names()
-        self._has_peer_links = PEERS in self._links and self._count > 1
         self._servers = [
-            f"server.{number}={host_name(number) if self._has_peer_links else LOOPBACK}:{peer}:{election}"
+            f"server.{number}={host_name(number) if self.has_peer_links else LOOPBACK}:{peer}:{election}"
             f";{LOOPBACK}:{port}"
             for number, (peer, election, port) in enumerate(zip(peer_ports, election_ports, ports, strict=True), 1)
         ]
@@ -128,13 +125,12 @@ class ZooKeeperTarget(StoreTarget):
         for number, name in enumerate(names, start=1):
             folder = self._around.nodes_dir / name
             command = [java, *JAVA_OPTIONS, f"-Dzookeeper.log.dir={folder}", *self._arguments]
-            if self._has_peer_links:
+            if self.has_peer_links:
                 command.append(f"-Djdk.net.hosts.file={folder / HOSTS}")
             command += ["-cp", f"/etc/zookeeper/conf:{LIBRARY}:{LOGGER}", MAIN, str(folder / "zoo.cfg")]
             port, peer_port = ports[number - 1], peer_ports[number - 1]
             members.append(self._new_member(ZooKeeperMember, number, port, peer_port, command))
-        self._set_address("zookeeper://", self._client_ports(names, ports))
-        if self._has_peer_links:
+        if self.has_peer_links:
             self._link_plans += _peer_links(names, peer_ports, election_ports)
         return members
 
@@ -164,13 +160,9 @@ def _hosts(number: int, count: int) -> list[str]:
 
 def _peer_links(names: Sequence[str], peer_ports: Sequence[int], election_ports: Sequence[int]) -> list[LinkPlan]:
     plans = []
-    for source, source_name in enumerate(names, start=1):
-        for number, name in enumerate(names, start=1):
-            if number == source:
-                continue
-            link, host = link_name(source_name, name), _address(source, number)
-            for part, port in (("", peer_ports[number - 1]), ("election", election_ports[number - 1])):
-                plans.append(LinkPlan(link, port, port, part=part, host=host))
+    for (source, source_name), (number, name) in permutations(enumerate(names, start=1), 2):
+        for part, port in (("", peer_ports[number - 1]), ("election", election_ports[number - 1])):
+            plans.append(LinkPlan(link_name(source_name, name), port, port, part=part, host=_address(source, number)))
     return plans
 
 
