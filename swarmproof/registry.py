@@ -3,6 +3,7 @@
 import pkgutil
 import sys
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from functools import cache, cached_property
 from importlib.metadata import EntryPoint, EntryPoints, entry_points
 from typing import Any, TypeVar
@@ -60,10 +61,8 @@ class Registry(Mapping[str, T]):
         """Those that can be loaded, for listings and searches. The others raise their error when they are named."""
         found = {}
         for name in self:
-            try:
+            with suppress(PluginError):
                 found[name] = self[name]
-            except PluginError:
-                continue
         return found
 
     def _load(self, name: str) -> T:

@@ -104,7 +104,7 @@ class Disk:
                     self._tree = self._guard.spawn([str(program), str(place), *self._options], output=theirs.fileno())
                 except OSError as error:
                     self._forget()
-                    raise DiskError(f"cannot start a disk below {place}: {error.strerror or error}") from error
+                    raise DiskError(f"cannot start a simulated disk at {place}: {error.strerror or error}") from error
             self._await_mounted()
 
     def cut(self, seed: int = 0, torn: bool = False) -> Lost:
@@ -115,7 +115,7 @@ class Disk:
         with self._lock:
             answer = self._ask(f"cut {seed & 0xFFFFFFFF} {int(torn)}", CUT_WITHIN_S)
             if answer.pop("failed"):
-                self._raise("could not undo what was not synced")
+                self._raise("could not discard unsynced data")
             self._await_mounted()
             return Lost(**answer)
 
@@ -181,7 +181,7 @@ class Disk:
     def _ask(self, order: str, within_s: float = ANSWER_WITHIN_S) -> dict[str, Any]:
         with self._lock:
             if self._orders is None:
-                raise DiskError(f"the disk below {self.mount_point} is not mounted")
+                raise DiskError(f"the simulated disk at {self.mount_point} is not mounted")
             try:
                 self._orders.sendall(order.encode() + b"\n")
             except OSError:
@@ -217,7 +217,7 @@ class Disk:
 
     def _raise(self, what: str) -> NoReturn:
         said = f": {'; '.join(self._said)}" if self._said else ""
-        raise DiskError(f"the disk below {self.mount_point} {what}{said}")
+        raise DiskError(f"the simulated disk at {self.mount_point} {what}{said}")
 
     def _end(self) -> int:
         """Wait for the end of the process, and kill it when that does not come; how it ended."""
@@ -242,7 +242,7 @@ class Disk:
 def why_unavailable() -> str:
     """Why there can be no such disk here: one sentence that says what to install or allow; "" when there can."""
     if not sys.platform.startswith("linux"):
-        return "disks that can fail need Linux"
+        return "disk fault injection needs Linux"
     if not DEVICE.exists():
         return f"there is no {DEVICE}: load the kernel's module `fuse`, or start the container with --device {DEVICE}"
     if not os.access(DEVICE, os.R_OK | os.W_OK):

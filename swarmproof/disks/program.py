@@ -39,6 +39,6 @@ def _library() -> list[str]:
     if found is None or found.returncode != 0:
         missing.append("libfuse3-dev")
     if missing or found is None:
-        raise DiskError(f"a disk that can fail needs packages that are not here: install {', '.join(missing)}")
+        raise DiskError(f"disk fault injection needs missing packages: install {', '.join(missing)}")
     version = subprocess.run(["pkg-config", "--modversion", "fuse3"], capture_output=True, text=True, check=False)
     return [*shlex.split(found.stdout), f"-DLIBFUSE={version.stdout.strip()}"]

@@ -38,7 +38,7 @@ def _threshold(value: object) -> object:
     """{ limit = "< 5%", abort = true } as "< 5% abort"."""
     if isinstance(value, dict):
         if set(value) - {"limit", "abort"} or not isinstance(value.get("limit"), str):
-            raise ValueError('a threshold is a text such as "< 50ms", or { limit = "< 50ms", abort = true }')
+            raise ValueError('a threshold is a string such as "< 50ms", or { limit = "< 50ms", abort = true }')
         if not isinstance(value.get("abort", False), bool):
             raise ValueError("abort must be true or false")
         return f"{value['limit']} abort" if value.get("abort") is True else value["limit"]

@@ -37,7 +37,7 @@ def parse_toml(text: str, where: str) -> dict[str, Any]:
             raise PlanError(f"{where} has {len(tables)} [[{name}]] tables; a plan may have {most}")
     if place := next(_long_texts(values, ()), None):
         line = line_of(text, place) or 1
-        raise PlanError(f"{where}, line {line}: a text is longer than {MAX_TEXT_CHARS} characters")
+        raise PlanError(f"{where}, line {line}: a string is longer than {MAX_TEXT_CHARS} characters")
     return values
 
 

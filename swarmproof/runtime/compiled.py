@@ -27,7 +27,7 @@ def compiled(name: str, sources: Sequence[Path], flags: Sequence[str]) -> Path:
                 made.replace(program)  # whoever compiles at the same time makes the same
         except OSError as error:
             raise TargetError(
-                f"cannot keep a compiled program in {cache} ({error.strerror}); set XDG_CACHE_HOME"
+                f"cannot store a compiled program in {cache} ({error.strerror}); set XDG_CACHE_HOME"
             ) from error
     return program
 

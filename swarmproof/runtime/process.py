@@ -287,7 +287,7 @@ class ChildProcess:
         if verb == "died" and self.exit_code == -signal.SIGKILL:  # its log cannot say why
             return f"{self.name} {verb}: it {self.describe_end()} ({self.log_path})"
         lines = self.last_lines()
-        said = "; it says: " + " | ".join(lines) if lines else "; its log is empty"
+        said = "; its log ends with: " + " | ".join(lines) if lines else "; its log is empty"
         return f"{self.name} {verb}: it {self.describe_end()}{said} ({self.log_path})"
 
     def _log_text(self) -> str:

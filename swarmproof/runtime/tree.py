@@ -1,9 +1,4 @@
-"""A program with everything that it starts: signalled, paused and ended as a whole.
-
-PostgreSQL gives each of its backends a session and a group of its own, and daemons leave their parents. On Linux all of
-them are below the program's keeper (keeper.py), where they are found by their parents. Elsewhere the program's process
-group has to do.
-"""
+"""A program and its descendants, even in other sessions: found below its keeper on Linux, elsewhere by group."""
 
 import contextlib
 import os

@@ -23,7 +23,7 @@ def ask_version(
         raise TargetNotStarted(f"cannot start {kind}: {program} --version does not work: {error}") from error
     found = pattern.search(said)
     if found is None:
-        raise TargetNotStarted(f"cannot start {kind}: {program} --version names no version; is it {store}?")
+        raise TargetNotStarted(f"cannot start {kind}: {program} --version prints no version; is it {store}?")
     return found
 
 

@@ -77,7 +77,7 @@ def parse_store_host(text: str, hidden_password: str = "", tls_ca: str = "") -> 
     example = f"{scheme if is_url else 'tcp'}://127.0.0.1:7001,127.0.0.1:7002"
     shown = without_login(without_password(text.strip())[0]).partition("?")[0]  # a misspelt name may hide a secret
     if not is_url:
-        raise BadHost(f"host {shown!r} names no store; write it like {example}")
+        raise BadHost(f"host {shown!r} has no URL scheme; write it like {example}")
     if any(character.isspace() or not character.isprintable() for character in text.strip()):
         raise BadHost(f"host {shown!r} contains a space or control character; write it like {example}")
     if parts.nodes.endswith(":") and parts.path.startswith("//"):

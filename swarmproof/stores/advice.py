@@ -1,17 +1,6 @@
-"""What a store's own documentation says against what a verdict found: data beside the target, put into run.json.
+"""Settings that a store's documentation recommends against a finding. Verdicts name those that were not in force.
 
-    class PostgresTarget(StoreTarget):
-        words = {"put": "INSERT", "append": "UPDATE"}
-        advice = {
-            LOST_WRITE: Advice(
-                "synchronous_standby_names = 'ANY 1 ({nodes})'",
-                "https://www.postgresql.org/docs/15/runtime-config-replication.html",
-                in_force_with=("synchronous_standby_names",),
-            ),
-        }
-
-The judge then ends its sentence with the setting, unless it was in force already. Each piece of advice needs an entry
-in tests/end_to_end/test_advice.py, which provokes the finding and then follows the advice.
+Each needs an entry in tests/end_to_end/test_advice.py, which provokes the finding and then follows the advice.
 """
 
 from collections.abc import Iterable, Mapping

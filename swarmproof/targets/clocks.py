@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 SOURCE = Path(__file__).with_name("wall_clock.c")
 FLAGS = ("-shared", "-fPIC", "-O2", "-Wall", "-Wextra")
 LIBRARY_NAME = "wall_clock.so"
-WHY_NOT_GO = "{} is written in Go, and such programs ask the kernel for the time, not a library"
+WHY_NOT_GO = "{} is written in Go, and does not read the time through the C library"
 GO_MARK = b"\xff Go buildinf:"
 ELF_MARK = b"\x7fELF"
 LOADER_MARK = b"/ld-"  # near the beginning of each program that loads libraries: /lib64/ld-linux-x86-64.so.2

@@ -87,8 +87,8 @@ def _watch(member: "Member", disk: Disk) -> None:
 
 def _failure(member: "Member") -> str:
     return (
-        f"the disk below {member.data} is gone: swarmproof's own file system ended or stopped answering, which is "
-        f"no failure of {member.name}"
+        f"the simulated disk at {member.data} is gone: swarmproof's own file system ended or stopped answering, "
+        f"which is not a failure of {member.name}"
     )
 
 
@@ -113,16 +113,16 @@ def _why_unfit(folder: Path, records: Path) -> str:
     """What a disk over this folder would not have, or no room for, or should not have; "" when it is fit."""
     free = shutil.disk_usage(folder).free
     if free < LEAST_FREE_BYTES:
-        return f"there are only {free:,} bytes left on the disk below {folder}; make room there"
+        return f"there are only {free:,} bytes left on the file system of {folder}; free some space"
     home = folder.resolve()
     if home in records.resolve().parents:
-        return f"the records of this run are below {folder}, too; have its data in a folder of its own"
+        return f"the run directory is inside {folder}; use a separate data folder"
     for mount in _mount_points():
         if home in mount.parents:
-            return f"{mount} is another file system in its data; have all of its data on one"
+            return f"{mount} is a mount point inside its data folder; keep all data on one file system"
     for entry in os.scandir(folder):
         if entry.is_symlink() and home not in Path(entry.path).resolve().parents:
-            return f"{entry.path} leads out of its data; have all of its data in one folder"
+            return f"{entry.path} links outside its data folder; keep all data in one folder"
     return ""
 
 

@@ -6,6 +6,7 @@ import socket
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, NamedTuple, Self
 
 from swarmproof.aliases import keep_released_names
@@ -165,7 +166,7 @@ class KvConnection(NodeConnection):
                 for request_id, reply in self._receive(time.monotonic() + wait_s):
                     sent = pending.pop(request_id, None)
                     if sent is None:
-                        raise KvUnavailable(f"{self.host}:{self.port} answered a request that was not asked")
+                        raise KvUnavailable(f"{self.host}:{self.port} replied with an unknown request id")
                     yield sent, reply
         except (OSError, KvUnavailable) as error:
             self.close()
@@ -228,11 +229,8 @@ def write_somewhere(
         node = choose()
         if node is not None:
             attempts += 1
-            try:
+            with suppress(KvUnavailable):
                 reply = connections[node].call(request, attempt_timeout_s)
-            except KvUnavailable:
-                pass
-            else:
                 if reply.result not in TRY_AGAIN:
                     return Written(reply if reply.result != ERROR else None, node, attempts)
         time.sleep(RETRY_AFTER_S)

@@ -65,17 +65,19 @@ class ClusterWatch:
         """The node's latest status, None when it does not answer (or has not since `since_ns`)."""
         with self._changed:
             view = self._views.get(node)
-            return self._fresh(node) if view is not None and view[1] >= since_ns else None
+            return view[0] if view and view[1] >= max(since_ns, time.monotonic_ns() - FRESH_WITHIN_S * 1e9) else None
 
     def leader(self) -> Leadership | None:
         """The leader of the highest term, None while there is none."""
         with self._changed:
-            return self._leader()
+            seen = {node: status for node in self._views if (status := self.status(node)) and status.role == LEADER}
+            leaders = [Leadership(node, one.term, self._leaders[node, one.term]) for node, one in seen.items()]
+            return max(leaders, key=lambda leader: leader.term, default=None)
 
     def term(self) -> int:
         """The highest term that any answering node knows."""
         with self._changed:
-            return max((status.term for node in self._views if (status := self._fresh(node))), default=0)
+            return max((status.term for node in self._views if (status := self.status(node))), default=0)
 
     def wait_for_leader(
         self, timeout_s: float, *, after_ns: int = 0, not_node: int | None = None, min_term: int = 0
@@ -84,7 +86,7 @@ class ClusterWatch:
         deadline = time.monotonic() + timeout_s
         with self.urgently(), self._changed:
             while True:
-                found = self._leader()
+                found = self.leader()
                 if found and found.since_ns >= after_ns and found.node != not_node and found.term >= min_term:
                     return found
                 left_s = deadline - time.monotonic()
@@ -113,22 +115,6 @@ class ClusterWatch:
             wake.set()
         for thread in self._threads:
             thread.join(2 * ANSWER_WITHIN_S + 1)
-
-    # Internals. The first two are called under the lock.
-
-    def _fresh(self, node: int) -> NodeStatus | None:
-        view = self._views.get(node)
-        if view is None or time.monotonic_ns() - view[1] > FRESH_WITHIN_S * 1e9:
-            return None
-        return view[0]
-
-    def _leader(self) -> Leadership | None:
-        best: Leadership | None = None
-        for node in self._views:
-            status = self._fresh(node)
-            if status is not None and status.role == LEADER and (best is None or status.term > best.term):
-                best = Leadership(node, status.term, self._leaders[node, status.term])
-        return best
 
     def _poll(self, node: int) -> None:
         wake = self._wake[node]

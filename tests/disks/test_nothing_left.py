@@ -94,7 +94,7 @@ def test_nobody_goes_on_without_a_disk_that_was_killed(disk: Disk) -> None:
     wait_until(lambda: not disk.is_healthy(), "the end of the disk to be noticed")
     with pytest.raises(OSError, match=re.escape(f"[Errno {errno.ENOTCONN}]")):
         (disk.mount_point / "file").write_text("y")
-    with pytest.raises(DiskError, match=f"the disk below {disk.mount_point} is gone"):
+    with pytest.raises(DiskError, match=f"the simulated disk at {disk.mount_point} is gone"):
         disk.cut()
     disk.mount()
     assert disk.is_healthy()

@@ -159,10 +159,10 @@ def test_what_was_there_before_stays_and_what_was_written_is_there_after_unmount
         ("device", r"there is no .*/fuse: load the kernel's module `fuse`, or start the container with --device"),
         (
             "programs",
-            r"a disk that can fail needs packages that are not here: install gcc, pkg-config, fuse3, lib",
+            r"disk fault injection needs missing packages: install gcc, pkg-config, fuse3, lib",
         ),
         ("permission", r"this user may not open /dev/fuse: run this as root, or `chmod 666 /dev/fuse`"),
-        ("cache", r"cannot keep a compiled program in .*; set XDG_CACHE_HOME"),
+        ("cache", r"cannot store a compiled program in .*; set XDG_CACHE_HOME"),
     ],
 )
 def test_a_machine_that_cannot_have_a_disk_says_what_to_do(

@@ -53,7 +53,7 @@ def test_an_honest_store_is_valid(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("options", "sentence"),
     [
-        (("--host", "127.0.0.1:1"), "host '127.0.0.1:1' names no store; write it like tcp://127.0.0.1:7001,"),
+        (("--host", "127.0.0.1:1"), "host '127.0.0.1:1' has no URL scheme; write it like tcp://127.0.0.1:7001,"),
         (("--host", "tcp://127.0.0.1:1", "-o", "patient=200"), "argument --patient: 200 is not between 0 and 100"),
     ],
 )

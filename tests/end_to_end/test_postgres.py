@@ -33,7 +33,7 @@ def test_a_failover_loses_writes_unless_a_replica_has_to_have_them(name: str, ve
     assert fault.took_effect
     assert fault.after["term"] == fault.before["term"] + 1
     promoted, rejoined = [action["what"] for action in json.loads(run.file("run.json").read_text())["actions"]]
-    assert "was promoted, as an operator's script would do it" in promoted
+    assert "was promoted, by swarmproof's failover script" in promoted
     assert "by pg_rewind" in rejoined
     lost = re.search(r"acknowledged (UPDATE|INSERT).* gone: .* committed on n1 and never reached n", done.stdout)
     assert (lost is not None) == (verdict == "invalid"), done.stdout

@@ -61,7 +61,7 @@ def test_a_run_whose_disk_went_away_proves_nothing(tmp_path: Path, how: signal.S
         command.read_until("verdict ")
         assert command.wait() in (2, 3)  # 3 if the failure was noticed during the load
         (death,) = json.loads((tmp_path / "runs" / "latest" / "run.json").read_text())["unexpected_deaths"]
-        assert death.startswith(f"the disk below {tmp_path / 'data'} is gone: swarmproof's own file system")
+        assert death.startswith(f"the simulated disk at {tmp_path / 'data'} is gone: swarmproof's own file system")
         await_nothing_left(command.mark)
     finally:
         command.close()

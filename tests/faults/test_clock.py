@@ -131,7 +131,7 @@ def test_java_tells_the_wrong_time(around: Surroundings, harness: Callable[..., 
 
 
 def test_programs_that_ask_the_kernel_are_refused_before_anything_starts(around: Surroundings, tmp_path: Path) -> None:
-    in_go = r"is written in Go, and such programs ask the kernel for the time, not a library"
+    in_go = r"is written in Go, and does not read the time through the C library"
     with pytest.raises(TargetNotStarted, match=r"etcd .*clock"):
         build_targets([EtcdTable(kind="etcd", clock=True)], around)
     with pytest.raises(TargetNotStarted, match=in_go):

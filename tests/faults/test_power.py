@@ -141,7 +141,7 @@ def test_a_program_does_not_start_again_without_its_disk(around: Surroundings, t
     assert member.disk is not None
     member.process.kill()
     member.disk.unmount()
-    with pytest.raises(TargetNotStarted, match=r"cannot start writer: the disk below .*data is gone"):
+    with pytest.raises(TargetNotStarted, match=r"cannot start writer: the simulated disk at .*data is gone"):
         member.start()
     target.stop()
 
@@ -185,17 +185,17 @@ def test_a_disk_is_needed(sleeper: CommandTarget, cluster: RaftTarget, harness: 
 def test_all_of_the_data_has_to_be_on_the_disk(around: Surroundings, tmp_path: Path) -> None:
     target = writer(around, tmp_path, "careful")
     (tmp_path / "data" / "wal").symlink_to(tmp_path)
-    with pytest.raises(TargetNotStarted, match=r"data/wal leads out of its data; have all of its data in one folder"):
+    with pytest.raises(TargetNotStarted, match=r"data/wal links outside its data folder; keep all data in one folder"):
         target.start()
     (tmp_path / "data" / "wal").unlink()
     above = CommandTarget("sleep 300", around, name="above", ready="log:^", cwd=tmp_path, data=".")
-    with pytest.raises(TargetNotStarted, match=r"the records of this run are below .*; have its data in a folder of"):
+    with pytest.raises(TargetNotStarted, match=r"the run directory is inside .*; use a separate data folder"):
         above.start()
     (tmp_path / "data" / "wal").mkdir()
     with Guard() as guard:
         other = Disk(tmp_path / "data" / "wal", guard=guard)
         other.mount()
-        with pytest.raises(TargetNotStarted, match=r"data/wal is another file system in its data"):
+        with pytest.raises(TargetNotStarted, match=r"data/wal is a mount point inside its data folder"):
             target.start()
         other.unmount()
     target.start()

@@ -75,3 +75,18 @@ def test_a_disk_fault_can_use_the_data_folder() -> None:
     assert plan('env = { A = "{data}/db" }', "", fault).targets_to_start()[0].disk_names
     with pytest.raises(PlanError):
         plan("", "", fault)
+
+
+@pytest.mark.parametrize(
+    ("rest", "line"),
+    [
+        ('[[target]]\nkind = "redis"\n[[fault]]\nkind = "kill"\ntarget = "leader"\nat = 1', 19),
+        ("[[load.stage]]\nrate = 1\nduration = 1\n[[load.stage]]\nrate = 1\nduraton = 1", 20),
+        ('[[target]]\nkind = "redis"\n[target.settings]\na = 1\nb = []', 19),
+        ('[[target]]\nkind = "redis"\nports = [7001, 7001, 7002]', 15),
+        ('[thresholds]\np99 = { limit = "< 5ms", abort = "yes" }', 16),
+    ],
+)
+def test_errors_in_later_tables_give_their_line(rest: str, line: int) -> None:
+    with pytest.raises(PlanError, match=f"^p, line {line}:"):
+        plan(load=rest)

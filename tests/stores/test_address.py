@@ -48,8 +48,8 @@ def test_what_a_host_says(text: str, host: Host, login: Login) -> None:
 @pytest.mark.parametrize(
     ("text", "problem"),
     [
-        ("", "names no store"),
-        ("n1:7001", "names no store"),
+        ("", "has no URL scheme"),
+        ("n1:7001", "has no URL scheme"),
         ("tcp://n1", "lacks a port in 'n1'"),
         ("tcp://n1:1,n1:1", "lists an address twice"),
         ("tcp://n1:1,,n2:1", "lacks an address"),

@@ -164,7 +164,7 @@ def test_a_server_that_wants_more_replicas_surely_refuses(server: ClusterMember)
 
 
 def test_a_database_that_is_no_number_is_told_in_a_sentence() -> None:
-    with pytest.raises(ValueError, match="databases of Redis have numbers, and 'orders' is none"):
+    with pytest.raises(ValueError, match="must be a number, not 'orders'"):
         RedisStore().connect(Node(1, LOOPBACK, 1, 1.0, database="orders"))
 
 

@@ -121,7 +121,7 @@ def test_missing_packages_are_told_with_the_command_that_installs_them(
 @pytest.mark.parametrize(
     ("settings", "reason"),
     [
-        ({"tickTime": "fast"}, '"fast" is not a number that it can use'),
+        ({"tickTime": "fast"}, '"fast" is not a valid number'),
         ({"minSessionTimeout": 50_000}, "minSessionTimeout must not be larger than maxSessionTimeout"),
         ({"peerType": "guest"}, "Unrecognised peertype: guest"),
     ],
@@ -130,7 +130,7 @@ def test_a_refused_setting_is_one_sentence(settings: dict[str, str | int], reaso
     require_zookeeper()
     with Guard() as guard, pytest.raises(TargetNotStarted) as refusal:
         ZooKeeperTarget(1, Surroundings(guard, tmp_path), settings=settings).start()
-    assert str(refusal.value) == f"cannot start zookeeper: it refuses its settings: {reason}"
+    assert str(refusal.value) == f"cannot start zookeeper: invalid settings: {reason}"
 
 
 A_USER_WHO_IS_ENDED = """

@@ -165,7 +165,7 @@ def test_a_program_that_is_not_etcd_is_told(
 ) -> None:
     _program(tmp_path, "echo hello")
     monkeypatch.setenv("PATH", str(tmp_path))
-    with pytest.raises(TargetNotStarted, match="names no version; is it etcd"):
+    with pytest.raises(TargetNotStarted, match="prints no version; is it etcd"):
         EtcdTarget(3, around)
 
 

@@ -125,8 +125,8 @@ def test_nodes_that_were_killed_come_back_with_what_they_have_missed(
         ({"wsrep_sync_wiat": 15}, "unknown variable 'wsrep-sync-wiat=15'"),
         ({"Port": 3306}, "its setting 'port' is managed by swarmproof; remove it"),
         ({"wsrep_node_name": "n9"}, "its setting 'wsrep_node_name' is managed by swarmproof; remove it"),
-        ({"a b": 1}, "its setting 'a b' has a character that no option can hold"),
-        ({"init_connect": "a\nb"}, "its setting 'init_connect' has a character that no option can hold"),
+        ({"a b": 1}, "its setting 'a b' contains an invalid character"),
+        ({"init_connect": "a\nb"}, "its setting 'init_connect' contains an invalid character"),
     ],
 )
 def test_a_setting_that_cannot_be_is_one_sentence(

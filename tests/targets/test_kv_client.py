@@ -89,7 +89,7 @@ def test_a_node_that_sends_garbage_is_unavailable(node: Callable[[Answer], FakeN
 
 
 def test_a_reply_to_a_request_that_was_not_asked_is_not_believed(node: Callable[[Answer], FakeNode]) -> None:
-    fails(node(lambda c, request_id: c.sendall(reply_bytes(request_id + 1, KvReply(OK)))).port, "was not asked")
+    fails(node(lambda c, request_id: c.sendall(reply_bytes(request_id + 1, KvReply(OK)))).port, "unknown request id")
 
 
 def test_after_a_timeout_the_late_reply_does_not_meet_the_next_request(node: Callable[[Answer], FakeNode]) -> None:

@@ -99,7 +99,7 @@ def test_settings_that_are_not_the_plans_are_refused_before_anything_starts(
     ("says", "words"),
     [
         ("nats-server: v2.9.10", r"is version 2\.9\.10, and 2\.10 is the oldest .* apt install nats-server"),
-        ("hello", "names no version; is it NATS"),
+        ("hello", "prints no version; is it NATS"),
     ],
 )
 def test_another_program_or_an_old_version_is_one_sentence(

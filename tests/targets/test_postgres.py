@@ -85,8 +85,8 @@ def test_a_killed_primary_is_replaced_and_rejoins_behind_its_successor(
     (rest,) = (member for member in others if member is not successor)
     promoted, rejoined = said
     assert promoted.startswith("n1 did not answer for ")
-    assert promoted.endswith(f"{successor.name} was promoted, as an operator's script would do it; {rest.name} follows")
-    assert rejoined.startswith(f"n1 rejoined behind {successor.name} by pg_rewind in ")
+    assert promoted.endswith(f"{successor.name} was promoted, by swarmproof's failover script; {rest.name} follows")
+    assert rejoined.startswith(f"n1 rejoined as a replica of {successor.name} by pg_rewind in ")
 
     assert (folder / "nodes/n1/data/PG_VERSION").exists()
     target.stop()
@@ -111,7 +111,7 @@ def test_a_primary_that_wakes_up_beside_its_successor_is_stopped_and_rejoins(mak
     for member in target.members:
         with member.connect() as connection:
             assert connection.call(KvRequest(GET, "k")).value == "a"
-    assert said[1] == f"n1 is back beside {target.member_of(found.node).name}: it is stopped and rejoins"
+    assert said[1] == f"n1 returned after {target.member_of(found.node).name} was promoted: stopping it to rejoin"
     patient.close()
 
 

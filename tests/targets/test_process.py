@@ -65,7 +65,7 @@ def test_a_child_that_dies_at_start_is_reported_at_once_with_its_last_lines(chil
     began = time.monotonic()
     process.start()
     with pytest.raises(
-        TargetNotStarted, match=r"child did not start: it exited with code 3; it says: the disk is full"
+        TargetNotStarted, match=r"child did not start: it exited with code 3; its log ends with: the disk is full"
     ):
         process.wait_for_line(UP, 300)
     assert time.monotonic() - began < 60, "it waited for the deadline instead of for the death"
@@ -88,7 +88,7 @@ def test_an_unexpected_death_is_reported_with_the_last_lines(child: MakeChild, d
     process = child(["sh", "-c", "echo up; sleep 0.2; echo out of memory; exit 7"])
     process.start()
     wait_until(lambda: deaths, "the report of the death")
-    assert re.search(r"child died: it exited with code 7; it says: up \| out of memory", deaths[0])
+    assert re.search(r"child died: it exited with code 7; its log ends with: up \| out of memory", deaths[0])
 
 
 def test_a_death_that_was_asked_for_is_not_reported(child: MakeChild, deaths: list[str]) -> None:
@@ -225,3 +225,9 @@ def _lives(pid: str) -> bool:
         return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
     except OSError:
         return False
+
+
+def test_a_line_is_found_after_megabytes_of_log(child: MakeChild) -> None:
+    process = child(["sh", "-c", "yes setup | head -n 500000; echo up; exec sleep 300"])
+    process.start()
+    assert process.wait_for_line(UP, 30)[0] == "up"

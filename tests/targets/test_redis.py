@@ -152,7 +152,7 @@ def _program(folder: Path, text: str, name: str = "redis-server") -> None:
     ("says", "words"),
     [
         ("Redis server v=4.0.9 sha=0 malloc=libc", r"is version 4\.0\.9; install 5\.0 or newer"),
-        ("hello", "names no version; is it Redis"),
+        ("hello", "prints no version; is it Redis"),
     ],
 )
 def test_another_program_or_an_old_version_is_one_sentence(

@@ -136,7 +136,7 @@ static void keep_pages(struct inode *inode, int fd, off_t from, off_t to, bool c
 			continue;
 		}
 		if (pread(fd, page->bytes, PAGE_BYTES, index * PAGE_BYTES) < 0) {
-			complain("cannot read what is overwritten");
+			complain("cannot read the data to be overwritten");
 			free(page);
 			forget(inode);
 			return;

@@ -111,7 +111,7 @@ void own(fuse_req_t request, struct inode *folder, const char *name)
 		return;
 	bool inherits = fstatat(folder->fd, "", &above, AT_EMPTY_PATH) == 0 && above.st_mode & S_ISGID;
 	if (fchownat(folder->fd, name, program->uid, inherits ? (gid_t)-1 : program->gid, AT_SYMLINK_NOFOLLOW))
-		complain("cannot give a file to its owner");
+		complain("cannot change the owner of a file");
 }
 
 /* After `lock_names` and the attempt to make something. */

@@ -183,7 +183,7 @@ static bool clear(bool also_living)
 			return false;
 		}
 		if (!unmount(true)) {
-			complain("cannot unmount what an earlier run has left");
+			complain("cannot unmount the disk of an earlier run");
 			return false;
 		}
 	}

@@ -68,7 +68,7 @@ static void remove_all(int folder, const char *name)
 	if (entries)
 		closedir(entries);
 	if (unlinkat(folder, name, AT_REMOVEDIR))
-		complain("cannot remove what is not needed any more");
+		complain("cannot remove an obsolete file");
 }
 
 int open_graveyard(void)
@@ -317,7 +317,7 @@ static int move_locked(struct inode *folder, const char *name, struct inode *to,
 		int error = errno;
 		if (change) {
 			if (victim && is_folder && renameat(graveyard, change->grave, to->fd, new_name))
-				complain("cannot put back a directory");
+				complain("cannot restore a directory");
 			newest = change->older;
 			discard(change);
 		}

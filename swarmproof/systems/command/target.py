@@ -4,6 +4,7 @@ import os
 import re
 import shlex
 from collections.abc import Collection, Mapping, Sequence
+from contextlib import closing, suppress
 from http import HTTPStatus
 from http.client import HTTPConnection, HTTPException
 from pathlib import Path
@@ -41,13 +42,10 @@ class HttpReady(NamedTuple):
 
     def answers(self) -> bool:
         connection = HTTPConnection(self.host, self.port, timeout=HTTP_ANSWER_WITHIN_S)
-        try:
+        with suppress(OSError, HTTPException), closing(connection):
             connection.request("GET", self.path)
             return connection.getresponse().status < HTTPStatus.BAD_REQUEST
-        except (OSError, HTTPException):
-            return False
-        finally:
-            connection.close()
+        return False
 
 
 class LogReady(NamedTuple):
@@ -64,14 +62,13 @@ def parse_ready(text: str, port: int) -> Ready:
     kind, _, rest = text.partition(":")
     if kind == "http" and rest.startswith("//"):
         return _parse_http(text)
-    if kind == "tcp":
-        rest = rest.removeprefix("//")
     if kind == "log" and rest:
         try:
             return LogReady(re.compile(rest, re.MULTILINE))
         except re.error as error:
             raise TargetError(f"ready = {text!r} is not a regular expression: {error}") from error
     if kind == "tcp":
+        rest = rest.removeprefix("//")
         host, _, number = rest.rpartition(":")
         if not rest:
             return TcpReady(LOOPBACK, port)

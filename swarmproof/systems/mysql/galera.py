@@ -1,7 +1,5 @@
-"""MariaDB with Galera as a target: nodes that all take writes, from the programs that the distribution has.
-
-The first data is made once and copied. So all nodes are at the same position, and a file that Galera keeps for the time
-after a power cut tells them that they belong together: they begin as after one, at the same time and without transfers.
+"""MariaDB with Galera. All nodes get a copy of one data folder and a saved primary component, so they start
+together, as after a power failure, without state transfers.
 """
 
 import uuid

@@ -107,7 +107,7 @@ class GaleraMember(ClusterMember):
             said = self.programs.run(self.process.directory, command, RECOVERED_WITHIN_S)
             found = _POSITION.findall(said)
             if not found:
-                raise TargetError(f"{self.name} does not find the position of its data ({self.process.log_path})")
+                raise TargetError(f"{self.name} cannot recover its replication position ({self.process.log_path})")
             self.process.command = [*self.usual_command, f"--wsrep-start-position={found[-1]}"]
         super().launch()
 

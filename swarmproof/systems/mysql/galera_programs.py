@@ -79,9 +79,8 @@ def options(settings: Mapping[str, Setting]) -> tuple[list[str], str]:
     """`settings` of a plan as options of the server, and those of the library. Errors: TargetNotStarted."""
     chosen = {name.lower().replace("-", "_"): value for name, value in settings.items()}
     for name, value in chosen.items():
-        check_setting("galera", name, reserved=_OURS.fullmatch(name))
-        if not _NAME.fullmatch(name) or not str(value).isprintable():
-            raise TargetNotStarted(f"cannot start galera: its setting {name!r} has a character that no option can hold")
+        valid = _NAME.fullmatch(name) and str(value).isprintable()
+        check_setting("galera", name, reserved=_OURS.fullmatch(name), valid=valid)
     theirs = chosen.pop(_PROVIDER_OPTIONS, "")
     library = ";".join(f"{name}={value}" for name, value in PROVIDER_OPTIONS.items())
     return [_option(name, value) for name, value in {**DEFAULTS, **chosen}.items()], f"{library};{theirs}".rstrip(";")

@@ -43,9 +43,8 @@ class NatsStore(Store):
     url_parameters = tuple(PARAMETERS)
     supports_tls = True
 
-    def __init__(self) -> None:
-        self._name = BUCKET
-        self._readers: Any = None
+    _name = BUCKET
+    _readers: Any = None
 
     @classmethod
     def check_url(cls, node: Node) -> None:
@@ -168,7 +167,7 @@ class NatsStore(Store):
             with contextlib.suppress(KeyWrongLastSequenceError):  # another writer was first
                 await self._leader.update(key, value.encode(), revision)
                 return True
-        raise TooManyWriters(f"other writers were first {MOST_ATTEMPTS} times")
+        raise TooManyWriters(f"the write conflicted with other writers {MOST_ATTEMPTS} times")
 
     @staticmethod
     async def _find(bucket: Any, key: str) -> tuple[str | None, int]:

@@ -214,7 +214,7 @@ class NatsTarget(StoreTarget):
     def _introduce(self) -> None:
         """Make the bucket, which takes until the servers have found each other."""
         try:
-            self.members[0].process.wait_until(self._makes_bucket, BUCKET_WITHIN_S, "make a bucket")
+            self.members[0].process.wait_until(self._makes_bucket, BUCKET_WITHIN_S, "create a bucket")
         except TargetNotReady as error:
             raise TargetNotReady(f"{error}; it answered: {self._refusal}") from error
 

@@ -1,9 +1,7 @@
-"""PostgreSQL replaces no primary by itself. Here it is done as an operator's script does it, step by step:
+"""Failover for PostgreSQL, which has none of its own.
 
-    no answer for a second -> the replicas stop receiving -> the one that has most is promoted -> the others follow it
-    -> the old primary, when it is back, is stopped, rewound to where the new one began, and follows too
-
-With synchronous replicas it waits for all of them: an acknowledged write may be at just one.
+After a second without an answer, the replicas are detached, the most advanced is promoted, and the others follow it.
+The old primary is rewound when it returns. Synchronous replicas must all answer: a commit may be on only one of them.
 """
 
 import contextlib
@@ -138,7 +136,7 @@ class Failover:
                 continue
             since = self._outdated[member.node_id] = self._outdated[member.node_id] or time.monotonic()
             if time.monotonic() - since >= NOTICED_AFTER_S and self._has_way(member):
-                self._say(f"{member.name} is back beside {self.primary.name}: it is stopped and rejoins")
+                self._say(f"{member.name} returned after {self.primary.name} was promoted: stopping it to rejoin")
                 member.process.signal(signal.SIGQUIT, ends_it=True)
                 if not member.process.wait_for_exit(STOPPED_WITHIN_S):
                     member.process.kill()
@@ -187,9 +185,8 @@ class Failover:
         self.primary, self._missing_since, self._problem = best, None, ""
         self._is_promoted = False
         self._outdated = {member.node_id: 0.0 for member in (old, *silent)}
-        for connection in self._connections.values():
-            connection.close()
-        self._connections.clear()
+        while self._connections:
+            self._connections.popitem()[1].close()
         with contextlib.suppress(TargetError):  # there is no way back: it is asked again when it answers
             self._promote()
         self._attach()
@@ -197,7 +194,7 @@ class Failover:
         others = f"; {' and '.join(replica.name for replica in rest)} follows" if len(rest) == 1 else ""
         self._say(
             f"{old.name} did not answer for {time.monotonic() - began:.1f} s: {best.name} was promoted, "
-            f"as an operator's script would do it{others}"
+            f"by swarmproof's failover script{others}"
         )
 
     def _promote(self) -> None:
@@ -234,7 +231,7 @@ class Failover:
         deadline = time.monotonic() + DETACHED_WITHIN_S
         while not replica.ask(_STANDS):
             if time.monotonic() > deadline:
-                raise TargetError(f"{replica.name} does not come to the end of what {self.primary.name} has sent")
+                raise TargetError(f"{replica.name} did not finish replaying the WAL from {self.primary.name}")
             time.sleep(0.01)
 
     def _rejoin(self, member: PostgresMember, timeout_s: float) -> None:
@@ -262,7 +259,7 @@ class Failover:
         self._stopped.discard(member.node_id)
         self._detached.discard(member.node_id)
         took_s = time.monotonic() - began
-        self._say(f"{member.name} rejoined behind {self.primary.name} by {program} in {took_s:.1f} s")
+        self._say(f"{member.name} rejoined as a replica of {self.primary.name} by {program} in {took_s:.1f} s")
 
     def _check_open(self) -> None:
         """Errors: TargetError when everything is about to be stopped."""

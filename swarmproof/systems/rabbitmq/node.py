@@ -64,7 +64,7 @@ def queues_at(host: str, port: int, timeout_s: float) -> list[LedQueue]:
         while len(said) < ANSWER_BYTES and (part := connection.recv(4096)):
             said += part
     if not said.endswith(b"."):
-        raise ConnectionError("it does not run yet, or has stopped itself")
+        raise ConnectionError("the broker has not started yet, or has stopped")
     lines = [line.rsplit(" ", 2) for line in said.decode("utf-8", "replace").splitlines()[:-1]]
     return [
         LedQueue(name, kind == QUORUM, leader.partition("@")[0])

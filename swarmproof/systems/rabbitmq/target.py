@@ -120,7 +120,9 @@ class RabbitMqTarget(StoreTarget):
         """Make a queue, which proves that they are one cluster: before that nobody leads any."""
         with self.members[0].connect() as connection:
             message = KvRequest(PUT, "", "hello")
-            self.members[0].process.wait_until(lambda: _is_taken(connection, message), READY_WITHIN_S, "take a message")
+            self.members[0].process.wait_until(
+                lambda: _is_taken(connection, message), READY_WITHIN_S, "accept a message"
+            )
 
     def _definitions(self) -> object:
         everything = {"configure": ".*", "write": ".*", "read": ".*"}

@@ -1,7 +1,7 @@
 """Redis in cluster mode, through redis-py: one connection to one node.
 
 In a cluster that we start, a hash tag puts all our keys into one slot, so that they are on the master and the replicas
-that the faults hit. In any other cluster they spread over all shards (redis_shards.py).
+that the faults hit. In any other cluster they spread over all shards (shards.py).
 """
 
 from typing import Any, Final

@@ -7,6 +7,7 @@ by name. All other slots, and so all our keys, are with the first master.
 import functools
 from collections.abc import Mapping, Sequence
 from contextlib import closing
+from itertools import product
 from typing import Any, ClassVar, Final
 
 from swarmproof.network.links import OTHERS, LinkPlan, link_name
@@ -16,10 +17,10 @@ from swarmproof.stores.answering import words_of
 from swarmproof.stores.store import Node
 from swarmproof.stores.systems import CLOCK
 from swarmproof.systems.redis.cluster_store import RedisClusterStore
-from swarmproof.systems.redis.sentinel_target import common_lines
+from swarmproof.systems.redis.sentinel_target import Companion
 from swarmproof.systems.redis.store import RedisStore
 from swarmproof.systems.redis.target import CONFIGURATION, RedisConnection, RedisMember, RedisTarget, find_redis
-from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, Context, Member, MemberRow, Target
+from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, Context, MemberRow, Target
 from swarmproof.targets.cluster import ClusterMember
 
 # A node that is silent for so long is replaced. The default is 15 s.
@@ -41,18 +42,12 @@ class RedisClusterMember(RedisMember):
     connection_class: ClassVar[type[RedisConnection]] = RedisClusterConnection
 
 
-class OtherMaster(Member):
+class OtherMaster(Companion):
     """A master without our keys."""
 
     def __init__(self, name: str, around: Context) -> None:
-        self.name = name
-        self.port, self.bus_port, self.announced_bus_port = free_ports(3)
-        self.configuration = around.nodes_dir / name / CONFIGURATION
-        self.process = around.member_node(name, [find_redis(), str(self.configuration)])
-
-    def start(self, timeout_s: float = READY_WITHIN_S) -> None:
-        self.process.start()
-        self.process.wait_until(self.answers, timeout_s, f"answer on port {self.port}")
+        port, self.bus_port, self.announced_bus_port = free_ports(3)
+        super().__init__(name, port, around, find_redis(), CONFIGURATION)
 
     def answers(self) -> bool:
         return _ask_again(self.port, "PING") is not None
@@ -77,11 +72,8 @@ class OtherMasters(Target):
         try:
             self._redis.open_links_to(self.members)
             for number, member in enumerate(self.members, start=2):
-                member.configuration.parent.mkdir(parents=True, exist_ok=True)
-                lines = [*common_lines(member.port, member.configuration.parent), *cluster_lines(member.bus_port)]
-                if self._redis.has_peer_links:
-                    lines += announced(member.port, member.announced_bus_port)
-                member.configuration.write_text("\n".join(lines) + "\n")
+                linked = announced(member.port, member.announced_bus_port) if self._redis.has_peer_links else []
+                member.configure([*cluster_lines(member.bus_port), *linked])
                 member.start()
                 _ask(member.port, "CLUSTER SET-CONFIG-EPOCH", number)
                 _ask(member.port, "CLUSTER ADDSLOTS", SLOTS - number + 1)
@@ -121,14 +113,11 @@ class RedisClusterTarget(RedisTarget):
         """What the nodes say to those beside them. Their answer would do to keep a node that is cut off the master."""
         if self.has_peer_links and self._around.link_control is not None:
             callers = [*(member.name for member in self.members), OTHERS]
-            self._around.link_control.open(
-                LOOPBACK,
-                [
-                    LinkPlan(link_name(caller, OTHERS), master.announced_bus_port, master.bus_port, part=master.name)
-                    for master in masters
-                    for caller in callers
-                ],
-            )
+            plans = [
+                LinkPlan(link_name(caller, OTHERS), master.announced_bus_port, master.bus_port, part=master.name)
+                for master, caller in product(masters, callers)
+            ]
+            self._around.link_control.open(LOOPBACK, plans)
 
     def _make_members(self) -> Sequence[ClusterMember]:
         members = super()._make_members()
@@ -200,7 +189,7 @@ def _ask(port: int, *words: str | int) -> Any:
         with closing(RedisStore().connect(Node(0, LOOPBACK, port, ANSWER_WITHIN_S))) as connection:
             return connection.execute_command(*words)
     except Exception as error:
-        raise TargetNotReady(f"redis-cluster: {words[0]} was answered with: {words_of(error)}") from error
+        raise TargetNotReady(f"redis-cluster: {words[0]} failed: {words_of(error)}") from error
 
 
 def _ask_again(port: int, *words: str | int) -> Any:

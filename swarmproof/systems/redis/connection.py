@@ -43,7 +43,7 @@ def library_arguments(node: Node) -> dict[str, Any]:
     """The database and the query as arguments of a connection. Raises ValueError."""
     database = node.database.removesuffix("/")
     if database and not database.isdecimal():
-        raise ValueError(f"databases of Redis have numbers, and {node.database!r} is none")
+        raise ValueError(f"the Redis database must be a number, not {node.database!r}")
     given = {name: text for name, text in node.parameters.items() if name in LIBRARY_PARAMETERS}
     found: dict[str, Any] = parse_url(f"redis:///{database}?{urlencode(given)}")  # type: ignore[no-untyped-call]
     for name, text in given.items():

@@ -25,18 +25,26 @@ FAILOVER_TIMEOUT_MS: Final = 5000
 ANSWER_WITHIN_S: Final = 1.0
 
 
-class SentinelMember(Member):
-    """One Sentinel."""
+class Companion(Member):
+    """A Redis process beside the nodes, which holds none of the keys."""
 
-    def __init__(self, name: str, port: int, program: str, around: Context) -> None:
-        self.name = name
-        self.port = port
-        self.configuration = around.nodes_dir / name / "sentinel.conf"
-        self.process = around.member_node(name, [program, str(self.configuration), "--sentinel"])
+    def __init__(self, name: str, port: int, around: Context, program: str, file: str, *arguments: str) -> None:
+        self.name, self.port = name, port
+        self.configuration = around.nodes_dir / name / file
+        self.process = around.member_node(name, [program, str(self.configuration), *arguments])
+
+    def configure(self, lines: Sequence[str]) -> None:
+        self.process.directory.mkdir(parents=True, exist_ok=True)
+        self.configuration.write_text("\n".join([*common_lines(self.port, self.process.directory), *lines]) + "\n")
 
     def start(self, timeout_s: float = READY_WITHIN_S) -> None:
         self.process.start()
         self.process.wait_until(self.answers, timeout_s, f"answer on port {self.port}")
+
+
+class SentinelMember(Companion):
+    def __init__(self, name: str, port: int, program: str, around: Context) -> None:
+        super().__init__(name, port, around, program, "sentinel.conf", "--sentinel")
 
     def answers(self) -> bool:
         return self.view() is not None
@@ -69,8 +77,7 @@ class SentinelTarget(Target):
         """Until each of them knows all replicas and the other Sentinels: before that there would be no failover."""
         try:
             for member in self.members:
-                member.configuration.parent.mkdir(parents=True, exist_ok=True)
-                member.configuration.write_text("\n".join(self._lines(member)) + "\n")
+                member.configure(self._lines())
                 member.process.start()
             for member in self.members:
                 member.process.wait_until(
@@ -91,9 +98,8 @@ class SentinelTarget(Target):
         replicas = len(self._redis.members) - 1
         return view is not None and (view["num-slaves"], view["num-other-sentinels"]) == (replicas, COUNT - 1)
 
-    def _lines(self, member: SentinelMember) -> list[str]:
+    def _lines(self) -> list[str]:
         return [
-            *common_lines(member.port, member.configuration.parent),
             f"sentinel monitor {MASTER} {LOOPBACK} {self._redis.members[0].announced_port} {QUORUM}",
             f"sentinel down-after-milliseconds {MASTER} {DOWN_AFTER_MS}",
             f"sentinel failover-timeout {MASTER} {FAILOVER_TIMEOUT_MS}",

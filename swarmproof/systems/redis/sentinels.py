@@ -39,7 +39,7 @@ def named_masters(sentinels: str, node: Node) -> list[Any]:
                 return _masters_of(client)
         except RedisError as error:
             problems.append(f"{format_address(host, port)}: {error}")
-    raise NoSentinel(f"no Sentinel can be asked ({problems[0]})")
+    raise NoSentinel(f"no Sentinel is available ({problems[0]})")
 
 
 def sentinels_agree(sentinels: str, node: Node, client: Any) -> bool:

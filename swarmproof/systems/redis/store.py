@@ -234,7 +234,7 @@ class RedisStore(Store):
         try:
             replicas = self.connection.wait(self.wait_replicas, timeout_ms)
         except ResponseError as error:  # the master lost its role meanwhile; the write itself was done
-            raise TooFewReplicas(f"WAIT was answered with: {error}") from error
+            raise TooFewReplicas(f"WAIT failed: {error}") from error
         if replicas < self.wait_replicas:
             raise TooFewReplicas(f"{replicas} of {self.wait_replicas} replicas had the write in time (WAIT)")
 

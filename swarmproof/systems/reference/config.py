@@ -1,7 +1,5 @@
 """Its [[target]] table."""
 
-from typing import Literal
-
 from pydantic import Field
 
 from swarmproof.systems.reference.target import ServerTarget
@@ -12,17 +10,6 @@ from swarmproof.targets.tables import PathText, Port, TargetTableBase
 class ServerTable(TargetTableBase):
     """A reference server."""
 
-    kind: Literal[
-        "envelope",
-        "f00d",
-        "structures",
-        "websocket_echo",
-        "websocket_rpc",
-        "websocket_tools",
-        "websocket_performance",
-        "websocket_load",
-        "websocket_security",
-    ]
     port: Port | None = None
     """Where it listens; a free port by default."""
     arguments: list[PathText] = Field([])

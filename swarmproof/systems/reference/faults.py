@@ -57,7 +57,7 @@ def read_share(text: str) -> float:
     except ValueError:
         share = 0.0
     if rest or not 0 < share <= 1:
-        raise ValueError(f"{text!r} is not a share above 0; write it such as 30%")
+        raise ValueError(f"{text!r} is not a share above 0; use a value such as 30%")
     return share
 
 

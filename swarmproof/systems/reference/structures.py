@@ -45,7 +45,7 @@ class Connection:
                 raise ConnectionError("the server closed the connection")
         number, result, value = replies[0]
         if number != self._number or len(replies) > 1:
-            raise ConnectionError(f"the answer to request {number} came instead of that to {self._number}")
+            raise ConnectionError(f"expected the reply to request {self._number}, received {number}")
         if result != OK:
             raise Refused(value)
         return value

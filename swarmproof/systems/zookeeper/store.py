@@ -194,7 +194,7 @@ class ZooKeeperStore(Store):
             except (BadVersionError, NodeExistsError, NoNodeError):
                 continue
             return True
-        raise BadVersionError(f"others wrote to {key} {ATTEMPTS} times in between")
+        raise BadVersionError(f"the write to {key} conflicted with other writers {ATTEMPTS} times")
 
     @property
     def _parent(self) -> str:

@@ -71,8 +71,8 @@ class ZooKeeperMember(ClusterMember):
 
     def _configuration_error(self) -> str:
         said = _REFUSAL.findall("\n".join(self.process.last_lines(REFUSAL_LINES)))
-        reason = _NO_NUMBER.sub(r"\1 is not a number that it can use", said[-1]) if said else ""
-        return reason and f"cannot start zookeeper: it refuses its settings: {reason}"
+        reason = _NO_NUMBER.sub(r"\1 is not a valid number", said[-1]) if said else ""
+        return reason and f"cannot start zookeeper: invalid settings: {reason}"
 
 
 class ZooKeeperTarget(StoreTarget):
@@ -85,7 +85,7 @@ class ZooKeeperTarget(StoreTarget):
             "https://zookeeper.apache.org/doc/current/zookeeperInternals.html#sc_consistency",
             in_force_with=("sync_reads",),
             best_effort=True,
-            documented="ZooKeeper documents that reads can be stale, and that sync asks no quorum.",
+            documented="ZooKeeper documents that reads can be stale, and that sync is not a quorum operation.",
         ),
         NOT_SYNCED: Advice(
             "forceSync=yes",

@@ -232,7 +232,7 @@ class Unreadable(StoreUser):
         (Unconnected, "tcp://n:1", {}, "Unconnected has no connect(node), which returns a connection to one node"),
         (Unreadable, "tcp://n:1", {}, "Unreadable has no get(key): nothing that is written could be checked"),
         (Small, "", {}, "Small does not know its nodes; give --host, such as tcp://127.0.0.1:7001,127.0.0.1:7002"),
-        (Telling, "n1:9000", {}, "host 'n1:9000' names no store; write it like tcp://127.0.0.1:7001,127.0.0.1:7002"),
+        (Telling, "n1:9000", {}, "host 'n1:9000' has no URL scheme; write it like tcp://127.0.0.1:7001,127.0.0.1:7002"),
     ],
 )
 def test_what_no_run_can_begin_with(user_class: Any, host: str, options: dict[str, Any], sentence: str) -> None:
