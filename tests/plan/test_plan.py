@@ -80,7 +80,7 @@ def test_a_threshold_may_end_the_run() -> None:
     [
         ('"p42" = "< 50ms"', "there is no metric p42"),
         ('"p99" = "50ms"', "write an operator and a number"),
-        ('"p99" = { limit = "< 1s", abrt = true }', "a threshold is a text such as"),
+        ('"p99" = { limit = "< 1s", abrt = true }', "a threshold is a string such as"),
     ],
 )
 def test_a_threshold_that_cannot_be_read_is_a_mistake_of_the_plan(limit: str, words: str) -> None:

@@ -5,7 +5,8 @@ conflicting row stops its replication for good.
 """
 
 import re
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from time import monotonic
 from typing import Any, Final
 
@@ -29,6 +30,18 @@ select 1 from information_schema.system_variables where variable_name = 'READ_ON
 
 # By address and server_id, since one address may lead to several servers.
 _primary_at: dict[tuple[str, int, str], float] = {}
+
+
+@contextmanager
+def ignoring(*codes: int) -> Iterator[None]:
+    """Suppress the server's errors with these codes."""
+    import pymysql
+
+    try:
+        yield
+    except pymysql.MySQLError as error:
+        if error.args[0] not in codes:
+            raise
 
 
 class IsReplica(NotCommitted):
@@ -84,13 +97,10 @@ class MySqlRoles(SqlStore):
 
         statements = ["show all slaves status"] if self._is_mariadb else ["show replica status", "show slave status"]
         for statement in statements:
-            try:
+            with ignoring(_SYNTAX_ERROR, _ACCESS_DENIED):
                 cursor = self.connection.cursor(pymysql.cursors.DictCursor)
                 cursor.execute(statement)
                 return list(cursor)
-            except pymysql.MySQLError as error:
-                if error.args[0] not in (_SYNTAX_ERROR, _ACCESS_DENIED):
-                    raise
         self._sees_sources = False
         return []
 

@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from swarmproof.stores.accounts import TABLE, NotCommitted, TableTaken
 from swarmproof.stores.store import Node, NotDone
+from swarmproof.systems.mysql.roles import ignoring
 from swarmproof.systems.mysql.tables import COLUMNS, DATABASE, MySqlTables
 from swarmproof.systems.mysql.transactions import LOST_TO_ANOTHER
 from swarmproof.systems.mysql.url import CONNECT_WITHIN_S, PARAMETERS, unopened_connection
@@ -67,15 +68,10 @@ class MySqlStore(MySqlTables):
                 f"update {self._kv} set value = %s where `key` = %s and value = %s", value, key, expect
             )
             return bool(changed)
-        import pymysql
-
-        try:
+        with ignoring(_DUPLICATE_KEY):
             self._write(f"insert into {self._kv} values (%s, %s)", key, value)
-        except pymysql.IntegrityError as error:
-            if error.args[0] != _DUPLICATE_KEY:
-                raise
-            return False
-        return True
+            return True
+        return False
 
     def delete(self, key: str) -> None:
         self._write(f"delete from {self._kv} where `key` = %s", key)

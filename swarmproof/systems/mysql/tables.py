@@ -11,6 +11,7 @@ from swarmproof.stores.accounts import (
     table_exists,
 )
 from swarmproof.stores.store import RUN_KEY_SUFFIX, Preflight
+from swarmproof.systems.mysql.roles import ignoring
 from swarmproof.systems.mysql.transactions import NO_SUCH_TABLE, MySqlTransactions
 
 # Bytes, so that nothing is compared as in some language, or without the spaces at its end.
@@ -55,8 +56,6 @@ class MySqlTables(MySqlTransactions):
 
     def preflight(self) -> Preflight:
         """Errors: TableTaken, and the server's for a missing privilege."""
-        import pymysql
-
         if not self._is_primary():
             return Preflight()
         exists = self._has_table()
@@ -68,11 +67,8 @@ class MySqlTables(MySqlTransactions):
             "update {} set value = ''",
             "delete from {}",
         ):
-            try:  # the server checks privileges before it looks for the table
+            with ignoring(NO_SUCH_TABLE, _NO_SUCH_DATABASE):  # the server checks privileges first
                 self._run("explain " + form.format(self._kv))
-            except pymysql.MySQLError as error:
-                if error.args[0] not in (NO_SUCH_TABLE, _NO_SUCH_DATABASE):
-                    raise
         warnings = []
         if (not exists or self._needs_accounts) and not re.search(r"\b(ALL PRIVILEGES|DROP)\b", self._grants):
             warnings.append("the account lacks the privilege DROP, so the tables that it creates will stay")
@@ -94,8 +90,6 @@ class MySqlTables(MySqlTransactions):
         return {key.decode(errors="replace").removesuffix(RUN_KEY_SUFFIX): note for key, note in (*marks, *rows)}
 
     def remove_run(self, mark: str) -> list[str]:
-        import pymysql
-
         removed = []
         self._run("set session lock_wait_timeout = 5")  # the default is a day or more
         if self._columns(accounts := accounts_table(mark)):
@@ -107,11 +101,9 @@ class MySqlTables(MySqlTransactions):
         (comment,) = self._run(_COMMENT, self._database, TABLE).fetchone()
         if comment not in (OUR_COMMENT, _WITH_DATABASE) or self._run(f"select 1 from {self._kv} limit 1").rowcount:
             return removed
-        try:
+        with ignoring(_COMMAND_DENIED):
             self._define(f"drop table if exists {self._kv}")
-        except pymysql.MySQLError as error:
-            if error.args[0] != _COMMAND_DENIED:
-                raise
+        if self._columns(TABLE):
             return [*removed, f"but not the empty table {TABLE} (no privilege DROP)"]
         removed.append(f"the table {TABLE}")
         is_ours = comment == _WITH_DATABASE and self._database == DATABASE
@@ -125,15 +117,10 @@ class MySqlTables(MySqlTransactions):
 
         Replication filters judge DDL by the current database: without one a replica could get rows but no table.
         """
-        import pymysql
-
-        try:
+        with ignoring(*(() if self._is_named else (_NO_SUCH_DATABASE,))):
             self.connection.select_db(self._database)
-        except pymysql.MySQLError as error:
-            if self._is_named or error.args[0] != _NO_SUCH_DATABASE:
-                raise
-            return False
-        return True
+            return True
+        return False
 
     def _has_table(self) -> bool:
         """Errors: TableTaken."""

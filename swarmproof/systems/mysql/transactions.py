@@ -11,7 +11,7 @@ from typing import Any, ClassVar, Final, TypeVar
 from swarmproof.stores.accounts import ROWS, NotCommitted, accounts_table
 from swarmproof.stores.answering import words_of
 from swarmproof.stores.store import NotDone
-from swarmproof.systems.mysql.roles import ROLE_VALID_S, MySqlRoles
+from swarmproof.systems.mysql.roles import ROLE_VALID_S, MySqlRoles, ignoring
 
 READ_WRITE: Final = "read-write"
 LOCKED: Final = "locked"
@@ -60,14 +60,9 @@ class MySqlTransactions(MySqlRoles):
         return self._balances() or self._open_accounts()
 
     def _balances(self) -> dict[str, int]:
-        import pymysql
-
-        try:
+        with ignoring(NO_SUCH_TABLE):
             return dict(self._run(f"select name, balance from {self._table(accounts_table(self.run_mark))}").fetchall())
-        except pymysql.ProgrammingError as error:
-            if error.args[0] != NO_SUCH_TABLE:
-                raise
-            return {}
+        return {}
 
     def _open_accounts(self) -> dict[str, int]:
         """In one statement, so that nobody sees only some of them."""
