@@ -9,25 +9,26 @@ tests start patch themselves as ever.
 import os
 
 os.environ["LOCUST_SKIP_MONKEY_PATCH"] = "1"
-import locust  # noqa: F401
+import locust
 
 del os.environ["LOCUST_SKIP_MONKEY_PATCH"]
 
 import gc
 import signal
-from collections.abc import Generator
+from collections.abc import Generator, Iterator
 from typing import Any
+from weakref import WeakSet
 
+import gevent
 import pytest
-from hypothesis import settings
+from hypothesis import HealthCheck, settings
 
 from swarmproof.redaction.known import forget
 from tests import performance
 
-if not os.environ.get("CI"):  # there hypothesis has a profile of its own, which has no deadline either
-    settings.register_profile("unhurried", deadline=None)
-    settings.load_profile("unhurried")
-settings.register_profile("quick", deadline=None, max_examples=15)
+settings.register_profile("repeatable", deadline=None, derandomize=True, suppress_health_check=[HealthCheck.too_slow])
+settings.load_profile("repeatable")
+settings.register_profile("quick", settings.get_profile("repeatable"), max_examples=15)
 
 #: Workers take these first, so that no long file is left running alone at the end.
 LONGEST_FIRST = (
@@ -56,6 +57,28 @@ LONGEST_FIRST = (
 def no_remembered_secrets() -> None:
     """The password of one test must not be hidden in the output of the next."""
     forget()
+
+
+@pytest.fixture(autouse=True, scope="module")
+def no_leaked_runners() -> Iterator[None]:
+    """The greenlets of a Locust runner that outlived its file would fire its listeners inside an unrelated test."""
+    started: WeakSet[gevent.Greenlet] = WeakSet()
+
+    def remember(greenlet: gevent.Greenlet) -> None:
+        if isinstance(getattr(greenlet._run, "__self__", None), locust.runners.Runner):
+            started.add(greenlet)
+
+    gevent.Greenlet.add_spawn_callback(remember)
+    yield
+    gevent.Greenlet.remove_spawn_callback(remember)
+    gevent.killall([greenlet for greenlet in started if not greenlet.dead], timeout=30)
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_call() -> None:
+    # The event loop's clock stops while tests do not use gevent. `joinall` and `wait` count their timeouts from that
+    # clock, so they would expire at once.
+    gevent.get_hub().loop.update_now()
 
 
 def pytest_configure(config: pytest.Config) -> None:

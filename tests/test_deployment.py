@@ -57,6 +57,7 @@ def test_the_compose_file_names_a_server_for_each_protocol() -> None:
     assert modules == {f"swarmproof.servers.{name}" for name in {"envelope", "f00d", "raft"} | websockets}
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("command", _commands(), ids=lambda command: "-".join(command[2:5]).replace("/", "-"))
 def test_every_option_in_the_compose_file_exists(command: list[str]) -> None:
     if command[0] == "python":

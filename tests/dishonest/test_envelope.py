@@ -7,7 +7,7 @@ import pytest
 from swarmproof.records import violations
 from tests.dishonest import envelope_server as server_kinds
 from tests.dishonest.envelope_server import EnvelopeServer
-from tests.locustfiles.runs import LocustRun, run_locust
+from tests.locustfiles.runs import SHORT_TIMEOUT, LocustRun, run_locust
 
 Mode = tuple[str, ...]
 
@@ -16,12 +16,18 @@ QUOTA = 10
 
 
 def run(
-    server: EnvelopeServer, directory: Path, *options: str, users: int = 4, until: tuple[int, int] | None = None
+    server: EnvelopeServer,
+    directory: Path,
+    *options: str,
+    users: int = 4,
+    until: tuple[int, int] | None = None,
+    requests: int = 0,
 ) -> LocustRun:
-    """Two seconds, or until so many violations and failures."""
-    # The timeout is long against a busy machine and short against the run.
-    command = ("--host", f"tcp://127.0.0.1:{server.port}", "--timeout", "0.5", *options)
-    return run_locust("envelope", directory, *command, users=users, seconds=30 if until else 2, until=until)
+    """Two seconds, or until so many violations, failures and successful requests."""
+    command = ("--host", f"tcp://127.0.0.1:{server.port}", *SHORT_TIMEOUT, *options)
+    return run_locust(
+        "envelope", directory, *command, users=users, seconds=30 if until else 2, until=until, requests=requests
+    )
 
 
 # Each misdeed with the violation that it is recorded as. The last two also leave their own request without a reply.
@@ -75,7 +81,7 @@ def test_a_close_inside_a_frame_is_told_from_a_plain_close(tmp_path: Path) -> No
 
 def test_an_unreadable_stream_is_one_malformed_reply_each_and_the_users_reconnect(tmp_path: Path) -> None:
     with EnvelopeServer((server_kinds.OVERSIZE, server_kinds.STUTTER), quota=QUOTA) as server:
-        result = run(server, tmp_path)
+        result = run(server, tmp_path, until=(2 * QUOTA, 2 * QUOTA), requests=1001)
     assert server.is_done
     assert result.violations == {violations.SHAPE: 2 * QUOTA}
     assert result.errors == {
@@ -89,7 +95,7 @@ def test_an_unreadable_stream_is_one_malformed_reply_each_and_the_users_reconnec
 @pytest.mark.parametrize("depth", [1, 8])
 def test_an_honest_twin_gives_no_failure(tmp_path: Path, mode: Mode, depth: int) -> None:
     with EnvelopeServer() as server:
-        result = run(server, tmp_path, *mode, "--depth", str(depth), "--timeout", "10")
+        result = run(server, tmp_path, *mode, "--depth", str(depth), "--timeout", "10", requests=1001)
     assert result.requests("echo") > 1000
     assert result.errors == {}
     assert result.violations == {}

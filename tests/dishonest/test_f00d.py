@@ -22,12 +22,15 @@ def run(
     *options: str,
     seconds: float = 30,
     until: tuple[int, int] | None = None,
+    requests: int = 0,
 ) -> LocustRun:
     """So long, or until so many violations and failures."""
     # The engine has connections that stay; scripted users without these have one for each attempt.
     kept = ("--f00d-connections", "reuse") if mode else ()
     host = f"tcp://127.0.0.1:{device.port}"
-    return run_locust("f00d", directory, "--host", host, *mode, *kept, *options, seconds=seconds, until=until)
+    return run_locust(
+        "f00d", directory, "--host", host, *mode, *kept, *options, seconds=seconds, until=until, requests=requests
+    )
 
 
 @pytest.mark.extended_except("scripted")
@@ -76,7 +79,7 @@ def test_framed_acknowledgements_of_other_packets_are_counted(tmp_path: Path, mo
 def test_honest_devices_give_no_failure(tmp_path: Path, mode: Mode) -> None:
     for number, (device_class, options) in enumerate([(Device, ()), (FramedDevice, (*REUSE, "--depth", "8"))]):
         with device_class() as device:
-            result = run(device, tmp_path / str(number), mode, *options, seconds=2)
+            result = run(device, tmp_path / str(number), mode, *options, requests=201)
         assert result.errors == {}
         assert result.violations == {}
         assert result.requests("toggle") > 200

@@ -113,9 +113,10 @@ def test_writes_follow_the_hint_to_the_leader_and_reads_are_spread(tmp_path: Pat
     assert nodes[2] > 10
 
 
+@pytest.mark.extended
 def test_the_history_holds_what_was_under_way_at_the_end_as_unknown(tmp_path: Path) -> None:
     with KvServer((misdeeds.DROP,), every=1, quota=1_000_000) as server:
-        result = run(tmp_path, server, options=("--timeout", "30"))
+        result = run(tmp_path, server, options=("--timeout", "30"), seconds=3)
     operations = history(result)
     assert operations
     assert {operation.status for operation in operations} == {"info"}

@@ -9,16 +9,18 @@ from swarmproof.records import violations
 from swarmproof.records.violations import read_violations
 from tests.dishonest import tools_server as misdeeds
 from tests.dishonest.tools_server import ToolsServer
-from tests.locustfiles.runs import LocustRun, run_locust
+from tests.locustfiles.runs import SHORT_TIMEOUT, LocustRun, run_locust
 
 QUOTA = 4
 
 
 def run(server: ToolsServer, directory: Path, depth: int, until: tuple[int, int] | None = None) -> LocustRun:
-    """Three seconds, or until so many violations and failures."""
+    """A thousand requests, or until so many violations and failures."""
     host = f"ws://127.0.0.1:{server.port}"
-    options = ("--host", host, "--timeout", "1", "--depth", str(depth))
-    return run_locust("websocket_tools", directory, *options, users=6, seconds=30 if until else 3, until=until)
+    options = ("--host", host, *SHORT_TIMEOUT, "--depth", str(depth))
+    return run_locust(
+        "websocket_tools", directory, *options, users=6, seconds=30, until=until, requests=0 if until else 1000
+    )
 
 
 @pytest.mark.extended_except("8")

@@ -7,7 +7,7 @@ import pytest
 from swarmproof.records import violations
 from tests.dishonest import websocket_server as misdeeds
 from tests.dishonest.websocket_server import EchoServer, RpcServer
-from tests.locustfiles.runs import LocustRun, run_locust
+from tests.locustfiles.runs import SHORT_TIMEOUT, LocustRun, run_locust
 
 Mode = tuple[str, ...]
 
@@ -22,10 +22,11 @@ def run(
     mode: Mode,
     *options: str,
     until: tuple[int, int] | None = None,
+    requests: int = 0,
 ) -> LocustRun:
     """Until so many violations and failures; the first are the fewer where something is missing till the end."""
-    command = ("--host", f"ws://127.0.0.1:{server.port}", "--timeout", "0.5", *mode, *options)
-    return run_locust(scenario, directory, *command, users=6, seconds=30, until=until)
+    command = ("--host", f"ws://127.0.0.1:{server.port}", *SHORT_TIMEOUT, *mode, *options)
+    return run_locust(scenario, directory, *command, users=6, seconds=30, until=until, requests=requests)
 
 
 @pytest.mark.extended_except("engine-8")
@@ -116,8 +117,8 @@ def test_rpc_replies_without_a_usable_id_are_reported(tmp_path: Path, mode: Mode
 def test_honest_twins_give_no_failure(tmp_path: Path, mode: Mode, depth: int) -> None:
     for scenario, honest in (("websocket_echo", EchoServer), ("websocket_rpc", RpcServer)):
         with honest() as server:
-            options = ("--depth", str(depth), "-t", "2s", "--timeout", "10")
-            result = run(scenario, server, tmp_path / scenario, mode, *options)
+            options = ("--depth", str(depth), "--timeout", "10")
+            result = run(scenario, server, tmp_path / scenario, mode, *options, requests=201)
         assert result.errors == {}
         assert result.violations == {}
         assert result.exit_code == 0

@@ -43,10 +43,11 @@ def test_each_claim_is_broken_by_what_breaks_it(history: list[Operation], holds:
         assert (verdict.counterexample is None) == (claim in holds)
 
 
-def test_a_weaker_claim_never_fails_where_a_stronger_one_holds() -> None:
+@pytest.mark.parametrize("histories", [96, pytest.param(320, marks=pytest.mark.extended)])
+def test_a_weaker_claim_never_fails_where_a_stronger_one_holds(histories: int) -> None:
     order = {VALID: 0, UNKNOWN: 1, INVALID: 2}
     differ = 0
-    for seed in range(320):
+    for seed in range(histories):
         rng = random.Random(seed)
         if seed % 2:
             history = lagging_history(rng, kinds=("put", "cas", "append", "get"), operations=8, clients=2).history
@@ -63,7 +64,7 @@ def test_a_weaker_claim_never_fails_where_a_stronger_one_holds() -> None:
         else:  # no write was acknowledged, or nobody looked whether one was lost
             assert INVALID not in answers[answers.index(VALID) :] if VALID in answers else True
         differ += len(set(answers)) > 1
-    assert differ > 20
+    assert differ > histories / 16
 
 
 def test_what_was_claimed_comes_first_and_what_is_stronger_after_it() -> None:

@@ -29,7 +29,7 @@ def test_plain_nested_scheduled_and_raising_tasks_run_as_locust_runs_them(
 ) -> None:
     with ServerProcess("envelope") as server:
         host = ("--host", f"tcp://127.0.0.1:{server.port}", *options)
-        result = run_locust(SCENARIO, tmp_path, *host, users=3)
+        result = run_locust(SCENARIO, tmp_path, *host, users=3, requests=2000)
     counted = ran(result)
     # Three to one to one.
     assert counted["often"] > 100, result.log[-2000:]

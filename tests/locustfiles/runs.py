@@ -2,7 +2,6 @@
 
 import json
 import signal
-import socket
 import sys
 import time
 from collections import Counter
@@ -12,9 +11,12 @@ from typing import Any
 from swarmproof.records.progress import ProgressReader
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.violations import read_violations
-from tests.processes import ROOT, Process
+from swarmproof.runtime.ports import free_ports
+from tests.processes import CONDITION_DEADLINE_S, ROOT, Process
 
 RUN_DEADLINE_S = 90.0
+# For runs that wait for replies to time out: a healthy reply beats it even if the server is paused for a second.
+SHORT_TIMEOUT = ("--timeout", "1.5")
 
 
 class LocustRun:
@@ -55,15 +57,19 @@ def run_locust(
     users: int = 4,
     seconds: float = 2,
     until: tuple[int, int] | None = None,
+    requests: int = 0,
 ) -> LocustRun:
     """`locust -f locustfiles/SCENARIO.py --headless ...` to its end. Its files go into `directory`.
 
     `until`: interrupted (as by Ctrl-C) as soon as so many violations are recorded and so many requests have failed; a
     load at full speed costs a core. A reply that is missing is a violation only in the end: till then it may come late.
+    `requests`: interrupted once so many requests have succeeded, instead of after `seconds`.
     """
+    if requests:
+        seconds, until = CONDITION_DEADLINE_S, until or (0, 0)
     path = scenario if scenario.endswith(".py") else str(ROOT / "locustfiles" / f"{scenario}.py")
     command = [sys.executable, "-m", "locust", "-f", path, "--headless", "--only-summary"]
-    command += ["-u", str(users), "-r", "100", "-t", f"{seconds}s", "--run-dir", str(directory / "run")]
+    command += ["-u", str(users), "-r", "100", "-t", f"{seconds:g}s", "--run-dir", str(directory / "run")]
     command += ["--json-file", str(directory / "stats"), *options]
     if "--processes" in options:  # its master would listen at Locust's one port, and tests run side by side
         port = str(free_port())
@@ -71,7 +77,7 @@ def run_locust(
     process = Process(command)
     try:
         if until is not None:
-            _wait_for(process, RunDirectory(directory / "run"), *until)
+            _wait_for(process, RunDirectory(directory / "run"), *until, requests)
             process.signal(signal.SIGINT)
         exit_code = process.wait(RUN_DEADLINE_S)
         return LocustRun(exit_code, process.log(), directory)
@@ -79,19 +85,19 @@ def run_locust(
         process.close()
 
 
-def _wait_for(process: Process, run: RunDirectory, violations: int, failed: int) -> None:
+def _wait_for(process: Process, run: RunDirectory, violations: int, failed: int, requests: int) -> None:
     """Until so many are on the disk, where they are put once a second, or the run has ended by itself."""
     progress = ProgressReader(run)
-    failed_so_far = 0
+    failed_so_far = succeeded = 0
     while process.running:
-        failed_so_far = max((line["failed"] for line in progress.read_new()), default=failed_so_far)
-        if failed_so_far >= failed and sum(read_violations(run)[0].values()) >= violations:
+        for line in progress.read_new():
+            operations = line["operations"].items()
+            failed_so_far = sum(one["failed"] for _, one in operations)
+            succeeded = sum(one["count"] - one["failed"] for name, one in operations if not name.endswith(" connect"))
+        if failed_so_far >= failed and succeeded >= requests and sum(read_violations(run)[0].values()) >= violations:
             return
         time.sleep(0.05)
 
 
 def free_port() -> int:
-    with socket.socket() as sock:
-        sock.bind(("127.0.0.1", 0))
-        port: int = sock.getsockname()[1]
-        return port
+    return free_ports(1)[0]

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.locustfiles.runs import run_locust
+from tests.locustfiles.runs import free_port, run_locust
 from tests.processes import ROOT, Process, ServerProcess, wait_until
 
 SERVERS = ("envelope", "f00d", "websocket_echo", "websocket_rpc", "raft")
@@ -54,7 +54,7 @@ def hosts() -> Iterator[dict[str, str]]:
 def test_a_scenario_runs_clean_against_its_reference_server(
     tmp_path: Path, hosts: dict[str, str], scenario: str, options: tuple[str, ...]
 ) -> None:
-    result = run_locust(scenario, tmp_path, "--host", hosts[scenario], *options)
+    result = run_locust(scenario, tmp_path, "--host", hosts[scenario], *options, requests=300)
     assert result.exit_code == 0, result.log
     assert result.errors == {}
     assert result.violations == {}
@@ -79,18 +79,14 @@ def test_the_mixed_scenario_loads_all_five_at_once(tmp_path: Path, hosts: dict[s
         assert all(result.requests(name) > 0 for name in names)
 
 
-def unused_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        port: int = listener.getsockname()[1]
-    return port
-
-
 @pytest.mark.extended_except("envelope")
 @pytest.mark.parametrize("scenario", SCHEMES)
 def test_a_host_that_refuses_is_a_failure_in_words_and_an_exit_code(tmp_path: Path, scenario: str) -> None:
-    host = f"{SCHEMES[scenario]}://127.0.0.1:{unused_port()}"
-    result = run_locust(scenario, tmp_path, "--host", host)
-    assert result.exit_code == 1
+    with socket.socket() as bound:  # not listening, and no server of another test can take the port
+        bound.bind(("127.0.0.1", 0))
+        host = f"{SCHEMES[scenario]}://127.0.0.1:{bound.getsockname()[1]}"
+        result = run_locust(scenario, tmp_path, "--host", host, seconds=30, until=(0, 1))
+    assert result.exit_code == 1, result.log
     assert result.errors.keys() == {"connection refused: nothing listens at the host's port"}
     assert "Traceback" not in result.log
 
@@ -121,10 +117,11 @@ def test_an_option_out_of_range_is_refused_with_its_range(tmp_path: Path) -> Non
     assert "argument --depth: 0 is not between 1 and 10000" in result.log
 
 
+@pytest.mark.extended
 def test_master_and_workers_divide_the_users_and_workers_learn_the_options(
     tmp_path: Path, hosts: dict[str, str]
 ) -> None:
-    port = unused_port()
+    port = free_port()
     scenario = str(ROOT / "locustfiles" / "envelope.py")
     command = [sys.executable, "-m", "locust", "-f", scenario, "--worker", "--master-port", str(port)]
     workers = [Process(command) for _ in range(2)]
@@ -145,7 +142,7 @@ def test_master_and_workers_divide_the_users_and_workers_learn_the_options(
 
 
 def test_the_web_form_shows_the_scenarios_options(hosts: dict[str, str]) -> None:
-    port = unused_port()
+    port = free_port()
     scenario = str(ROOT / "locustfiles" / "envelope.py")
     command = [sys.executable, "-m", "locust", "-f", scenario, "--web-host", "127.0.0.1", "--web-port", str(port)]
     process = Process([*command, "--host", hosts["envelope"]])

@@ -34,7 +34,9 @@ def test_metrics_accuracy_under_load_with_failures(tmp_path: Path) -> None:
         wrong = threading.Thread(target=lambda: [ToolClient(server.address, "abc", "wrong").close() for _ in range(40)])
         wrong.start()
         host = f"ws://{server.host}:{server.port}"
-        result = run_locust(NAME, tmp_path, "--host", host, "--token-file", str(token_file), "--depth", "2")
+        result = run_locust(
+            NAME, tmp_path, "--host", host, "--token-file", str(token_file), "--depth", "2", requests=2000
+        )
         wrong.join()
         text = http_request(server.address, "GET", "/metrics")[1]
 
@@ -60,7 +62,7 @@ def test_metrics_accuracy_under_load_with_failures(tmp_path: Path) -> None:
     assert (result.errors, result.violations) == ({}, {})
 
 
-@pytest.mark.extended_except("websocket_echo-websocket_echo")
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("name", "scenario"),
     [("websocket_echo", "websocket_echo"), ("websocket_load", "websocket_echo"), ("websocket_rpc", "websocket_rpc")],
@@ -81,7 +83,9 @@ def test_echo_rpc_and_load_servers_count_what_clients_saw_while_connections_are_
     with ServerProcess(name, "--metrics-port", "0") as server:
         resetting = threading.Thread(target=reset_connections)
         resetting.start()
-        result = run_locust(scenario, tmp_path, "--host", f"ws://{server.host}:{server.port}", "--depth", "2")
+        result = run_locust(
+            scenario, tmp_path, "--host", f"ws://{server.host}:{server.port}", "--depth", "2", requests=2000
+        )
         resetting.join()
 
         def text() -> str:

@@ -54,7 +54,7 @@ def test_messages_sent_and_received_without_corruption(tmp_path: Path, token_fil
     with ServerProcess("websocket_tools", "--no-limits", env=TOKEN_ENV) as server:
         host = f"ws://{server.host}:{server.port}"
         options = ("--host", host, "--token-file", token_file, "--depth", depth, "--payload-bytes", "500")
-        result = run_locust("websocket_tools", tmp_path, *options, seconds=2)
+        result = run_locust("websocket_tools", tmp_path, *options, requests=500)
     assert (result.exit_code, result.errors, result.violations) == (0, {}, {})
     assert all(result.requests(operation) for operation in OPERATIONS), result.table
 
@@ -93,9 +93,12 @@ def test_wss_end_to_end_on_a_test_ca(tmp_path: Path, token_file: str) -> None:
         host = f"wss://localhost:{server.port}"
         options = ("--host", host, "--token-file", token_file)
         good = run_locust(
-            "websocket_tools", tmp_path / "good", *options, "--tls-ca", str(ca), "--depth", "4", seconds=2
+            "websocket_tools", tmp_path / "good", *options, "--tls-ca", str(ca), "--depth", "4", requests=500
         )
-        bad = run_locust("websocket_tools", tmp_path / "bad", *options, "--connect-deadline", "0.2", seconds=1)
+        # An attempt just before the deadline has too little time for a handshake, so the run ends long before it.
+        bad = run_locust(
+            "websocket_tools", tmp_path / "bad", *options, "--connect-deadline", "60", seconds=30, until=(0, 1)
+        )
     assert (good.exit_code, good.errors, good.violations) == (0, {}, {})
     assert all(good.requests(operation) for operation in OPERATIONS)
     assert all("TLS certificate refused" in error for error in bad.errors)

@@ -185,7 +185,7 @@ def test_dripping_bytes_does_not_keep_a_place() -> None:
 
 
 def test_busy_connection_outlives_the_idle_timeout() -> None:
-    with ServerProcess("envelope", "--idle-timeout", "0.5") as server:
+    with ServerProcess("envelope", "--idle-timeout", "1.5") as server:
         busy = EnvelopeClient(server.address)
         with busy, RawClient(server.address) as silent:
             silent.sock.setblocking(False)

@@ -126,7 +126,7 @@ def good_client(address: Address, number: int) -> int:
 
 
 def test_good_clients_see_no_failure_beside_hostile_ones() -> None:
-    limits = ["--max-clients", "1000", "--idle-timeout", "1", "--write-timeout", "0.5"]
+    limits = ["--max-clients", "1000", "--idle-timeout", "2", "--write-timeout", "1.5"]
     with ServerProcess("envelope", *limits) as server:
         stop = threading.Event()
 

@@ -106,7 +106,8 @@ def test_disconnect_accepts_and_closes() -> None:
 def test_timeout_never_answers_and_keeps_the_connection() -> None:
     with ServerProcess("f00d", "--mode", "TIMEOUT", "--admin-port", "0") as device:
         assert toggle(device.address, timeout_s=0.3) is None
-        packets = http_json(device.logged_address("admin_listening"), "GET", "/packets")["packets"]
+        admin = device.logged_address("admin_listening")
+        packets = wait_until(lambda: http_json(admin, "GET", "/packets")["packets"], "the packet")
         assert [(kept["opcode"], kept["mode"]) for kept in packets] == [("toggle", "TIMEOUT")]
 
 
@@ -186,7 +187,7 @@ def test_modes_can_change_while_it_runs_as_text_and_as_json(device: ServerProces
     assert status == 200
     assert http_json(admin, "GET", "/mode")["script"] == ["TIMEOUT*2", "DISCONNECT", "SUCCESS"]
     assert toggle(device.address, timeout_s=0.2) is None
-    assert http_json(admin, "GET", "/mode")["script"] == ["TIMEOUT", "DISCONNECT", "SUCCESS"]
+    wait_until(lambda: http_json(admin, "GET", "/mode")["script"] == ["TIMEOUT", "DISCONNECT", "SUCCESS"], "one step")
     switched = http_json(admin, "POST", "/mode", {"mode": "DELAY", "delay_s": 0.05})
     assert (switched["mode"], switched["delay_s"]) == ("DELAY", 0.05)
     assert toggle(device.address) == b"ACK"
@@ -312,7 +313,7 @@ def test_devices_beyond_the_bound_share_one_label() -> None:
 
 
 def test_half_a_packet_then_silence_is_closed_by_the_idle_timeout() -> None:
-    with ServerProcess("f00d", "--idle-timeout", "0.2", "--metrics-port", "0") as device:
+    with ServerProcess("f00d", "--idle-timeout", "1.5", "--metrics-port", "0") as device:
         with RawClient(device.address) as client:
             client.send(encode_packet(packet())[:20])
             assert client.receive_until_closed() == b""

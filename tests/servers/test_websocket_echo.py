@@ -201,7 +201,7 @@ def test_slow_handshake_is_closed() -> None:
 
 
 def test_quiet_client_that_answers_pings_stays_and_one_that_does_not_is_closed() -> None:
-    with ServerProcess("websocket_echo", "--ping-interval", "0.2", "--ping-timeout", "0.4") as server:
+    with ServerProcess("websocket_echo", "--ping-interval", "0.2", "--ping-timeout", "1.5") as server:
         with client(server, ping_interval=None) as alive, RawWebSocket(server.address) as dead:
             assert dead.next_frame() == (PING, b"")
             assert dead.close_code() == 1011

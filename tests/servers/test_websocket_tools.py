@@ -16,7 +16,7 @@ NAME = "websocket_tools"
 @pytest.fixture(scope="module")
 def server() -> Iterator[ServerProcess]:
     """Without limits, for everything that is not about them."""
-    with ServerProcess(NAME, "--no-limits", "--hello-timeout", "0.3", "--call-timeout", "1", env=TOKEN_ENV) as process:
+    with ServerProcess(NAME, "--no-limits", "--hello-timeout", "2", "--call-timeout", "3", env=TOKEN_ENV) as process:
         yield process
 
 
@@ -110,7 +110,7 @@ def test_failing_and_unknown_tools_have_their_codes(server: ServerProcess) -> No
 
 def test_slow_tool_tells_its_progress_and_does_not_hold_up_others(server: ServerProcess) -> None:
     with ToolClient(server.address) as client:
-        client.call("s1", "slow", ms=300, progress=2, text="slept")
+        client.call("s1", "slow", ms=1500, progress=2, text="slept")
         assert text_of(client.result("s2", "echo", text="quick")) == "quick"
         assert client.hear() == {"op": "progress", "request_id": "s1", "message": "1 of 2"}
         assert client.hear() == {"op": "progress", "request_id": "s1", "message": "2 of 2"}

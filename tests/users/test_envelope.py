@@ -36,7 +36,7 @@ def run(server: EnvelopeServer, directory: Path, seconds: float = 3) -> LocustRu
 
 def test_a_busy_server_is_asked_again_and_that_is_no_failure(tmp_path: Path) -> None:
     with BusyServer((BUSY,), every=5, quota=200) as server:
-        result = run(server, tmp_path)
+        result = run_locust("envelope", tmp_path, "--host", f"tcp://127.0.0.1:{server.port}", requests=110)
     assert server.planted[BUSY] > 20
     assert result.errors == {}
     assert result.exit_code == 0
@@ -63,7 +63,9 @@ def test_a_server_at_capacity_says_so_in_the_failure_table(tmp_path: Path) -> No
 
 def test_the_reference_server_at_capacity_is_understood(tmp_path: Path) -> None:
     with ServerProcess("envelope", "--max-clients", "2") as server:
-        result = run_locust("envelope", tmp_path, "--host", f"tcp://127.0.0.1:{server.port}", users=4)
+        result = run_locust(
+            "envelope", tmp_path, "--host", f"tcp://127.0.0.1:{server.port}", users=4, until=(0, 1), requests=101
+        )
     assert "server at capacity" in result.errors
     assert result.violations == {}
     assert result.requests("echo") > 100
@@ -82,8 +84,8 @@ def test_a_log_message_goes_one_way(tmp_path: Path) -> None:
         "        assert self.client.log(b'over and out')\n"
     )
     with ServerProcess("envelope") as server:
-        result = run_locust(str(scenario), tmp_path, "--host", f"tcp://127.0.0.1:{server.port}", users=2)
-        assert "over and out" in server.log()
+        result = run_locust(str(scenario), tmp_path, "--host", f"tcp://127.0.0.1:{server.port}", users=2, requests=11)
+        server.wait_for_log("over and out")
     assert result.requests("log") > 10
     assert result.errors == {}
     assert result.exit_code == 0

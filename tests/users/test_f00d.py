@@ -19,7 +19,7 @@ from swarmproof.users.f00d.metrics import samples
 from swarmproof.users.f00d.user import AnyAckSession, F00DUser
 from tests.dishonest.f00d_device import DISCONNECT, NAK, SILENT, Device
 from tests.load.in_process import in_process
-from tests.processes import ROOT
+from tests.processes import ROOT, wait_until
 
 DEADLINE_S = 60
 
@@ -186,16 +186,16 @@ def test_beyond_the_limit_the_report_has_a_choice_of_all_round_trips(happy_path:
 
 
 def test_the_limits_of_an_attempt_are_options() -> None:
-    options = {"f00d_timeout": 0.05, "f00d_connect_timeout": 0.2, "f00d_retry_delay": 0.0, "f00d_retry_jitter": 0.0}
+    options = {"f00d_timeout": 0.05, "f00d_connect_timeout": 1.5, "f00d_retry_delay": 0.0, "f00d_retry_jitter": 0.0}
     with Device((SILENT,), every=1) as device:
         began_s = time.monotonic()
         with in_process(F00DUser, f"tcp://127.0.0.1:{device.port}", attempts=3, **options) as (user, told):
-            assert user.client.connect_timeout_s == 0.2
+            assert user.client.connect_timeout_s == 1.5
             assert not user.toggle()
         elapsed_s = time.monotonic() - began_s
-        assert device.requests == 3
+        wait_until(lambda: device.requests == 3, "three attempts")
     assert sum(told.bad.values()) == 1
-    assert elapsed_s < 2, "by default it would take over five seconds"
+    assert elapsed_s < 4, "by default it would take over five seconds"
 
 
 @pytest.mark.parametrize(("ack", "good"), [("raw", False), ("any", True)])

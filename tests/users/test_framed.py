@@ -11,7 +11,7 @@ from swarmproof.records import violations
 from swarmproof.users.framed import FramedUser, Reply
 from tests.dishonest.tcp import MisbehavingServer, Peer
 from tests.load.in_process import in_process
-from tests.locustfiles.runs import run_locust
+from tests.locustfiles.runs import SHORT_TIMEOUT, run_locust
 
 SCENARIO = str(Path(__file__).with_name("line_scenario.py"))
 QUOTA = 10
@@ -32,7 +32,9 @@ class LineServer(MisbehavingServer):
 
 def test_a_protocol_of_ones_own_runs_with_many_requests_in_flight(tmp_path: Path) -> None:
     with LineServer() as server:
-        result = run_locust(SCENARIO, tmp_path, "--host", f"tcp://127.0.0.1:{server.port}", "--depth", "8")
+        result = run_locust(
+            SCENARIO, tmp_path, "--host", f"tcp://127.0.0.1:{server.port}", "--depth", "8", requests=1001
+        )
     assert result.errors == {}
     assert result.requests("capitals") > 1000
     assert result.exit_code == 0
@@ -42,7 +44,7 @@ def test_a_protocol_of_ones_own_runs_with_many_requests_in_flight(tmp_path: Path
 def test_its_own_check_and_the_cores_checks_find_what_is_wrong(tmp_path: Path) -> None:
     with LineServer((LOWER, TWICE, GARBAGE), quota=QUOTA) as server:
         host = f"tcp://127.0.0.1:{server.port}"
-        result = run_locust(SCENARIO, tmp_path, "--host", host, "--timeout", "0.5")
+        result = run_locust(SCENARIO, tmp_path, "--host", host, *SHORT_TIMEOUT, until=(3 * QUOTA, 0), seconds=30)
     assert server.is_done
     assert result.violations == {
         violations.PAYLOAD: QUOTA,

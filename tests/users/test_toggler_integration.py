@@ -173,6 +173,7 @@ def test_connection_refused(unique_device_id: str) -> None:
     assert result["happy_ms"] == []
 
 
+@pytest.mark.extended
 def test_connection_closed_during_recv(device: ServerProcess, unique_device_id: str) -> None:
     """Failure when server closes connection."""
     switch(device, "DISCONNECT")

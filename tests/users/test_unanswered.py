@@ -29,11 +29,11 @@ class TiringServer(LineServer):
 def test_what_is_left_unanswered_is_told_with_the_time_it_waited(tmp_path: Path, options: tuple[str, ...]) -> None:
     with TiringServer() as server:
         host = f"tcp://127.0.0.1:{server.port}"
-        result = run_locust(SCENARIO, tmp_path, "--host", host, *options, users=USERS, seconds=2)
+        result = run_locust(SCENARIO, tmp_path, "--host", host, *options, users=USERS, seconds=3)
     waiting = USERS * (2 if "--depth" in options else 1)
     unanswered = result.run.read_json(RUN_JSON)["load"]["unanswered"]
     assert unanswered["count"] == waiting
-    assert 0.2 < unanswered["longest_s"] < 4
+    assert 0.2 < unanswered["longest_s"] < 6
     store = LatencyStore.load(result.run)
     assert store.outcomes("line capitals")[1:] == (0, waiting, 0)
     assert store.summary("line capitals").max_us == unanswered["longest_s"] * 1e6

@@ -57,7 +57,8 @@ def test_failures_have_names_and_the_script_gets_the_librarys_exceptions(user: A
     assert ws.recv() == "", "as the library does when the server closes"
     with pytest.raises(websocket.WebSocketConnectionClosedException):
         ws.recv()
-    ws = user.client.connect(name="silence", timeout=0.05)
+    ws = user.client.connect(name="silence", timeout=10)
+    ws.settimeout(0.05)
     ws.ping()
     with pytest.raises(websocket.WebSocketTimeoutException):
         ws.recv()

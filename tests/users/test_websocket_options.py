@@ -85,7 +85,8 @@ def test_compression_is_agreed_upon_and_used() -> None:
 
     with serving(handler, compression="deflate") as host:
         for compression in (True, False):
-            with in_process(WebSocketToolsUser, host, compression=compression, connect_deadline=0.1) as (user, _):
+            with in_process(WebSocketToolsUser, host, compression=compression) as (user, _):
+                user.client.connect_deadline_s = 0  # one attempt, with its full timeout
                 user.client.connect()
     assert {extensions for extensions, _ in spoken} == {True, False}
     with (
@@ -271,8 +272,9 @@ def test_a_refused_handshake_is_told_with_its_status() -> None:
 
     with (
         serving(echo, process_request=refuse) as host,
-        in_process(WebSocketEchoUser, host, connect_deadline=0.1) as (user, told),
+        in_process(WebSocketEchoUser, host) as (user, told),
     ):
+        user.client.connect_deadline_s = 0  # one attempt, with its full timeout
         user.client.connect()
     ((name, text),) = told.bad
     assert name == "connect"

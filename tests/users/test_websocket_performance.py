@@ -89,7 +89,7 @@ def test_what_is_no_answer_of_the_server() -> None:
 def test_the_scenario_agrees_with_the_server_under_load(tmp_path: Path) -> None:
     with ServerProcess("websocket_performance") as server:
         host = f"ws://127.0.0.1:{server.port}"
-        result = run_locust("websocket_performance", tmp_path, "--host", host, "--depth", "2", "--alone", seconds=2)
+        result = run_locust("websocket_performance", tmp_path, "--host", host, "--depth", "2", "--alone", seconds=3)
         text = http_request(server.address, "GET", "/metrics")[1]
     assert (result.exit_code, result.errors, result.violations) == (0, {}, {})
     sent = result.requests("send text") + result.requests("send binary")

@@ -51,9 +51,10 @@ def assert_proven(history: list[Operation]) -> int:
     return len(shown)
 
 
-def test_counterexamples_of_seeded_histories_prove_it() -> None:
+@pytest.mark.parametrize("histories", [400, pytest.param(1200, marks=pytest.mark.extended)])
+def test_counterexamples_of_seeded_histories_prove_it(histories: int) -> None:
     sizes = set()
-    for number in range(1200):
+    for number in range(histories):
         rng = random.Random(number)
         shape = Shape(rng.choice([4, 5, 6]), horizon=rng.choice([6, 14, 30]))
         history = random_history(rng, FLAVOURS[number % len(FLAVOURS)], shape)
@@ -72,7 +73,7 @@ def test_counterexamples_of_arbitrary_histories_prove_it(history: list[Operation
     assert_proven(history)
 
 
-@pytest.mark.extended_except("1")
+@pytest.mark.extended
 @pytest.mark.parametrize("seed", range(3))
 def test_of_a_long_history_few_operations_remain(seed: int) -> None:
     """Three values, written over and over; at last a reader is told what was there a while before."""

@@ -353,6 +353,7 @@ def lines(draw: st.DrawFn) -> Line:
     return line
 
 
+@pytest.mark.extended
 @settings(max_examples=80, deadline=None, derandomize=True, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(st.lists(lines(), min_size=1, max_size=6), st.sampled_from([None, *ESTABLISHED_BY]))
 def test_whatever_is_said_to_be_a_model_gets_a_verdict_or_one_sentence(

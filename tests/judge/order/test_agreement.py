@@ -13,14 +13,15 @@ from tests.judge.histories import FLAVOURS, Shape, random_history, true_history
 from tests.judge.reference import is_linearizable
 
 
-def test_thousands_of_seeded_histories_agree() -> None:
-    tallies = run(3200, seed=11)
-    assert {tally["histories"] for tally in tallies.values()} == {400}
+@pytest.mark.parametrize("histories", [800, pytest.param(3200, marks=pytest.mark.extended)])
+def test_seeded_histories_agree(histories: int) -> None:
+    tallies = run(histories, seed=11)
+    assert {tally["histories"] for tally in tallies.values()} == {histories // 8}
     tally = sum(tallies.values(), Counter())
-    assert tally["linearizable"] > 500
-    assert tally["not linearizable"] > 500
-    assert tally["by search"] > 100
-    assert tally["by versions"] > 10
+    assert tally["linearizable"] > histories * 5 / 32
+    assert tally["not linearizable"] > histories * 5 / 32
+    assert tally["by search"] > histories / 32
+    assert tally["by versions"] > histories / 320
 
 
 @pytest.mark.parametrize("flavour", FLAVOURS)

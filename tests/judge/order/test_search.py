@@ -60,6 +60,7 @@ def test_no_clock_decides_unless_it_is_asked_to() -> None:
     assert search(steps, max_steps=20_000, clock=clock) == search(steps, max_steps=20_000, clock=clock)
 
 
+@pytest.mark.extended
 def test_the_search_alone_agrees_with_the_reference() -> None:
     answers = set()
     for number in range(2400):

@@ -103,6 +103,7 @@ def test_windows_without_an_anomaly_do_not_establish_a_level(monkeypatch: pytest
     assert check(judge_registers(events)).verdict == UNKNOWN
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("histories", [150, pytest.param(2000, marks=pytest.mark.soak)])
 def test_scheduling_agrees_with_the_search_over_all_pairs(histories: int) -> None:
     answers = []

@@ -201,18 +201,21 @@ def test_a_timeout_of_the_callers_own_leaves_the_connection_usable() -> None:
 
 
 def test_a_late_reply_is_told_from_a_duplicate_and_the_connection_stays() -> None:
+    timed_out = gevent.event.Event()
+
     def late(sock: Any) -> None:
         (message,) = receive(sock, EnvelopeCodec(), 1)
-        gevent.sleep(0.3)
+        timed_out.wait(DEADLINE_S)
         sock.sendall(framed(message))
         (message,) = receive(sock, EnvelopeCodec(), 1)
         sock.sendall(framed(message) * 2)
         sock.recv(1)
 
     with serving(late) as port:
-        client = Client(port, timeout_s=0.1)
+        client = Client(port, timeout_s=1.5)
         with pytest.raises(ReplyTimeout):
             client.ask()
+        timed_out.set()
         eventually(lambda: client.kinds == [LATE], "the late reply")
         client.ask()
         eventually(lambda: client.kinds == [LATE, DUPLICATE], "the duplicate")
@@ -240,7 +243,7 @@ def test_a_reply_that_never_comes_is_missing_once_a_later_one_was_answered() -> 
         echo(sock)
 
     with serving(skip_the_first) as port:
-        client = Client(port, timeout_s=0.1)
+        client = Client(port, timeout_s=1.5)
         with pytest.raises(ReplyTimeout, match="missing reply"):
             client.ask()
         client.ask()
@@ -301,6 +304,7 @@ def test_a_reply_to_another_connections_request_is_crossed() -> None:
         eventually(lambda: len(socks) == 2, "both connections")
         with pytest.raises(ReplyTimeout):
             one.ask()
+        eventually(lambda: two.kinds, "the crossed reply")
         assert (one.kinds, two.kinds) == ([], [CROSSED])
         one.connection.close()
         two.connection.close()

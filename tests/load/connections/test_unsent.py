@@ -132,7 +132,8 @@ def test_a_server_that_says_goodbye_with_its_last_answer_is_left_politely_and_me
         with no_hang():
             for _ in range(4 * polite.ANSWERS):
                 user.echo()
-            gevent.wait(timeout=0.05)
+            while len(polite.closed_with) < 4:
+                gevent.sleep(0.01)
         assert not told.bad, "no request was sent on a connection that was over"
         assert told.good["connect"] == polite.connections == 4
         assert polite.closed_with == [1001] * 4, "the Close frame was answered"

@@ -10,7 +10,7 @@ import pytest
 from swarmproof.records import violations
 from tests.dishonest import envelope_server
 from tests.dishonest.envelope_server import EnvelopeServer
-from tests.locustfiles.runs import LocustRun, run_locust
+from tests.locustfiles.runs import SHORT_TIMEOUT, LocustRun, run_locust
 
 MISSING_TEXT = "missing reply: nothing came within the timeout"
 QUOTA = 10
@@ -18,7 +18,7 @@ QUOTA = 10
 
 def run(server: EnvelopeServer, directory: Path, *options: str, until: tuple[int, int]) -> LocustRun:
     """Until so many violations and failures."""
-    command = ("--engine", "--host", f"tcp://127.0.0.1:{server.port}", "--timeout", "0.5", *options)
+    command = ("--engine", "--host", f"tcp://127.0.0.1:{server.port}", *SHORT_TIMEOUT, *options)
     return run_locust("envelope", directory, *command, seconds=30, until=until)
 
 

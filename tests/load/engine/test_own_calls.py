@@ -159,7 +159,7 @@ def test_who_asks_for_a_reply_that_never_comes_hears_so() -> None:
             return []
 
     kind = Kind(EnvelopeUser, "tcp", {}, Silence)
-    with user_of(kind, timeout=0.2) as (user, told, server):
+    with user_of(kind, timeout=1.5) as (user, told, server):
         assert ask(user, kind) is None
         assert list(told.bad) == [("echo", "missing reply: nothing came within the timeout")]
         waiting = gevent.spawn(ask, user, kind)

@@ -14,9 +14,13 @@ from tests.locustfiles.runs import LocustRun, run_locust
 MISSING_TEXT = "missing reply: nothing came within the timeout"
 
 
-def run(server: MisbehavingServer, directory: Path, *options: str, users: int = 4, seconds: float = 3) -> LocustRun:
+def run(
+    server: MisbehavingServer, directory: Path, *options: str, users: int = 4, seconds: float = 3, requests: int = 0
+) -> LocustRun:
     host = ("--host", f"tcp://127.0.0.1:{server.port}")
-    return run_locust("envelope", directory, "--engine", *host, *options, users=users, seconds=seconds)
+    return run_locust(
+        "envelope", directory, "--engine", *host, *options, users=users, seconds=seconds, requests=requests
+    )
 
 
 class PieceServer(EnvelopeServer):
@@ -76,7 +80,7 @@ class BusyServer(EnvelopeServer):
 @pytest.mark.parametrize("server_class", [PieceServer, ReorderingServer, BusyServer])
 def test_honest_servers_of_all_habits_give_no_failure(tmp_path: Path, server_class: Any, depth: int) -> None:
     with server_class() as server:
-        result = run(server, tmp_path, "--depth", str(depth))
+        result = run(server, tmp_path, "--depth", str(depth), requests=1000)
     assert result.errors == {}
     assert result.violations == {}
     assert result.exit_code == 0
@@ -93,13 +97,14 @@ def test_large_payloads_come_in_many_pieces(tmp_path: Path) -> None:
 
 def test_users_connect_again_when_their_server_closes(tmp_path: Path) -> None:
     with ClosingServer() as server:
-        result = run(server, tmp_path)
+        result = run(server, tmp_path, requests=1000)
     assert set(result.errors) <= {"connection closed by server", "connection reset by server"}
     assert result.violations == {}
     assert result.requests("connect") > 8
     assert result.requests("echo") > 50 * 8
 
 
+@pytest.mark.extended
 def test_a_server_that_never_answers_is_a_timeout_for_every_place(tmp_path: Path) -> None:
     with SilentServer() as server:
         result = run(server, tmp_path, "--depth", "3", "--timeout", "0.5", users=2, seconds=4)
@@ -145,7 +150,9 @@ def test_with_a_stop_timeout_requests_under_way_are_answered_first(tmp_path: Pat
 def test_locusts_table_and_our_histograms_count_the_same(tmp_path: Path, engine: bool) -> None:
     with EnvelopeServer() as server:
         host = f"tcp://127.0.0.1:{server.port}"
-        result = run_locust("envelope", tmp_path, "--host", host, "--depth", "4", *(["--engine"] if engine else []))
+        result = run_locust(
+            "envelope", tmp_path, "--host", host, "--depth", "4", *(["--engine"] if engine else []), requests=1000
+        )
     (row,) = [row for row in result.table if row["name"] == "echo"]
     summary = LatencyStore.load(result.run).summary("envelope echo")
     assert row["num_requests"] == summary.count

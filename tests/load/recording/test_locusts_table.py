@@ -20,7 +20,7 @@ def envelope() -> Iterator[str]:
         yield f"tcp://127.0.0.1:{server.port}"
 
 
-@pytest.mark.extended_except("scripted")
+@pytest.mark.extended
 @pytest.mark.parametrize(
     "options",
     [(), ("--engine", "--rate", "200"), ("--processes", "2")],

@@ -75,7 +75,7 @@ def test_a_store_that_fails_while_a_write_is_proposed_may_have_applied_it(text: 
         sock.sendall(notice(text))
         sock.close()
 
-    with serving(serve) as port, in_process(RaftKvUser, f"kv://127.0.0.1:{port}", timeout=0.2) as (user, told):
+    with serving(serve) as port, in_process(RaftKvUser, f"kv://127.0.0.1:{port}", timeout=1.5) as (user, told):
         assert user.client.put("k", "v") is None
     words = "server at capacity" if text == AT_CAPACITY else "server error"
     assert told.bad == {("put", f"outcome unknown: {words}"): 1}

@@ -117,7 +117,9 @@ def test_at_high_rates_they_are_kept_together(environment: Environment, monkeypa
     assert tally.returned, "not even this one: they come too quickly"
     gathered._look()
     gathered._look()
-    gevent.sleep(0.01)
+    with gevent.Timeout(DEADLINE_S):
+        while tally.returned:
+            gevent.sleep(0.01)
     assert not tally.returned, "they do not any more"
     add(tally, FEW_IN_A_LOOK + 1)
     gathered._look()

@@ -143,6 +143,7 @@ def test_its_lead_follows_how_late_the_machine_wakes_it(monkeypatch: pytest.Monk
         timer.close()
 
 
+@pytest.mark.extended
 @needs_timerfd
 def test_some_times_may_come_close_together(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(due_timer, "AWAKE_NS", 20 * MS)
@@ -198,6 +199,7 @@ def test_what_it_brings_about_is_done_at_once_where_nothing_else_happens() -> No
         timer.close()
 
 
+@pytest.mark.extended
 @needs_timerfd
 def test_what_comes_in_while_it_stays_awake_is_served(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(due_timer, "AWAKE_NS", 200 * MS)

@@ -105,6 +105,7 @@ def one_call(*, kernel: bool) -> Call:
     return call
 
 
+@pytest.mark.extended
 def test_a_busy_process_measures_the_server_and_learns_how_late_it_was() -> None:
     recorder.take_unread()
     call = one_call(kernel=True)
@@ -164,6 +165,7 @@ def test_so_does_the_engine_where_load_has_a_pace(kind: Kind) -> None:
     assert ANSWER_AFTER_S <= longest_ms(kind, 60, "auto") / 1e3 < HALFWAY_S
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("payload_bytes", "below_s"),
     [(64, HALFWAY_S), (300_000, DEADLINE_S)],  # the rest of a large one can only come when the first part was read
@@ -299,6 +301,7 @@ def pair() -> Iterator[Pair]:
         yield made
 
 
+@pytest.mark.extended
 def test_when_it_came_is_between_sending_and_reading(pair: Pair) -> None:
     before_ns = monotonic_ns()
     unread_ns = pair.lay_unread_ns()
@@ -339,6 +342,7 @@ def test_a_reply_without_a_stamp_came_when_it_was_read(pair: Pair) -> None:
     assert recorder.take_unread().histogram().total == 0
 
 
+@pytest.mark.extended
 def test_a_process_that_was_stopped_between_its_two_clocks_looks_again(
     pair: Pair, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -3,7 +3,6 @@
 import itertools
 import os
 import signal
-import socket
 import sys
 import time
 from collections.abc import Iterator
@@ -20,7 +19,7 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.generator import generator_lines
 from tests.dishonest.envelope_server import EnvelopeServer, pack, take_messages
 from tests.dishonest.tcp import Peer
-from tests.locustfiles.runs import LocustRun, run_locust
+from tests.locustfiles.runs import LocustRun, free_port, run_locust
 from tests.processes import ROOT, Process, ServerProcess, wait_until
 
 PROTOCOLS = {"f00d": "f00d", "websocket_echo": "ws", "websocket_rpc": "ws", "raft": "kv"}
@@ -182,10 +181,3 @@ def test_the_share_of_a_worker_that_died_is_taken_over_by_the_others(tmp_path: P
     # Half of the rate, from its last report (every 3 s) until it was missed (after some 3 s) and shared anew (1 s).
     assert 0 < load["lost_arrivals_about"] < RATE_PER_S / 2 * 30
     assert f"about {load['lost_arrivals_about']} arrivals" in "\n".join(generator_lines(load))
-
-
-def free_port() -> int:
-    with socket.socket() as sock:
-        sock.bind(("127.0.0.1", 0))
-        port: int = sock.getsockname()[1]
-        return port

@@ -38,6 +38,7 @@ def test_computing_postpones_the_request_and_earlier_lateness_remains() -> None:
     assert recorder.think_ns - thought_ns == intended_ns - replied_ns, "Little's law needs all of a user's time"
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("seconds", [0, 0.001])
 @pytest.mark.parametrize("thinks", [False, True])
 def test_around_a_pause_own_computing_is_left_out_and_that_of_others_counts(seconds: float, thinks: bool) -> None:

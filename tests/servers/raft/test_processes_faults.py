@@ -70,6 +70,7 @@ def test_retries_through_changes_of_leader_are_applied_once(tmp_path: Path) -> N
             assert cluster.read(node, "list").value == expected
 
 
+@pytest.mark.extended
 def test_all_nodes_killed_at_once_remember_everything(tmp_path: Path) -> None:
     with Cluster(3, tmp_path) as cluster:
         for number in range(30):
@@ -122,6 +123,7 @@ def leader_among(cluster: Cluster, but_not: int) -> int:
     return 0
 
 
+@pytest.mark.extended
 def test_a_leader_asked_to_stop_hands_over_and_says_what_became_of_its_writes(tmp_path: Path) -> None:
     with Cluster(3, tmp_path, "--election-ms", "4000-4500", "--heartbeat-ms", "100") as cluster:
         # With so long a timeout nobody takes over for seconds unless the leader hands over.

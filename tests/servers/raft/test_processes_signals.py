@@ -60,7 +60,7 @@ def bring_back(cluster: Cluster, number: signal.Signals, victims: Sequence[int])
         cluster.start(*victims)
 
 
-@pytest.mark.extended_except("SIGKILL")
+@pytest.mark.extended
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGTERM, signal.SIGSTOP], ids=lambda number: number.name)
 def test_signals_at_leader_follower_majority_and_all_lose_nothing(tmp_path: Path, number: signal.Signals) -> None:
     history = History()

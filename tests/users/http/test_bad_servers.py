@@ -199,7 +199,7 @@ def test_a_connection_that_was_left_while_it_idled_costs_no_request() -> None:
 def test_a_silent_server_is_given_up_and_a_slow_one_is_not() -> None:
     class Hasty(FastHttpUser):
         abstract = True
-        network_timeout = 0.3
+        network_timeout = 1.5
 
     class Slow(Pages):
         def answer(self) -> None:
@@ -207,7 +207,7 @@ def test_a_silent_server_is_given_up_and_a_slow_one_is_not() -> None:
             for _ in range(6):
                 self.wfile.write(b"x")
                 self.wfile.flush()
-                time.sleep(0.1)
+                time.sleep(0.35)
 
         do_GET = answer
 

@@ -76,7 +76,7 @@ def test_one_without_an_answer_is_unknown_and_not_repeated(events: Any) -> None:
             self.asked += request[0] == "transaction"
             return None
 
-    with serving(node := Silent()) as host, in_process(SmallTransactions, host, timeout=0.3) as (user, told):
+    with serving(node := Silent()) as host, in_process(SmallTransactions, host, timeout=1.5) as (user, told):
         assert user.client.transaction([["append", "a", 1]]) is None
         assert node.asked == 1
         assert user.client.transaction([["r", "a", None]]) is None

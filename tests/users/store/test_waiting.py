@@ -33,7 +33,7 @@ def small() -> Iterator[str]:
         yield host
 
 
-@pytest.mark.extended_except("sockets")
+@pytest.mark.extended
 @pytest.mark.parametrize("way", ["sockets", "asyncio"])
 def test_others_go_on(way: str, small: str) -> None:
     held_up_ms, answered = measured(way, small)
@@ -55,6 +55,7 @@ def test_others_go_on_with_psycopg(tmp_path_factory: pytest.TempPathFactory) -> 
     assert held_up_ms < HELD_UP_MS
 
 
+@pytest.mark.extended
 def test_a_library_that_blocks_is_seen(small: str) -> None:
     held_up_ms, _ = measured("blocks", small)
     assert held_up_ms >= WAIT_S * 1000
