@@ -160,7 +160,7 @@ def test_what_is_not_healed_when_the_supervisor_is_killed_is_healed_then(tmp_pat
 def test_a_run_against_a_server_that_runs_already(tmp_path: Path) -> None:
     with ServerProcess("envelope") as server:
         (tmp_path / "plan.toml").write_text(
-            f'[load]\nlocustfile = "envelope"\nhost = "tcp://127.0.0.1:{server.port}"\nusers = 3\nrun_time = "5s"\n'
+            f'[load]\nlocustfile = "envelope"\nhost = "tcp://127.0.0.1:{server.port}"\nusers = 3\nrun_time = "9s"\n'
             "rate = 100\n"
             f'[[fault]]\nkind = "command"\nat = "2s"\nfor = "500ms"\ncommand = "kill -STOP {server.pid}"\n'
             f'check = "grep -q stopped /proc/{server.pid}/status"\nheal = "kill -CONT {server.pid}"\n'

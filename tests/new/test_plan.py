@@ -43,9 +43,7 @@ def test_without_a_command_its_lines_wait_as_comments(script: Path, tmp_path: Pa
     write_plan(script, None, None, output)
     _, plan, text = load_plan(str(output))
     assert (plan.target, plan.fault, plan.load.locustfile) == ([], [], "pages.py")
-    whole = tomllib.loads(
-        text.replace("\n# [", "\n[").replace("\n# ", "\n").replace("\nThe program", "\n# The program")
-    )
+    whole = tomllib.loads(text.replace("\n# [", "\n[").replace("\n# ", "\n").replace("\nThe server", "\n# The server"))
     assert (whole["target"][0]["name"], whole["fault"][0]["target"]) == ("server", "server")
 
 
