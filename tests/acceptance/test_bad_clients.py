@@ -109,6 +109,7 @@ def test_a_server_that_is_gone_after_the_attack_is_not_healthy() -> None:
     assert lines[-1].endswith("server NOT healthy")
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("server", "protocol", "options"),
     [("f00d", "f00d", ()), ("websocket_echo", "websocket", ("--handshake-timeout", "1", "--ping-timeout", "1"))],

@@ -39,22 +39,38 @@ def test_help_names_every_command() -> None:
     ("arguments", "sentence"),
     [
         (["run", "dmo"], "there is no plan 'dmo'; the built-in plans are: "),
-        (["run", "nowhere/plan.toml"], "there is no plan file nowhere/plan.toml"),
-        (["run", "envelope", "-t", "soon"], "-t: 'soon' is not a duration"),
-        (["run", "envelope", "--fault", "kill leader @1s"], "--fault: kill leader"),
+        pytest.param(
+            ["run", "nowhere/plan.toml"], "there is no plan file nowhere/plan.toml", marks=pytest.mark.extended
+        ),
+        pytest.param(["run", "envelope", "-t", "soon"], "-t: 'soon' is not a duration", marks=pytest.mark.extended),
+        pytest.param(
+            ["run", "envelope", "--fault", "kill leader @1s"], "--fault: kill leader", marks=pytest.mark.extended
+        ),
         (["run", "envelope", "--fault", "explode all @1s"], "--fault: there is no fault 'explode'"),
-        (["up", "mysql"], "there is no target 'mysql'; there are: envelope, f00d"),
-        (["up", "envelope:x"], "in 'envelope:x' a number must follow the colon"),
-        (["up", "raft", "raft:1"], "raft is listed twice"),
-        (["up", "raft:4"], "'raft:4': a cluster has 1, 3 or 5 nodes"),
+        pytest.param(
+            ["up", "mysql"], "there is no target 'mysql'; there are: envelope, f00d", marks=pytest.mark.extended
+        ),
+        pytest.param(
+            ["up", "envelope:x"], "in 'envelope:x' a number must follow the colon", marks=pytest.mark.extended
+        ),
+        pytest.param(["up", "raft", "raft:1"], "raft is listed twice", marks=pytest.mark.extended),
+        pytest.param(["up", "raft:4"], "'raft:4': a cluster has 1, 3 or 5 nodes", marks=pytest.mark.extended),
         (["status"], "there is no run in runs/; start one with `swarmproof up`"),
-        (["fault", "kill", "leader"], "there is no run in runs/"),
-        (["down", "--run", "nowhere"], "there is no run in nowhere"),
+        pytest.param(["fault", "kill", "leader"], "there is no run in runs/", marks=pytest.mark.extended),
+        pytest.param(["down", "--run", "nowhere"], "there is no run in nowhere", marks=pytest.mark.extended),
         (["check", "nowhere"], "nowhere does not exist"),
-        (["check", "."], ". is not a run directory: it has neither run.json nor operations/"),
-        (["report", "nowhere"], "there is no run directory nowhere"),
-        (["export", "nowhere"], "there is no run directory nowhere"),
-        (["integration-test", "--port", "{free}"], "nothing accepts connections at 127.0.0.1:"),
+        pytest.param(
+            ["check", "."],
+            ". is not a run directory: it has neither run.json nor operations/",
+            marks=pytest.mark.extended,
+        ),
+        pytest.param(["report", "nowhere"], "there is no run directory nowhere", marks=pytest.mark.extended),
+        pytest.param(["export", "nowhere"], "there is no run directory nowhere", marks=pytest.mark.extended),
+        pytest.param(
+            ["integration-test", "--port", "{free}"],
+            "nothing accepts connections at 127.0.0.1:",
+            marks=pytest.mark.extended,
+        ),
     ],
 )
 def test_a_mistake_is_one_sentence_and_exit_code_3(arguments: list[str], sentence: str, tmp_path: Path) -> None:
@@ -157,6 +173,7 @@ def test_the_integration_test_is_a_command(tmp_path: Path) -> None:
     assert list(tmp_path.iterdir()) == []
 
 
+@pytest.mark.extended
 def test_a_nodes_log_is_printed_for_people_and_a_wrong_folder_is_told(tmp_path: Path) -> None:
     done = swarmproof("raft", "inspect", str(tmp_path), directory=tmp_path)
     assert done.returncode == 0, done.stderr

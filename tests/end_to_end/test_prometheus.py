@@ -186,6 +186,7 @@ def test_prometheus_scrapes_what_users_and_device_counted(tmp_path: Path) -> Non
             process.close()
 
 
+@pytest.mark.extended
 def test_the_scenario_writes_the_performance_report_of_the_happy_path(tmp_path: Path) -> None:
     path = tmp_path / "reports" / "performance-report.json"
     with ServerProcess("f00d", "--script", "DISCONNECT*2,SUCCESS") as device:

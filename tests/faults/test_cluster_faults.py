@@ -122,6 +122,7 @@ def test_an_isolated_leader_is_replaced_and_its_links_carry_nothing(laboratory: 
     assert record.figures["first_ack_s"] is not None
 
 
+@pytest.mark.extended
 def test_a_leader_that_nobody_hears_is_replaced(laboratory: Laboratory) -> None:
     record = laboratory.do("partition-out leader", until_replaced=True)
     assert_healed(record)

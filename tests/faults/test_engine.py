@@ -212,6 +212,7 @@ def test_a_majority_takes_the_leader_with_it(cluster: RaftTarget, harness: MakeH
     assert cluster.wait_until_all_answer(30.0) == []
 
 
+@pytest.mark.extended
 def test_the_same_seed_draws_the_same_follower(cluster: RaftTarget, harness: MakeHarness) -> None:
     chosen = []
     for _ in range(2):

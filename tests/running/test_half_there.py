@@ -77,7 +77,9 @@ def command(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str])
     return call
 
 
-@pytest.mark.parametrize("damage", DAMAGES)
+@pytest.mark.parametrize(
+    "damage", [one if one == "noise" else pytest.param(one, marks=pytest.mark.extended) for one in DAMAGES]
+)
 @pytest.mark.parametrize("name", FILES)
 def test_a_damaged_file_is_told_and_the_rest_is_shown(
     name: str, damage: str, whole: Path, tmp_path: Path, command: Callable[..., tuple[int, str]]

@@ -127,6 +127,7 @@ def test_workers_share_the_load(tmp_path: Path) -> None:
     assert len(list(latest(tmp_path).latency_dir.glob("worker-*"))) == 2
 
 
+@pytest.mark.extended
 def test_ctrl_c_ends_the_load_early_and_still_gives_a_verdict(tmp_path: Path) -> None:
     options = ("-t", "300s", *LIGHT, "--fault", "pause follower @1s")
     command = Command("run", "raft-failover", *options, directory=tmp_path)
@@ -164,6 +165,7 @@ def test_a_run_that_is_terminated_or_killed_leaves_nothing(number: signal.Signal
     command.close()
 
 
+@pytest.mark.extended
 def test_a_single_server_that_dies_by_itself_ends_the_run_with_a_sentence(tmp_path: Path) -> None:
     command = start(tmp_path, "envelope", "-t", "300s", *LIGHT)
     facts = latest(tmp_path).read_json(RUN_JSON)

@@ -269,6 +269,7 @@ def test_what_a_stock_file_cannot_do_is_refused_by_name(project: Path, options: 
     assert "verdict" not in done.stdout
 
 
+@pytest.mark.extended
 def test_a_fault_without_a_server_leads_to_a_plan(project: Path) -> None:
     done = swarmproof("run", "locustfile.py", "-t", "1s", "--fault", "kill shop @10s", directory=project)
     assert done.returncode == 3

@@ -100,6 +100,7 @@ def test_signals_stop_everything(number: signal.Signals, up: Up, tmp_path: Path)
     assert_all_gone(command, tmp_path)
 
 
+@pytest.mark.extended
 def test_a_second_ctrl_c_does_not_disturb_the_cleanup(up: Up, tmp_path: Path) -> None:
     command = up("raft")
     command.signal(signal.SIGINT)
@@ -118,6 +119,7 @@ def test_killing_the_supervisor_kills_everything_also_what_is_paused(up: Up, tmp
     assert_all_gone(command, tmp_path)
 
 
+@pytest.mark.extended
 def test_a_target_that_crashes_is_reported_at_once_and_the_others_stay(up: Up, tmp_path: Path) -> None:
     command = up("envelope", "f00d")
     pid = status(tmp_path)["envelope"]["pid"]
