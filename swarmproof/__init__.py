@@ -21,6 +21,9 @@ Load
     FeedUsedUp     raised when no row is left; it stops the user that asked
     RateShape      a load shape whose stages are request rates
 
+Applications
+    Ledger         records the writes of any Locust user and checks that each acknowledged one exists exactly once
+
 Verdicts
     check_history  checks a history of key-value operations (`swarmproof.judge.judge` checks a run directory)
     read_jsonl     reads a history from JSON lines
@@ -58,6 +61,7 @@ if TYPE_CHECKING:
     from swarmproof.users.websocket.messages import WebSocketMessagesUser
     from swarmproof.users.websocket.rpc import WebSocketRpcUser
     from swarmproof.users.websocket.tools import WebSocketToolsUser
+    from swarmproof.workloads.ledger.ledger import Ledger
 
 __all__ = [
     "CheckResult",
@@ -68,6 +72,7 @@ __all__ = [
     "FeedUsedUp",
     "FixedRequest",
     "FramedUser",
+    "Ledger",
     "NotDone",
     "Operation",
     "Outage",
@@ -110,6 +115,7 @@ _HOMES = {
     "FeedUsedUp": "load.feeds.errors",
     "FixedRequest": "users.http",
     "FramedUser": "users.framed",
+    "Ledger": "workloads.ledger.ledger",
     "Operation": "records.operations",
     "NotDone": "stores.store",
     "RaftKvUser": "users.kv.raft",
