@@ -1,0 +1,118 @@
+"""Ledgers in the event history (events.py): the model is "ledger" and the key is the ledger's name.
+
+    declare  {"within_s": 30.0, "follows": "orders"}; any process may repeat it
+    write    the ref, or [ref, id, attempts] once acknowledged; `error` describes the request and its response
+    detail   [ref, id, attempts] of a write that was not acknowledged, or whose id was assigned later
+    proof    the ref that the reader found; if it failed, `error` is the cause
+    found    [number of the read, a chunk of its result]
+    read     how that result was obtained (`Reading`); if it failed, `error` is the cause
+
+Refs and ids are recorded as text (`as_text`).
+"""
+
+from collections.abc import Iterable, Mapping
+from itertools import islice
+from typing import Any, Final, NamedTuple
+
+from swarmproof.records.events import EventLog, RecordedEvent
+from swarmproof.records.operations import FAIL, OK
+
+LEDGER: Final = "ledger"
+DECLARE: Final = "declare"
+WRITE: Final = "write"
+DETAIL: Final = "detail"
+PROOF: Final = "proof"
+FOUND: Final = "found"
+READ: Final = "read"
+#: For `WorkloadSpec.reads`.
+NOT_WRITES: Final = (DECLARE, DETAIL, PROOF, FOUND, READ)
+
+MAX_REQUEST_LENGTH: Final = 300
+_CHUNK: Final = 5000
+
+
+class Reading(NamedTuple):
+    """How the result of a final read was obtained."""
+
+    #: Whether each write was looked up, by its id or else its ref.
+    lookup: bool = False
+    #: Whether a duplicate would show. Not through a set, or a lookup that returns no count.
+    counts: bool = True
+    #: For how long the reader was polled.
+    watched_s: float = 0.0
+    #: Why absence from the result proves nothing, such as a reader that returns one page only.
+    doubt: str = ""
+
+
+def as_text(value: object) -> str:
+    """The form in which refs and ids are compared: 7, "7" and b"7" are equal."""
+    if isinstance(value, bytes | bytearray | memoryview):
+        return bytes(value).decode("utf-8", "backslashreplace")
+    if isinstance(value, float) and value.is_integer():
+        return str(int(value))
+    return str(value).encode("utf-8", "backslashreplace").decode()
+
+
+def ref_and_id(event: RecordedEvent) -> tuple[str, str | None]:
+    """Of a `write` or `detail` event."""
+    return (event.value, None) if isinstance(event.value, str) else (event.value[0], event.value[1])
+
+
+class LedgerLog(NamedTuple):
+    """Writes the events of one ledger."""
+
+    log: EventLog
+    name: str
+
+    def declare(self, *, within_s: float | None = None, follows: str | None = None) -> None:
+        self._note(DECLARE, {"within_s": within_s, "follows": follows})
+
+    def begin_write(self, client: int, ref: str) -> int:
+        """The write is on disk when this returns. Returns the number for `end_write`."""
+        return self.log.invoke(client, LEDGER, WRITE, self.name, ref)
+
+    def end_write(
+        self, number: int, ref: str, status: str, *, server_id: str | None = None, attempts: int = 1, request: str = ""
+    ) -> None:
+        """`status`: OK is acknowledged, FAIL refused, INFO indeterminate. `request` must hold no secret."""
+        detail = None if server_id is None and attempts <= 1 else [ref, server_id, attempts]
+        self.log.complete(number, status, value=detail, attempts=attempts, error=request[:MAX_REQUEST_LENGTH])
+        if detail and status != OK:  # the history keeps the results of successful events only
+            self._note(DETAIL, detail)
+
+    def assign(self, ref: str, server_id: str) -> None:
+        """For an id that becomes known after `end_write`."""
+        self._note(DETAIL, [ref, server_id, 1])
+
+    def proof(self, ref: str | None, *, error: str = "") -> None:
+        """The reader found this write or, with `error`, did not. One success proves it."""
+        self._note(PROOF, ref, error=error)
+
+    def begin_read(self) -> int:
+        """Call it before the reader is first called. Returns the number for `end_read` or `fail_read`."""
+        return self.log.invoke(0, LEDGER, READ, self.name, final=True)
+
+    def end_read(
+        self, number: int, found: Iterable[str], how: Reading, *, stored: Mapping[str, str] | None = None
+    ) -> None:
+        """`found`: the refs or ids that exist, with repetitions. `stored`: by id, the ref that a lookup returned.
+
+        Only a ledger's last read is judged.
+        """
+        total = 0
+        for values in (iter(found), iter((stored or {}).items())):
+            while chunk := list(islice(values, _CHUNK)):
+                self._note(FOUND, [number, chunk])
+                total += len(chunk)
+        self.log.complete(number, OK, value={**how._asdict(), "number": number, "total": total})
+        self.log.flush()
+
+    def fail_read(self, number: int, error: str) -> None:
+        self.log.complete(number, FAIL, error=error)
+        self.log.flush()
+
+    def _note(self, what: str, value: Any, *, error: str = "") -> None:
+        # `final` keeps these out of the users' operations.
+        number = self.log.invoke(0, LEDGER, what, self.name, value, final=True)
+        self.log.complete(number, FAIL if error else OK, error=error)
+        self.log.flush()
