@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from swarmproof.api.errors import OverrideError, RunError, RunTimeout
-    from swarmproof.api.result import CheckResult, Outage, Percentiles, RequestStats, RunResult
+    from swarmproof.api.result import CheckResult, LedgerResult, Outage, Percentiles, RequestStats, RunResult
     from swarmproof.api.runner import run_plan
     from swarmproof.judge import check_history
     from swarmproof.load.feeds.errors import FeedUsedUp
@@ -73,6 +73,7 @@ __all__ = [
     "FixedRequest",
     "FramedUser",
     "Ledger",
+    "LedgerResult",
     "NotDone",
     "Operation",
     "Outage",
@@ -100,6 +101,7 @@ __all__ = [
 _HOMES = {
     "run_plan": "api.runner",
     "CheckResult": "api.result",
+    "LedgerResult": "api.result",
     "Outage": "api.result",
     "Percentiles": "api.result",
     "RequestStats": "api.result",

@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from pydantic import TypeAdapter
 
-from swarmproof.api.result import CheckResult, Outage, Percentiles, RequestStats, RunResult
+from swarmproof.api.result import CheckResult, LedgerResult, Outage, Percentiles, RequestStats, RunResult
 from swarmproof.faults.schedule import FaultMistake
 from swarmproof.fleet.launch import Launch
 from swarmproof.network.proxy.toxics import ToxicMistake
@@ -23,6 +23,7 @@ from swarmproof.records.latency import Summary
 from swarmproof.records.run_directory import REPORT_HTML
 from swarmproof.redaction import redact
 from swarmproof.report.contents import Contents
+from swarmproof.report.ledgers import ledgers_of
 from swarmproof.running.run import RunRequest, supervise
 
 PLAN_ERRORS: Final = (PlanError, FaultMistake, ToxicMistake)
@@ -91,6 +92,7 @@ def _result(exit_code: int, contents: Contents) -> RunResult:
         total=_stats(latency.summary()),
         requests={name: _stats(latency.summary(name)) for name in latency.operations()},
         outages=tuple(TypeAdapter(list[Outage]).validate_python(rows)),
+        ledgers=TypeAdapter(dict[str, LedgerResult]).validate_python(ledgers_of(contents.verdict)),
         directory=directory,
         report=directory / REPORT_HTML if (directory / REPORT_HTML).is_file() else None,
     )

@@ -65,6 +65,26 @@ class Outage:
     source: str = ""
 
 
+@dataclass(frozen=True)
+class LedgerResult:
+    """The counts of one ledger, in writes. None means that the reader could not establish the count."""
+
+    verdict: Literal["valid", "invalid", "unknown"]
+    reason: str
+    acknowledged: int
+    refused: int
+    indeterminate: int
+    retries: int
+    found: int | None
+    lost: int | None
+    duplicated: int | None
+    refused_present: int | None
+    #: The earliest 1,000 of each.
+    lost_refs: tuple[str, ...] = field(default=(), repr=False)
+    duplicated_refs: tuple[str, ...] = field(default=(), repr=False)
+    refused_present_refs: tuple[str, ...] = field(default=(), repr=False)
+
+
 @dataclass(frozen=True, repr=False)
 class RunResult:
     """What `run_plan` returns. `verdict` covers correctness only; `ok` also covers thresholds and harness errors."""
@@ -82,6 +102,7 @@ class RunResult:
     directory: Path
     report: Path | None
     output: str = ""
+    ledgers: dict[str, LedgerResult] = field(default_factory=dict)
 
     @property
     def ok(self) -> bool:

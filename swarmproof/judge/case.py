@@ -18,13 +18,15 @@ from swarmproof.judge.stale_reads import StaleReads, stale_reads
 from swarmproof.judge.verdict import Examined, plural
 from swarmproof.outages.affected import Clients
 from swarmproof.records.clocks import read_clocks
-from swarmproof.records.faults import FaultRecord, read_faults
+from swarmproof.records.faults import FaultPeriod, FaultRecord, read_faults
 from swarmproof.records.history import user_operations
 from swarmproof.records.latency import LatencyStore
 from swarmproof.records.leadership import Leader, read_leaders
+from swarmproof.records.ledgers import LEDGER
 from swarmproof.records.request_names import ADVICE, is_folded
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.records.violations import Violation, read_violations
+from swarmproof.records.workloads import is_declared
 
 NS_PER_S = 1_000_000_000
 
@@ -73,6 +75,8 @@ class Case:
         #: What was done with more than single keys.
         self.events = events or no_events()
         self.faults = faults or []
+        self.fault_periods = [FaultPeriod.of(fault) for fault in self.faults if fault.took_effect]
+        self.all_leaders = leaders or []
         self.clients = Clients(facts or {}, ())
         #: Who led the cluster that the users addressed, by time.
         self.leaders = [leader for leader in leaders or () if leader.cluster not in self.clients.other_clusters]
@@ -199,7 +203,9 @@ class Case:
         """What no check can cover: the limits of the fault model, and requests beside the history."""
         written = self.facts.get("limits")
         limits = [str(limit) for limit in written] if isinstance(written, list) else []
-        if self.workloads and self.latency is not None and self.latency.evidence.heard:
+        if LEDGER in self.workloads:
+            limits.append("writes that no ledger or history records")
+        elif self.workloads and self.latency is not None and self.latency.evidence.heard:
             limits.append("writes of users that record no history, such as HTTP users")
         if self.latency is not None and (folded := list(filter(is_folded, self.latency.operations()))):
             requests = plural(sum(sum(self.latency.outcomes(name)[:3]) for name in folded), "request")
@@ -227,5 +233,6 @@ class Case:
         """Whether this run loaded single keys, so that an empty history is a gap and not a matter of course."""
         if self.facts.get("workloads") == [KEYS]:  # the header of an export
             return True
-        names = self.latency.operations() if self.latency and not self.events else []
+        has_events = not all(map(is_declared, self.events.workloads))
+        names = self.latency.operations() if self.latency and not has_events else []
         return any(name.startswith("kv ") for name in names)

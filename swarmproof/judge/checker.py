@@ -14,6 +14,7 @@ from swarmproof.judge.run_events import RunEvents
 from swarmproof.judge.transactions.columns import without_gc
 from swarmproof.judge.transactions.levels import LEVELS, SERIALIZABLE
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, Verdict, plural
+from swarmproof.records.faults import FaultPeriod
 from swarmproof.records.history import is_write
 from swarmproof.records.operations import OK, HistoryError
 from swarmproof.records.workloads import SPECS, installed
@@ -50,6 +51,9 @@ class Asked:
     initial: Any = None
     #: Whether the times of calls and returns are real.
     timed: bool = True
+    faults: Sequence[FaultPeriod] = ()
+    #: Workers whose last operations are missing from the history.
+    lost_workers: Sequence[str] = ()
 
     @property
     def level(self) -> str:
@@ -67,6 +71,8 @@ class Checker:
     advice: ClassVar[Mapping[str, tuple[str, str]]] = {}
     #: Operations that identify a history file as one of this workload.
     signs: ClassVar[tuple[str, ...]] = ()
+    #: Whether `check` accounts for `Asked.lost_workers`. Otherwise they turn every violation into UNKNOWN.
+    handles_gaps: ClassVar[bool] = False
 
     def __init__(self, name: str) -> None:
         self.name = name
@@ -97,8 +103,10 @@ class Checker:
         """The verdict on a history file."""
         initial = None if history.initial is None or history.initial in NIL else self.initial(history.initial)
         asked = Asked(claim_for(self.name, history.claims), initial=initial, timed=history.format.timed)
+        asked = replace(asked, lost_workers=history.lost)
         checks, count = self.check_file(history.events, asked, history.omissions, is_own_format=history.format is OWN)
-        verdict = conclude({self.name: [unproven(check, history.lost) for check in checks]}, history.claims)
+        lost = () if self.handles_gaps else history.lost
+        verdict = conclude({self.name: [unproven(check, lost) for check in checks]}, history.claims)
         verdict.operations = count
         return verdict
 

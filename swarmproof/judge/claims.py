@@ -12,7 +12,7 @@ from swarmproof.aliases import keep_released_names
 from swarmproof.judge.transactions.levels import LEVELS, SERIALIZABLE
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, NOT_CLAIMED, UNKNOWN, VALID, Check, Claimed, Verdict
 from swarmproof.records.workloads import KEYS as KEYS  # noqa: PLC0414
-from swarmproof.records.workloads import installed
+from swarmproof.records.workloads import installed, is_declared
 
 #: About keys, from strong to weak.
 Claim = Literal["linearizable", "sequential", "no lost writes"]
@@ -81,7 +81,9 @@ def why_uncheckable(claim: str | None, workloads: Collection[str]) -> str:
     if claim is None or claim in possible:
         return ""
     if not possible:
-        return f"{claim!r} cannot be checked: the users record no history of writes and reads, as a StoreUser does"
+        return (
+            f"{claim!r} cannot be checked: the users record no history of writes and reads; use a Ledger or StoreUser"
+        )
     return f"{claim!r} is not a claim about {' and '.join(workloads)}: it is one of {', '.join(possible)}"
 
 
@@ -94,7 +96,7 @@ def conclude(by_workload: Mapping[str, Sequence[Check]], stated: str | None) -> 
             verdict.checks += answers
             continue
         claim = claim_for(workload, stated)
-        needed = ESTABLISHED_BY[workload][claim]
+        needed = tuple(one for name in ESTABLISHED_BY[workload][claim] for one in _names_for(name, answers))
         checks = [as_claimed(_with_evidence(check), claim, workload) for check in answers]
         found = [check for check in checks if check.name in needed and check.verdict != NOT_APPLICABLE]
         answer = Verdict(found).verdict
@@ -104,10 +106,15 @@ def conclude(by_workload: Mapping[str, Sequence[Check]], stated: str | None) -> 
         if stated not in (None, claim):
             verdict.omissions.append(f"{stated!r} for {workload}: no check of that workload establishes it")
         verdict.checks += checks
-        verdict.claimed.append(Claimed(workload, claim, claim == stated, answer, needed))
+        verdict.claimed.append(Claimed(workload, claim, claim == stated or is_declared(workload), answer, needed))
     if unexamined:
         verdict.checks.append(Check(NAME, UNKNOWN, "; ".join(unexamined)))
     return verdict
+
+
+def _names_for(name: str, checks: Sequence[Check]) -> list[str]:
+    names = [check.name for check in checks]
+    return [name] if name in names else [one for one in names if one.startswith(f"{name} ")] or [name]
 
 
 def _with_evidence(check: Check) -> Check:

@@ -16,8 +16,10 @@ from swarmproof.judge.history import read_history
 from swarmproof.judge.judging import checks_of_run, verdict_of
 from swarmproof.judge.run_events import as_judged, as_line, gathered
 from swarmproof.judge.verdict import NOT_APPLICABLE, Check, Verdict, plural
+from swarmproof.records.faults import FaultPeriod
 from swarmproof.records.history import user_operations
 from swarmproof.records.jsonl import HEADER, read_jsonl, write_gap, write_jsonl
+from swarmproof.records.ledgers import LEDGER
 from swarmproof.records.operations import HistoryError, Operation, read_operations
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.saved_files import opened_as_utf8
@@ -40,6 +42,8 @@ def write_export(run: RunDirectory, file: IO[str]) -> int:
         "harness_problems": case.harness_problems(),
         "checks": [check.to_result() for check in checks_of_run(case) if check.verdict != NOT_APPLICABLE],
     }
+    if LEDGER in case.workloads:
+        header["fault_periods"] = case.fault_periods
     operations = user_operations(run)
     is_earlier = "plan" in case.facts and "claims_stated" not in case.facts
     if is_earlier and len(case.history):
@@ -60,6 +64,7 @@ def judge_export(path: Path, header: dict[str, Any], claims: str | None) -> Verd
     """`claims` replaces the claim in the header. Errors: HistoryError."""
     try:
         recorded = [Check.from_result(one) for one in header.get("checks", ())]
+        periods = [FaultPeriod(*one) for one in header.get("fault_periods", ())]
     except (KeyError, TypeError, ValueError) as error:
         raise HistoryError(f"{path}:1: the checks of the run cannot be read: {error!r}") from error
     operations = read_jsonl(path)
@@ -72,6 +77,7 @@ def judge_export(path: Path, header: dict[str, Any], claims: str | None) -> Verd
         except (HistoryError, OSError, TypeError, LookupError, OverflowError) as error:
             raise HistoryError(f"{path}: {error}") from error
     case = Case(history, facts=header, events=events, unsalvaged=operations.unsalvaged_workers, claim=claims)
+    case.fault_periods = periods
     if isinstance(written := header.get("operations"), int) and case.operations < written:
         raise HistoryError(
             f"{path}: it has only {case.operations} of the run's {plural(written, 'operation')}; "

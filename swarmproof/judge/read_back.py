@@ -5,6 +5,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from swarmproof.judge.verdict import NOT_APPLICABLE, UNKNOWN, VALID, Check, plural
+from swarmproof.records.workloads import is_declared
 
 
 @dataclass(slots=True)
@@ -59,6 +60,8 @@ class ReadBack:
 
     def qualify(self, check: Check, workload: str = "") -> Check:
         """With the plan's names for nodes. A check that looks for lost writes cannot speak for what was not read."""
+        if is_declared(workload):
+            return check
         if workload in self.shared and check.verdict != NOT_APPLICABLE:
             return Check(check.name, UNKNOWN, "different clusters were given the same keys; use separate keys for each")
         if check.examined is not None and self.stores == 1:

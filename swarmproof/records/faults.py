@@ -2,7 +2,7 @@
 
 import json
 from dataclasses import asdict, dataclass, field, fields
-from typing import Any
+from typing import Any, NamedTuple
 
 from swarmproof.records.run_directory import FAULTS_JSONL, RunDirectory
 from swarmproof.redaction import redact_data
@@ -38,6 +38,20 @@ class FaultRecord:
     was_checked: bool = True
     not_recovered: list[str] = field(default_factory=list)
     is_deadly: bool = False
+
+
+class FaultPeriod(NamedTuple):
+    """When a fault that took effect was active."""
+
+    title: str
+    requested_ns: int
+    effect_ns: int
+    healed_ns: int | None
+
+    @classmethod
+    def of(cls, fault: FaultRecord) -> "FaultPeriod":
+        title = f"{fault.kind} {fault.chosen or fault.target}"
+        return cls(title, fault.requested_ns, fault.effect_ns or fault.requested_ns, fault.healed_ns)
 
 
 def append_fault(run: RunDirectory, record: FaultRecord) -> None:

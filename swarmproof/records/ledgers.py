@@ -15,7 +15,7 @@ from itertools import islice
 from typing import Any, Final, NamedTuple
 
 from swarmproof.records.events import EventLog, RecordedEvent
-from swarmproof.records.operations import FAIL, OK
+from swarmproof.records.operations import FAIL, INFO, OK
 
 LEDGER: Final = "ledger"
 DECLARE: Final = "declare"
@@ -77,8 +77,9 @@ class LedgerLog(NamedTuple):
         """`status`: OK is acknowledged, FAIL refused, INFO indeterminate. `request` must hold no secret."""
         detail = None if server_id is None and attempts <= 1 else [ref, server_id, attempts]
         self.log.complete(number, status, value=detail, attempts=attempts, error=request[:MAX_REQUEST_LENGTH])
-        if detail and status != OK:  # the history keeps the results of successful events only
-            self._note(DETAIL, detail)
+        # The history keeps no result of an unsuccessful event, and no end time of an indeterminate one.
+        if status == INFO or (detail and status == FAIL):
+            self._note(DETAIL, [ref, server_id, attempts])
 
     def assign(self, ref: str, server_id: str) -> None:
         """For an id that becomes known after `end_write`."""

@@ -17,11 +17,12 @@ KEYS: Final = "keys"
 class WorkloadSpec:
     """Describes a workload. Classes are named as "module:Class", so that checking a history never imports Locust."""
 
-    #: A `users.store.workloads.base.Workload`: the tasks and the final read. None only for `KEYS`.
+    #: A `users.store.workloads.base.Workload`: the tasks and the final read. None for `KEYS` and if `declared`.
     tasks: str | None
     #: A `judge.checker.Checker`.
     checker: str
     #: Each claim, with the names of the checks that establish it. The first is the default.
+    #: A name also stands for checks with a suffix: "ledger" for "ledger orders".
     claims: Mapping[str, tuple[str, ...]]
     #: The operations that write no data. All others count as writes.
     reads: tuple[str, ...] = ("read",)
@@ -33,6 +34,8 @@ class WorkloadSpec:
     pack: str | None = None
     #: A folder of plans that can be run by name.
     plans: Path | None = None
+    #: The locustfile declares it, which states its claim. It has its own final reads, independent of any store's.
+    declared: bool = False
 
     def __post_init__(self) -> None:
         if not self.claims or any(not checks or isinstance(checks, str) for checks in self.claims.values()):
@@ -48,6 +51,10 @@ SPECS: Final = Registry("swarmproof.workloads", WorkloadSpec)
 def installed() -> Mapping[str, WorkloadSpec]:
     """The workloads whose descriptors can be loaded, by rank."""
     return dict(sorted(SPECS.usable().items(), key=lambda item: item[1].rank))
+
+
+def is_declared(workload: str) -> bool:
+    return workload in installed() and installed()[workload].declared
 
 
 @cache

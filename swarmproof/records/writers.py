@@ -14,7 +14,7 @@ from swarmproof.protocols.host import Host
 from swarmproof.records.history import history_of, is_write, steps_of
 from swarmproof.records.operations import OK, OURS, HistoryError
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.records.workloads import KEYS
+from swarmproof.records.workloads import KEYS, is_declared
 
 FOLDER: Final = "writers"
 #: The name in run.json of a run's only store, unless it is the plan's cluster.
@@ -92,7 +92,7 @@ def written_in(run: RunDirectory) -> list[Written]:
     touched: dict[tuple[str, str | None], dict[Writer | None, bool]] = {}
     answered = set()
     for event in history_of(run):
-        if event.process in OURS:
+        if event.process in OURS or is_declared(event.model):
             continue
         writer = writers.get((event.process, event.client))
         for what, name, _ in steps_of(event):

@@ -9,6 +9,7 @@ from swarmproof.records.faults import FaultRecord
 from swarmproof.records.run_directory import REPORT_HTML, RunDirectory
 from swarmproof.report.breakers import breaker_lines
 from swarmproof.report.contents import Contents, read_contents
+from swarmproof.report.ledgers import ledger_lines
 from swarmproof.report.lines import (
     LABEL,
     Line,
@@ -67,6 +68,7 @@ def report_lines(contents: Contents) -> list[Line]:
     lines += [_fault(contents, fault) for fault in contents.faults]
     lines += outage_lines(contents.facts.get("recovery"))
     lines += [("", labelled("breaker", text)) for text in breaker_lines(contents.breakers, contents.start_ns)]
+    lines += [("", labelled("ledger", text)) for text in ledger_lines(contents.verdict)]
     lines += load_lines(contents.load)
     lines += reply_lines(contents.violations)
     lines += [line for check in contents.checks if check.get("name") == "thresholds" for line in threshold_lines(check)]

@@ -8,6 +8,7 @@ import shlex
 from pathlib import Path
 from typing import Any
 
+from swarmproof.records.ledgers import LEDGER
 from swarmproof.records.run_directory import REPORT_HTML, RunDirectory, write_atomically
 from swarmproof.report.comparing import start_time
 from swarmproof.report.contents import Contents, read_contents
@@ -15,6 +16,7 @@ from swarmproof.report.failures import failure_rows
 from swarmproof.report.health_section import breaker_section, generator_section, targets_section
 from swarmproof.report.json_values import objects, texts
 from swarmproof.report.key_history import key_history
+from swarmproof.report.ledgers import ledger_marks, ledger_section
 from swarmproof.report.numbers import count, local_time, times_of
 from swarmproof.report.outage_section import faults_section
 from swarmproof.report.page import render
@@ -48,6 +50,7 @@ def render_html(contents: Contents) -> str:
         "arrivals": arrivals(contents),
         "curves": percentile_curves(contents),
         "faults": fault_bands(contents),
+        "ledgers": ledger_marks(contents.verdict),
         "leaders": leader_ribbon(contents),
     }
     return render(
@@ -59,6 +62,7 @@ def render_html(contents: Contents) -> str:
         headline=_headline(contents),
         checks=[_check(check) for check in contents.checks],
         counterexample=_counterexample(contents),
+        ledgers=ledger_section(contents.verdict),
         faults_section=faults_section(contents),
         columns=COLUMNS,
         latencies=latency_tables(contents.latency),
@@ -125,7 +129,7 @@ def _headline(contents: Contents) -> str:
 
 def _counterexample(contents: Contents) -> dict[str, object]:
     example = contents.counterexample
-    if example is None:
+    if example is None or LEDGER in example:  # ledgers have their own section
         return {}
     fault = example.get("fault")
     rows = [

@@ -109,13 +109,14 @@ def check_lines(verdict: Mapping[str, Any], *, label: bool = True) -> list[Line]
     apart = []
     checks = objects(verdict.get("checks"))
     width = 13 if any(check.get("verdict") == "not claimed" for check in checks) else 9
+    name_width = min(32, max([15, *(len(str(check.get("name"))) for check in checks)]))
     for check in checks:
         name, answer = str(check.get("name", "?")), str(check.get("verdict", ""))
         if answer == "not applicable":
             apart.append(name)
             continue
         style = STYLE_OF_VERDICT.get(answer, "") if answer != "valid" else ""
-        lines.append((style, f"{room}{name:<16}{answer:<{width}}{check.get('reason', '')}"))
+        lines.append((style, f"{room}{name:<{name_width}} {answer:<{width}}{check.get('reason', '')}"))
     if apart:
         lines.append(("dim", f"{room}not applicable: {', '.join(apart)}"))
     return lines

@@ -12,6 +12,7 @@ from swarmproof.report.comparing import HONESTY, Comparison
 from swarmproof.report.console import report_lines
 from swarmproof.report.contents import Contents
 from swarmproof.report.gate import FAILED, UNKNOWN, Outcome
+from swarmproof.report.ledgers import LEDGER_COLUMNS, ledger_rows
 from swarmproof.report.several_text import pair_rows
 from swarmproof.report.table import COLUMNS, cells
 from swarmproof.report.terminal import printable
@@ -35,6 +36,7 @@ def run_markdown(contents: Contents) -> str:
         f"### {inline(contents.title)}: {inline(contents.result.headline)}",
         table(COLUMNS, rows),
         _left_out(len(summaries)),
+        table(LEDGER_COLUMNS, ledger_rows(contents.verdict)),
         fenced(below),
     ]
     return _joined(parts)

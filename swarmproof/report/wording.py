@@ -130,7 +130,9 @@ def verdict_sentence(contents: "Contents") -> str:
         case 0:
             return f"No violations found: {result.reason}."
         case 1:
-            return f"A violation was found: {(contents.counterexample or {}).get('sentence') or result.reason}."
+            example = contents.counterexample or {}
+            sentence = None if "ledger" in example else example.get("sentence")  # a ledger's counts say more
+            return f"A violation was found: {sentence or result.reason}."
         case 2:
             return f"Evidence is missing: {result.reason}."
         case 3:

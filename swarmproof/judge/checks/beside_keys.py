@@ -6,9 +6,10 @@ from swarmproof.aliases import keep_released_names
 from swarmproof.judge.case import Case
 from swarmproof.judge.checker import Asked, Checker, checker_of
 from swarmproof.judge.claims import ESTABLISHED_BY, KEYS, NO_LOST_WRITES, claim_for
-from swarmproof.judge.counterexamples.store_terms import explain_gone, explain_transactions
+from swarmproof.judge.counterexamples.store_terms import explain_behind_application, explain_gone, explain_transactions
 from swarmproof.judge.gaps import unproven
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, plural
+from swarmproof.records.ledgers import LEDGER
 from swarmproof.records.operations import OK, HistoryError
 from swarmproof.registry import PluginError
 
@@ -22,6 +23,7 @@ def checks(case: Case, workload: str | None = None) -> list[Check]:
     except PluginError as error:
         return [Check(workload, UNKNOWN, str(error))]
     asked = Asked(claim_for(workload, case.stated), start_ns=case.start_ns, outdated=case.read_back.outdated)
+    asked = replace(asked, faults=case.fault_periods, lost_workers=case.unsalvaged_workers)
     try:
         found = checker.check_run(case.events, asked)
     except (HistoryError, TypeError, ValueError, AttributeError, OverflowError) as error:
@@ -32,7 +34,8 @@ def checks(case: Case, workload: str | None = None) -> list[Check]:
     except Exception as error:  # a plugin's bug must not cost the run its other checks and its report
         return [Check(workload, UNKNOWN, f"the checker failed: {error!r}")]
     found = [_unless_unread(case, workload, check) for check in found]
-    return [unproven(_explained(case, check, checker), case.unsalvaged_workers) for check in found]
+    lost = () if checker.handles_gaps else case.unsalvaged_workers
+    return [unproven(_explained(case, check, checker), lost) for check in found]
 
 
 def _unless_unread(case: Case, workload: str, check: Check) -> Check:
@@ -49,6 +52,10 @@ def _unless_unread(case: Case, workload: str, check: Check) -> Check:
 
 def _explained(case: Case, check: Check, checker: Checker) -> Check:
     """With what the store's documentation says about this loss, or this counterexample of transactions."""
+    if checker.name == LEDGER:
+        # A failover explains neither duplicates nor work that is late or was never started.
+        is_loss = check.evidence["lost"] and not (check.evidence["follows"] or check.evidence["within_s"])
+        return replace(check, explanation=explain_behind_application(case, f"{check.reason}.")) if is_loss else check
     if check.verdict == INVALID and (lost := check.evidence.get("lost_writes")):
         unit = check.examined.what.removesuffix("s") if check.examined else "acknowledged write"
         least = "At least " if check.evidence.get("lost_at_least") else ""

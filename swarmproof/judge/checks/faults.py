@@ -15,6 +15,7 @@ from swarmproof.judge.run_events import Activity
 from swarmproof.judge.verdict import NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, plural
 from swarmproof.outages.affected import Clients
 from swarmproof.records.faults import FaultRecord
+from swarmproof.records.ledgers import LEDGER
 
 NAME = "faults"
 
@@ -118,7 +119,7 @@ def _judge(case: Case, fault: FaultRecord) -> tuple[str, dict[str, Any]]:
         return f"was injected without load: nothing succeeded in the {LOAD_BEFORE_S} s before it", detail
     if (fault.is_deadly or fault.kind in DEADLY) and _hits_recorded_users(case, fault):
         # Only in a cluster can the supervisor wait for a commit before it kills.
-        is_direct = is_on_cluster(fault) and not case.clients.is_elsewhere(fault)
+        is_direct = is_on_cluster(fault) and not case.clients.is_elsewhere(fault) and recorded_types(case) != {LEDGER}
         within_ms = AT_RISK_MS if is_direct else LOAD_BEFORE_S * 1000
         at_risk, read_back = _writes_at_risk(case, fault, within_ms)
         detail["writes_at_risk"], detail["writes_at_risk_read_back"] = at_risk, read_back

@@ -97,6 +97,17 @@ def explain_gone(case: Case, sentence: str) -> dict[str, str] | None:
     return _with_advice(case, f"{sentence} {failover}", LOST, what="loss in a failover")
 
 
+def explain_behind_application(case: Case, sentence: str) -> dict[str, str] | None:
+    """`explain_gone` for writes through an application, which may use any cluster: of the one that failed over."""
+    found = []
+    for target in _targets(case):
+        leaders = [leader for leader in case.all_leaders if leader.cluster == target.get("name")]
+        facts = {"targets": [target], "start_ns": case.start_ns}
+        if explanation := explain_gone(Case(case.history, faults=case.faults, leaders=leaders, facts=facts), sentence):
+            found.append(explanation)
+    return found[0] if len(found) == 1 else None
+
+
 def explain_transactions(
     case: Case, example: Mapping[str, Any], causes: Mapping[str, tuple[str, str]] | None = None
 ) -> dict[str, str] | None:

@@ -71,9 +71,24 @@ function ribbon(marks) {
   }
   return marks;
 }
+function drawLedgers(seconds) {
+  const marks = faultMarks(), symbols = {lost: "x-thin", duplicated: "diamond-open", refused_present: "circle-open"};
+  const rows = data.ledgers.map((row, place) => {
+    marks.annotations.push({xref: "paper", x: 0, y: -place, yshift: 15, xanchor: "left", text: plain(row.name),
+      showarrow: false});
+    return {x: row.marks.map(m => m.at_s), y: row.marks.map(() => -place), mode: "markers",
+      text: row.marks.map(m => plain(m.ref + (m.count > 1 ? ` and ${m.count - 1} more` : ""))),
+      hovertemplate: "%{text}, sent at %{x:.3f} s<extra></extra>",
+      marker: {symbol: symbols[row.kind], size: row.marks.map(m => Math.min(14, 8 + Math.log2(m.count))),
+        color: css("--invalid"), line: {color: css("--invalid"), width: 1.5}}};
+  });
+  Plotly.react("ledger-marks", rows, layout({...marks, xaxis: seconds, showlegend: false, hovermode: "closest",
+    yaxis: {showticklabels: false, dtick: 1, fixedrange: true, range: [0.5 - rows.length, 0.7]}}), options);
+}
 function draw() {
   const s = data.series[pick.value], slow = data.slow[pick.value];
   const seconds = {title: {text: "seconds from the start of the load", standoff: 4}, range};
+  if (data.ledgers.length) drawLedgers(seconds);
   const dots = {x: slow.t, y: slow.ms, name: "slowest", mode: "markers", type: "scatter",
     marker: {size: slow.count.map(n => Math.min(14, 5 + 2 * Math.log2(n))), color: css("--orange"), opacity: 0.55},
     text: slow.ms.map((v, i) => `${duration(v)}${slow.count[i] > 1 ? ` (${slow.count[i]} times)` : ""}`),
@@ -108,7 +123,7 @@ function draw() {
 }
 pick.addEventListener("change", draw);
 matchMedia("(prefers-color-scheme: dark)").addEventListener("change", draw);
-const fit = () => { for (const name of ["latency", "rate", "curve"]) Plotly.Plots.resize(name); };
+const fit = () => { for (const chart of document.querySelectorAll(".js-plotly-plot")) Plotly.Plots.resize(chart); };
 addEventListener("beforeprint", fit);
 addEventListener("afterprint", fit);
 draw();

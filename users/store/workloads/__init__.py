@@ -4,7 +4,7 @@ from collections import ChainMap
 from collections.abc import Iterator, Mapping
 from typing import Any, Final, cast
 
-from swarmproof.records.workloads import KEYS, SPECS, needed_methods
+from swarmproof.records.workloads import KEYS, SPECS, is_declared, needed_methods
 from swarmproof.registry import load_class
 from swarmproof.stores.store import FURTHER_METHODS, Store
 from swarmproof.users.store.workloads.base import Workload
@@ -18,7 +18,7 @@ class _Installed(Mapping[str, type[Workload]]):
         return cast(type[Workload], load_class(tasks, Workload))
 
     def __iter__(self) -> Iterator[str]:
-        return (name for name in SPECS if name != KEYS)
+        return (name for name in SPECS if name != KEYS and not is_declared(name))
 
     def __len__(self) -> int:
         return sum(1 for _ in self)

@@ -1,0 +1,98 @@
+"""Ledgers in the reports, from the evidence of their checks in verdict.json."""
+
+from collections.abc import Mapping
+from typing import Any, Final
+
+from swarmproof.records.ledgers import LEDGER
+from swarmproof.report.json_values import is_number, mapping, objects
+from swarmproof.report.numbers import count
+
+_KINDS: Final = {"lost": "lost", "duplicated": "duplicated", "refused_present": "refused but present"}
+_COUNTS: Final = ("acknowledged", "indeterminate", "refused", "retries", "found", *_KINDS)
+_AT_RISK: Final = ("acknowledged_before", "in_flight", "sent_during")
+
+LEDGER_COLUMNS: Final = ("ledger", *(_KINDS.get(name, name) for name in _COUNTS))
+
+
+def ledgers_of(verdict: Mapping[str, Any]) -> dict[str, dict[str, Any]]:
+    """By name, each ledger's evidence with the verdict and reason of its check."""
+    return {
+        str(evidence[LEDGER]): {**evidence, "verdict": check.get("verdict"), "reason": check.get("reason")}
+        for check in objects(verdict.get("checks"))
+        if LEDGER in (evidence := mapping(check.get("evidence")))
+    }
+
+
+def ledger_rows(verdict: Mapping[str, Any]) -> list[list[str]]:
+    return [
+        [_title(name, ledger), *(_count(ledger.get(column)) for column in _COUNTS)]
+        for name, ledger in ledgers_of(verdict).items()
+    ]
+
+
+def ledger_lines(verdict: Mapping[str, Any]) -> list[str]:
+    """One line for each ledger."""
+    lines = []
+    for name, ledger in ledgers_of(verdict).items():
+        written = ", ".join(f"{_count(ledger.get(one))} {one}" for one in ("acknowledged", "indeterminate", "refused"))
+        parts = [f"{_count(ledger.get('acknowledged'))} required" if ledger.get("follows") else written]
+        read = [f"{_count(ledger[one])} {one}" for one in ("found", "lost", "duplicated") if is_number(ledger.get(one))]
+        parts.append(", ".join(read) or "not verified")
+        if risks := objects(ledger.get("at_risk")):
+            in_flight = sum(risk["in_flight"] for risk in risks if is_number(risk.get("in_flight")))
+            parts.append(f"in flight at faults: {_count(in_flight)}, retries: {_count(ledger.get('retries'))}")
+        lines.append(f"{_title(name, ledger)}: {'; '.join(parts)}")
+    return lines
+
+
+def losses_by_ledger(verdict: Mapping[str, Any]) -> list[str]:
+    return [
+        f"{name}: {_count(ledger.get('lost'))} of {_count(ledger.get('acknowledged'))}"
+        for name, ledger in ledgers_of(verdict).items()
+    ]
+
+
+def ledger_section(verdict: Mapping[str, Any]) -> dict[str, Any]:
+    """The tables of ledgers.html."""
+    ledgers = ledgers_of(verdict).items()
+    return {
+        "columns": LEDGER_COLUMNS,
+        "rows": ledger_rows(verdict),
+        "has_followers": any(ledger.get("follows") for _, ledger in ledgers),
+        "at_risk": [
+            [f"{name}: {risk.get('fault')} at {risk.get('at_s')} s", *(_count(risk.get(one)) for one in _AT_RISK)]
+            for name, ledger in ledgers
+            for risk in objects(ledger.get("at_risk"))
+        ],
+        "examples": [_example(name, one) for name, ledger in ledgers for one in objects(ledger.get("examples"))],
+    }
+
+
+def ledger_marks(verdict: Mapping[str, Any]) -> list[dict[str, Any]]:
+    """One row of the timeline for each ledger and kind of violation."""
+    return [
+        {"name": f"{name}: {label}", "kind": kind, "marks": marks}
+        for name, ledger in ledgers_of(verdict).items()
+        for kind, label in _KINDS.items()
+        if (marks := [mark for mark in objects(ledger.get("marks")) if mark.get("kind") == kind])
+    ]
+
+
+def _example(name: str, example: Mapping[str, Any]) -> list[str]:
+    get = example.get
+    finding = f"{get('copies')} copies" if get("kind") == "duplicated" else _KINDS.get(str(get("kind")))
+    return [
+        f"{name}: {finding}",
+        f"{get('ref')}" + ("" if get("id") is None else f" (id {get('id')})"),
+        f"{get('sent_s')} s" + (f", {get('fault')}" if get("fault") else ""),
+        f"{get('outcome')}" + ("" if get("attempts") == 1 else f" after {get('attempts')} attempts"),
+        str(get("request") or ""),
+    ]
+
+
+def _title(name: str, ledger: Mapping[str, Any]) -> str:
+    return f"{name} (follows {ledger['follows']})" if ledger.get("follows") else name
+
+
+def _count(value: object) -> str:
+    return count(value) if isinstance(value, int) else "unknown"

@@ -1,0 +1,195 @@
+"""One check for each ledger: an acknowledged write exists once, a refused one never, any other at most once."""
+
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+import numpy as np
+
+from swarmproof.judge.checker import Asked, Checker, examined_of
+from swarmproof.judge.foreign.events import Event
+from swarmproof.judge.loss_counts import Losses
+from swarmproof.judge.run_events import RunEvents
+from swarmproof.judge.transactions.columns import without_gc
+from swarmproof.judge.verdict import INVALID, UNKNOWN, Check, grouped, plural, share
+from swarmproof.records.ledgers import DECLARE, LEDGER, PROOF, Reading
+from swarmproof.workloads.ledger.evidence import OUTCOME_NAMES, at_risk, violations
+from swarmproof.workloads.ledger.history import ACKNOWLEDGED, LedgerHistory, Writes, ledgers_in
+from swarmproof.workloads.ledger.tally import Tally, tally
+
+
+class LedgerChecker(Checker):
+    signs = (DECLARE, PROOF)
+    handles_gaps = True
+
+    def check(self, events: Sequence[Event], asked: Asked) -> list[Check]:
+        return check_ledgers(ledgers_in(events), asked)
+
+    def check_events(self, events: Sequence[Event], asked: Asked) -> list[Check]:
+        if asked.start_ns is None:
+            asked = replace(asked, start_ns=min((event.call_ns for event in events), default=0))
+        return self.check(events, asked)
+
+    def check_run(self, events: RunEvents, asked: Asked) -> list[Check]:
+        listed = events.others.get(self.name)
+        return self.check(listed, asked) if listed else check_ledgers(events.packed, asked)
+
+
+@without_gc()
+def check_ledgers(ledgers: Mapping[str, LedgerHistory], asked: Asked) -> list[Check]:
+    """A ledger comes after the one that it follows."""
+    audits: dict[str, _Audit] = {}
+    waiting = dict(ledgers)
+    while waiting:
+        name = min(waiting, key=lambda one: waiting[one].follows in waiting)
+        ledger = waiting.pop(name)
+        audits[name] = _Audit(name, ledger, audits.get(ledger.follows or ""), asked)
+    return [audit.as_check() for audit in audits.values()]
+
+
+class _Audit:
+    """`tally` is None if nothing can be counted. `gap` is why finding no violation would prove nothing."""
+
+    def __init__(self, name: str, ledger: LedgerHistory, leader: "_Audit | None", asked: Asked) -> None:
+        self.name, self.ledger, self.asked = name, ledger, asked
+        self.how = ledger.read.how if ledger.read else Reading()
+        self.writes: Writes = leader.writes if leader else ledger.writes
+        self.outcomes = np.array(ledger.writes.outcomes, np.int64)
+        self.tally: Tally | None = None
+        self.gap: str = ledger.problem
+        if leader and leader.tally:
+            self.outcomes = leader.tally.outcomes_of_follower()
+        elif ledger.follows:
+            self.gap = f"it follows {ledger.follows}, which could not be checked"
+        elif len(set(self.writes.refs)) < len(self.writes.refs):
+            self.gap = f"the ref {Counter(self.writes.refs).most_common(1)[0][0]!r} was used for several writes"
+        if self.gap or ledger.read is None:
+            return
+        counted = tally(self.writes, self.outcomes, ledger.read)
+        if counted.is_ambiguous:
+            self.gap = "the reader's values match both refs and ids; use refs that cannot be mistaken for ids"
+            return
+        self.tally = counted
+        if without_id := int((counted.missing & ~counted.visible).sum()):
+            self.gap = f"the reader uses ids, but none was assigned to {plural(without_id, 'write')} that must exist"
+        if leader:
+            self.gap = self.gap or leader.gap
+        elif (late := counted.lost & (np.asarray(self.writes.return_ns) >= ledger.read.call_ns)).any():
+            counted.visible &= ~late
+            self.gap = f"the final read began before the acknowledgement of {plural(int(late.sum()), 'missing write')}"
+        if asked.lost_workers:
+            self.gap = f"{plural(len(asked.lost_workers), 'worker')} died with unrecorded writes"
+
+    def as_check(self) -> Check:
+        facts = self._evidence()
+        losses = Losses("write", facts["acknowledged"], facts["lost"] or 0, facts["duplicated"] or 0)
+        losses.undecided, losses.evidence = self.gap, facts
+        check = losses.as_check()
+        if wrong := list(self._violations(facts)):
+            check.verdict, reason = INVALID, ", and ".join(wrong)
+            check.counterexample = self._counterexample(facts["examples"][0])
+        else:
+            reason = self._why_unknown(facts) if check.verdict == UNKNOWN else self._why_valid(facts)
+        if self.gap:
+            check.evidence["lost_at_least"] = True
+            check.evidence["lost"] = facts["lost"] or None
+        call = np.asarray(self.writes.call_ns)
+        period = (int(call.min()), int(call.max())) if len(call) else None
+        return replace(
+            check,
+            name=f"{LEDGER} {self.name}",
+            reason=f"{self.name}: {reason}",
+            examined=examined_of(facts["acknowledged"], "acknowledged writes", (), period, self.asked),
+            not_checked=tuple(self._not_checked(facts)),
+        )
+
+    def _evidence(self) -> dict[str, Any]:
+        ledger, counted = self.ledger, self.tally
+        facts: dict[str, Any] = {
+            LEDGER: self.name,
+            "follows": ledger.follows,
+            "within_s": ledger.within_s,
+            "watched_s": round(self.how.watched_s, 3),
+            **{name: int((self.outcomes == outcome).sum()) for outcome, name in OUTCOME_NAMES.items()},
+            "retries": sum(ledger.writes.attempts.values()) - len(ledger.writes.attempts),
+            "at_risk": [] if ledger.follows else at_risk(self.writes, self.asked),
+            **dict.fromkeys(("found", "lost", "duplicated", "refused_present")),
+        }
+        if counted is None:
+            return facts
+        masks = {"lost": counted.lost, "duplicated": counted.duplicated, "refused_present": counted.refused_present}
+        rows = {kind: np.flatnonzero(mask) for kind, mask in masks.items()}
+        facts |= {kind: len(of_kind) for kind, of_kind in rows.items()}
+        return facts | {"found": counted.found} | violations(self.writes, counted.copies, rows, self.asked)
+
+    @property
+    def _missing(self) -> str:
+        return f"not done within {self.ledger.within_s:g} s" if self.ledger.within_s else "missing"
+
+    def _violations(self, facts: Mapping[str, Any]) -> Iterator[str]:
+        if lost := facts["lost"]:
+            least, total = "at least " if self.gap else "", facts["acknowledged"]
+            if leader := self.ledger.follows:
+                yield f"{self._missing} for {least}{grouped(lost)} of {plural(total, 'write')} found in {leader}"
+            else:
+                yield f"{least}{share(lost, total, 'acknowledged write')} {self._missing}"
+        if facts["duplicated"]:
+            yield f"{plural(facts['duplicated'], 'write')} took effect more than once"
+        if facts["refused_present"]:
+            yield f"{plural(facts['refused_present'], 'refused write')} took effect"
+
+    def _why_unknown(self, facts: Mapping[str, Any]) -> str:
+        if facts["acknowledged"] or self.ledger.follows:
+            return self.gap or f"nothing was found in {self.ledger.follows}, so nothing had to follow"
+        if not self.writes.refs:
+            return "no write was recorded; wrap the requests in the ledger's write()"
+        counts = f"{grouped(facts['indeterminate'])} indeterminate, {grouped(facts['refused'])} refused"
+        example = next(filter(None, self.writes.requests), "")
+        return f"no write was acknowledged ({counts}){f', for example {example}' if example else ''}"
+
+    def _why_valid(self, facts: Mapping[str, Any]) -> str:
+        once = " exactly once" if self.how.counts and self.tally and not self.tally.by_id else ""
+        if self.ledger.follows:
+            return f"found{once} for each of {plural(facts['acknowledged'], 'write')} in {self.ledger.follows}"
+        return f"{plural(facts['acknowledged'], 'acknowledged write')} all found{once}"
+
+    def _counterexample(self, example: Mapping[str, Any]) -> dict[str, Any]:
+        kind, fate = {
+            "lost": ("lost write", self._missing),
+            "duplicated": ("applied twice", f"present {example['copies']} times"),
+            "refused_present": ("refused write", "present"),
+        }[example["kind"]]
+        write = example["ref"] + ("" if example["id"] is None else f" (id {example['id']})")
+        sent = ", ".join(filter(None, [f"sent at {example['sent_s']:.3f} s", example["fault"]]))
+        leader = self.ledger.follows
+        state = f"is in {leader}" if leader and example["kind"] == "lost" else f"was {example['outcome']}"
+        request = f": {example['request']}" if example["request"] else ""
+        sentence = f"the write {write}, {sent}, {state} but is {fate} in {self.name}{request}"
+        return {"kind": kind, LEDGER: self.name, "sentence": sentence, "operations": []}
+
+    def _not_checked(self, facts: Mapping[str, Any]) -> Iterator[str]:
+        name, counted, read = self.name, self.tally, self.ledger.read
+        if counted is None or read is None:
+            yield f"lost and duplicated writes of {name}"
+            return
+        if self.gap:
+            yield f"some writes of {name}: {self.gap}"
+        by_own_id = counted.by_id and not self.ledger.follows
+        if not self.how.counts:
+            yield f"duplicates in {name}: the reader shows only whether a write exists"
+        elif by_own_id:
+            yield f"duplicates in {name} that got another id: the reader uses ids, not refs"
+        elif self.ledger.within_s:
+            yield f"duplicates in {name} that appear later: it was watched for {self.how.watched_s:.1f} s"
+        if unseen := int((~counted.visible & (counted.copies == 0) & (self.outcomes != ACKNOWLEDGED)).sum()):
+            reuse = ", and whether one reused the id of a lost write" if by_own_id and not read.stored else ""
+            yield f"{plural(unseen, 'unacknowledged write')} of {name} without an id{reuse}"
+        if facts["at_risk"] and not facts["retries"] and not facts["duplicated"]:
+            yield f"duplicates in {name} from client retries: no write was retried"
+        idle = [
+            one for one in facts["at_risk"] if not (one["acknowledged_before"] + one["in_flight"] + one["sent_during"])
+        ]
+        if idle:
+            more = f" and {plural(len(idle) - 1, 'other fault')}" if len(idle) > 1 else ""
+            yield f"{name} under {idle[0]['fault']} at {idle[0]['at_s']:.1f} s{more}: no write was at risk"

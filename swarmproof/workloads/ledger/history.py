@@ -1,0 +1,138 @@
+"""The events of each ledger as columns, with one row for each write."""
+
+from array import array
+from collections import Counter, defaultdict
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from typing import Any, Final
+
+from swarmproof.judge.foreign.events import LARGEST, Event
+from swarmproof.records.ledgers import DECLARE, DETAIL, FOUND, PROOF, READ, WRITE, Reading, as_text
+from swarmproof.records.operations import FAIL, INFO, OK, HistoryError
+
+ACKNOWLEDGED: Final = 0
+INDETERMINATE: Final = 1
+REFUSED: Final = 2
+_OUTCOMES: Final = {OK: ACKNOWLEDGED, INFO: INDETERMINATE, FAIL: REFUSED}
+
+
+@dataclass(slots=True)
+class Writes:
+    refs: list[str] = field(default_factory=list)
+    ids: list[str | None] = field(default_factory=list)
+    requests: list[str | None] = field(default_factory=list)
+    outcomes: bytearray = field(default_factory=bytearray)
+    call_ns: "array[int]" = field(default_factory=lambda: array("q"))
+    #: `LARGEST` for an indeterminate write.
+    return_ns: "array[int]" = field(default_factory=lambda: array("q"))
+    #: By ref, for writes with more than one attempt.
+    attempts: dict[str, int] = field(default_factory=dict)
+    #: By ref, for how long the client waited for an indeterminate write.
+    waited_until_ns: dict[str, int] = field(default_factory=dict)
+
+
+@dataclass(slots=True)
+class FinalRead:
+    call_ns: int
+    how: Reading
+    counts: Counter[str] = field(default_factory=Counter)
+    #: By id, the ref that a lookup returned.
+    stored: dict[str, str] = field(default_factory=dict)
+
+
+@dataclass(slots=True)
+class LedgerHistory:
+    writes: Writes = field(default_factory=Writes)
+    within_s: float | None = None
+    follows: str | None = None
+    read: FinalRead | None = None
+    #: Why the read is missing or cannot be trusted.
+    problem: str = ""
+
+
+def ledgers_in(events: Iterable[Event]) -> dict[str, LedgerHistory]:
+    """By name. The events may come in any order. Errors: HistoryError."""
+    ledgers: dict[str, LedgerHistory] = defaultdict(LedgerHistory)
+    others: dict[str, list[Event]] = defaultdict(list)
+    try:
+        for event in events:
+            _, what, ref, call_ns, return_ns, status, _, name, request, _, _ = event
+            if what != WRITE:
+                others[name].append(event)
+                continue
+            writes, server_id = ledgers[name].writes, None
+            if type(ref) is list:
+                ref, server_id, attempts = ref
+                if attempts > 1:
+                    writes.attempts[ref] = attempts
+            if type(ref) is not str or not (server_id is None or type(server_id) is str):
+                raise ValueError(f"refs and ids must be strings, not {event.value!r}")
+            writes.refs.append(ref)
+            writes.ids.append(server_id)
+            writes.requests.append(request)
+            writes.outcomes.append(_OUTCOMES[status])
+            writes.call_ns.append(call_ns)
+            writes.return_ns.append(LARGEST if return_ns is None else return_ns)
+        for name in {*ledgers, *others}:
+            if not isinstance(name, str):
+                raise TypeError("its key must be the ledger's name")
+            _complete(ledgers[name], sorted(others.pop(name, ()), key=lambda one: one.call_ns))
+    except (TypeError, ValueError, LookupError, AttributeError, OverflowError) as error:
+        raise HistoryError(f"invalid ledger event: {error}") from error
+    return dict(sorted(ledgers.items()))
+
+
+def _complete(ledger: LedgerHistory, events: list[Event]) -> None:
+    by_kind: dict[str, list[Event]] = {what: [] for what in (DECLARE, DETAIL, PROOF, FOUND, READ)}
+    for event in events:
+        if event.what not in by_kind:
+            raise ValueError(f"unknown operation {event.what!r}")
+        by_kind[event.what].append(event)
+    for event in by_kind[DECLARE]:
+        within_s, follows = event.value.get("within_s"), event.value.get("follows")
+        ledger.within_s = None if within_s is None else float(within_s)
+        ledger.follows = None if follows is None else str(follows)
+    _add_details(ledger.writes, by_kind[DETAIL])
+    proofs, reads = by_kind[PROOF], by_kind[READ]
+    is_proved = any(proof.status == OK for proof in proofs)
+    if proofs and not is_proved:
+        ledger.problem = f"the reader was not proved: {proofs[-1].error or 'the proof did not finish'}"
+    elif not reads:
+        ledger.problem = "there was no final read"
+    elif reads[-1].status != OK:
+        ledger.problem = f"the final read failed: {reads[-1].error or 'it did not finish'}"
+    elif not is_proved:
+        ledger.problem = "the reader was not proved on an acknowledged write"
+    elif read := _final_read(reads[-1], by_kind[FOUND]):
+        ledger.read, ledger.problem = read, str(read.how.doubt)
+    else:
+        ledger.problem = "the record of the final read is incomplete"
+
+
+def _add_details(writes: Writes, details: list[Event]) -> None:
+    ids = {}
+    for event in details:
+        ref, server_id, attempts = event.value
+        writes.waited_until_ns.setdefault(ref, event.call_ns)
+        if server_id is not None:
+            ids[ref] = as_text(server_id)
+        if attempts > 1:
+            writes.attempts[ref] = attempts
+    if ids:
+        writes.ids = [ids.get(ref, known) for ref, known in zip(writes.refs, writes.ids, strict=True)]
+
+
+def _final_read(event: Event, chunks: list[Event]) -> FinalRead | None:
+    fields: dict[str, Any] = event.value
+    read = FinalRead(event.call_ns, Reading(**{name: fields[name] for name in Reading._fields if name in fields}))
+    total = 0
+    for chunk in chunks:
+        number, values = chunk.value
+        if (chunk.client, number) != (event.client, fields["number"]):
+            continue
+        total += len(values)
+        if set(map(type, values)) == {str}:
+            read.counts.update(values)
+        else:
+            read.stored.update(values)
+    return read if total == fields["total"] else None

@@ -1,0 +1,99 @@
+"""Matches a ledger's writes with its final read: how many copies of each write exist."""
+
+from collections import Counter, defaultdict
+from dataclasses import dataclass
+from itertools import repeat
+
+import numpy as np
+
+from swarmproof.judge.run_events import Bools, Ints
+from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, FinalRead, Writes
+
+
+@dataclass(slots=True)
+class Tally:
+    """Columns over the writes. `visible`: the read would show the write if it existed."""
+
+    outcomes: Ints
+    copies: Ints
+    visible: Bools
+    by_id: bool = False
+    #: The values match both refs and ids, with different results.
+    is_ambiguous: bool = False
+
+    @property
+    def missing(self) -> Bools:
+        return np.logical_and(self.outcomes == ACKNOWLEDGED, self.copies == 0)
+
+    @property
+    def lost(self) -> Bools:
+        return self.missing & self.visible
+
+    @property
+    def duplicated(self) -> Bools:
+        return self.copies > 1
+
+    @property
+    def refused_present(self) -> Bools:
+        return np.logical_and(self.outcomes == REFUSED, self.copies > 0)
+
+    @property
+    def found(self) -> int:
+        return int(np.count_nonzero(self.copies))
+
+    def outcomes_of_follower(self) -> Ints:
+        """What was found must be followed, whatever its client was told."""
+        return np.where(self.copies > 0, ACKNOWLEDGED, np.maximum(self.outcomes, INDETERMINATE))
+
+
+def tally(writes: Writes, outcomes: Ints, read: FinalRead) -> Tally:
+    """Values that belong to no write, such as rows from before the run, are ignored."""
+    has_id = np.fromiter((one is not None for one in writes.ids), np.bool_, len(outcomes))
+    if read.how.lookup and has_id.any():
+        return _by_id(writes, outcomes, read, has_id)
+    by_ref = Tally(outcomes, _copies(writes.refs, read), np.ones(len(outcomes), np.bool_))
+    if read.stored:
+        _apply_stored(by_ref, writes, read)
+    if not has_id.any() or read.counts.keys().isdisjoint(writes.ids):
+        return by_ref
+    # A list holds either refs or ids. They can be confused only if the user's refs look like ids.
+    by_id = _by_id(writes, outcomes, read, has_id)
+    other, best = sorted((by_id, by_ref), key=lambda one: one.found)
+    best.is_ambiguous = 2 * other.found > best.found and bool(other.lost.sum() != best.lost.sum())
+    return best
+
+
+def _copies(keys: list[str] | list[str | None], read: FinalRead) -> Ints:
+    counts: dict[str | None, int] = read.counts  # type: ignore[assignment]
+    return np.fromiter(map(counts.get, keys, repeat(0)), np.int64, len(keys))
+
+
+def _by_id(writes: Writes, outcomes: Ints, read: FinalRead, has_id: Bools) -> Tally:
+    result = Tally(outcomes, _copies(writes.ids, read), has_id.copy(), by_id=True)
+    uses = Counter(writes.ids)
+    for row in np.flatnonzero(~has_id).tolist():
+        if writes.refs[row] not in uses:
+            result.copies[row] = read.counts[writes.refs[row]]
+    del uses[None]
+    sharing: dict[str, list[int]] = defaultdict(list)
+    if len(uses) < has_id.sum():
+        for row, server_id in enumerate(writes.ids):
+            if server_id is not None and uses[server_id] > 1:
+                sharing[server_id].append(row)
+    for server_id, rows in sharing.items():
+        # A server reuses an id after it has lost the earlier write, so the latest is the one that exists.
+        rows.sort(key=lambda row: (outcomes[row], -writes.call_ns[row]))
+        count = read.counts[server_id]
+        result.copies[rows] = np.arange(len(rows)) < count
+        result.copies[rows[0]] += max(0, count - len(rows))
+    if read.stored:
+        _apply_stored(result, writes, read)
+    return result
+
+
+def _apply_stored(result: Tally, writes: Writes, read: FinalRead) -> None:
+    """A lookup that returns a ref shows which write the key belongs to now."""
+    places = Counter(read.stored.values())
+    for row, (ref, server_id) in enumerate(zip(writes.refs, writes.ids, strict=True)):
+        if ref in places or (ref if server_id is None else server_id) in read.stored:
+            result.copies[row] = places[ref]

@@ -1,0 +1,192 @@
+"""Ledgers judged from recorded histories, and their place in the verdict and the reports."""
+
+import json
+import time
+from xml.etree import ElementTree
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from swarmproof.api.execution import _result
+from swarmproof.judge import judge
+from swarmproof.judge.files import judge_file
+from swarmproof.records.events import EventLog
+from swarmproof.records.faults import FaultRecord, append_fault
+from swarmproof.records.ledgers import LedgerLog, Reading
+from swarmproof.records.operations import FAIL, INFO, OK
+from swarmproof.records.run_directory import RUN_JSON, RunDirectory
+from swarmproof.records.writers import written_in
+from swarmproof.report.contents import read_contents
+from swarmproof.report.html import render_html
+from swarmproof.report.junit import render_junit
+from swarmproof.report.markdown import run_markdown
+from swarmproof.report.outcome import export
+from swarmproof.workloads.ledger.evidence import MAX_MARKS, MAX_REFS
+
+
+class Shop:
+    def __init__(self, path):
+        self.run = RunDirectory(path)
+        self.run.prepare()
+        self.run.write_json(RUN_JSON, {})
+        self.log = EventLog(self.run.events_dir / "w.msgpack", "w")
+        self.orders = LedgerLog(self.log, "orders")
+        self.orders.declare()
+
+    def write(self, refs, status=OK, **details):
+        for ref in refs:
+            self.orders.end_write(self.orders.begin_write(1, ref), ref, status, **details)
+
+    def read(self, found, name="orders", *, follows=None, stored=None, proved=True, **how):
+        ledger = LedgerLog(self.log, name)
+        ledger.declare(follows=follows)
+        if proved:
+            ledger.proof("a")
+        ledger.end_read(ledger.begin_read(), found, Reading(**how), stored=stored)
+
+    def judge(self, **options):
+        self.log.close()
+        return judge(self.run, **options)
+
+    def ledgers(self):
+        return _result(self.judge().exit_code, read_contents(self.run)).ledgers
+
+
+@pytest.fixture
+def shop(tmp_path):
+    return Shop(tmp_path)
+
+
+COPIES = st.sampled_from([1, 1, 1, 0, 2, 3])
+
+
+@settings(max_examples=80, deadline=None, derandomize=True)
+@given(st.lists(st.tuples(st.sampled_from([OK, OK, INFO, FAIL]), COPIES, COPIES), max_size=6), st.data())
+def test_counts_equal_those_of_a_naive_model(tmp_path_factory, rows, data):
+    shop = Shop(tmp_path_factory.mktemp("ledger"))
+    has_ids = data.draw(st.booleans())
+    for number, (status, _, _) in enumerate(rows):
+        shop.write([f"r{number}"], status, server_id=str(number) if has_ids else None)
+    for column, name, follows in ((1, "orders", None), (2, "jobs", "orders")):
+        prefix = "" if has_ids and data.draw(st.booleans()) else "r"
+        table = [f"{prefix}{number}" for number, row in enumerate(rows) for _ in range(row[column])]
+        shop.read(data.draw(st.permutations([*table, "old", "old"])), name, follows=follows)
+    models = {
+        "orders": [(status == OK, status == FAIL, orders) for status, orders, _ in rows],
+        "jobs": [(orders > 0, status == FAIL and not orders, jobs) for status, orders, jobs in rows],
+    }
+    results = shop.ledgers()
+    for name, model in models.items():
+        lost = tuple(f"r{n}" for n, (required, _, copies) in enumerate(model) if required and not copies)
+        twice = tuple(f"r{n}" for n, (_, _, copies) in enumerate(model) if copies > 1)
+        present = tuple(f"r{n}" for n, (_, forbidden, copies) in enumerate(model) if forbidden and copies)
+        required, got = sum(row[0] for row in model), results[name]
+        assert (got.lost_refs, got.duplicated_refs, got.refused_present_refs) == (lost, twice, present)
+        assert (got.acknowledged, got.lost, got.duplicated) == (required, len(lost), len(twice))
+        assert got.verdict == ("invalid" if lost or twice or present else "valid" if required else "unknown")
+
+
+@pytest.mark.parametrize(
+    "read",
+    [
+        lambda shop: None,
+        lambda shop: shop.read("a", proved=False),
+        lambda shop: (shop.orders.proof("a", error="finds anything"), shop.read("ab", proved=False)),
+        lambda shop: shop.read("a", doubt="one page"),
+        lambda shop: (shop.read("ab"), shop.orders.begin_read()),
+        lambda shop: (shop.read("ab"), shop.orders.fail_read(shop.orders.begin_read(), "HTTP 500")),
+        lambda shop: (shop.read("ab"), shop.write("c")),
+        lambda shop: (shop.write("a"), shop.read("aab")),
+        lambda shop: (shop.write("c", server_id="1"), shop.read("1")),
+    ],
+    ids=["unread", "unproved", "disproved", "doubt", "killed", "failed", "early", "ref reused", "id missing"],
+)
+def test_missing_evidence_is_unknown_for_the_ledger_and_its_follower(shop, read):
+    shop.write("ab")
+    read(shop)
+    shop.read("abc", "jobs", follows="orders")
+    assert [(one.verdict, one.lost) for one in shop.ledgers().values()] == [("unknown", None)] * 2
+
+
+@pytest.mark.parametrize(("stored", "lost"), [(None, ("a",)), ({"7": "a"}, ("b",)), ({"7": "c"}, ("a", "b"))])
+def test_a_reused_id_does_not_hide_a_loss(shop, stored, lost):
+    shop.write("ab", server_id="7")
+    shop.write("c", INFO)
+    shop.read("7", lookup=True, stored=stored)
+    assert shop.ledgers()["orders"].lost_refs == lost
+
+
+def test_refs_that_look_like_ids_do_not_hide_a_loss(shop):
+    for number in range(1, 6):
+        shop.write(str(number), server_id=str(number + 1))
+    shop.read("12345")
+    assert shop.ledgers()["orders"].verdict == "unknown"
+
+
+@pytest.mark.parametrize(("found", "verdict"), [("ab", "unknown"), ("a", "invalid"), ("", "invalid")])
+def test_a_lost_worker_prevents_valid_but_does_not_excuse_a_loss(shop, found, verdict):
+    shop.write("ab")
+    shop.read(found)
+    shop.run.write_json(RUN_JSON, {"load": {"unsalvaged_workers": ["w2"]}})
+    assert shop.ledgers()["orders"].verdict == verdict
+
+
+@pytest.mark.parametrize(
+    ("claim", "verdict"), [(None, "valid"), ("no lost writes", "valid"), ("sequential", "unknown")]
+)
+def test_a_ledger_establishes_only_its_claim(shop, claim, verdict):
+    shop.write("ab")
+    shop.read("ab")
+    found = judge_file(export(shop.run.path, None)[1]) if claim is None else shop.judge(claims=claim)
+    shop.log.close()
+    assert found.verdict == verdict
+    assert [(one.verdict, one.stated, one.checks) for one in found.claimed] == [("valid", True, ("ledger orders",))]
+    assert not [text for text in found.not_checked if text.startswith("lost")]
+    assert written_in(shop.run) == []
+
+
+def test_other_workloads_keep_their_own_checks(shop):
+    shop.write("ab")
+    shop.read("ab")
+    shop.log.complete(shop.log.invoke(2, "set", "add", "s", 1), OK)
+    shop.log.complete(shop.log.invoke(2, "set", "read", "s", final=True), OK, value=[])
+    shop.log.complete(shop.log.invoke(2, "list-append", "txn", None, [["append", "x", 1]]), OK)
+    shop.run.write_json(RUN_JSON, {"final_reads": {"store": {"problem": "timeout"}}})
+    verdict = shop.judge()
+    assert [verdict.check(name).verdict for name in ("ledger orders", "set")] == ["valid", "invalid"]
+    assert verdict.check("isolation").examined.operations == 1
+    assert (verdict.losses["acknowledged"], verdict.losses["lost"]) == (3, 1)
+
+
+def test_risks_and_examples_reach_the_export_and_the_reports(shop):
+    shop.write("a", request="POST /<b>orders -> 201")
+    shop.write("b", INFO)
+    pending = shop.orders.begin_write(2, "c")
+    fault = FaultRecord(1, "pause", "app", requested_ns=time.monotonic_ns(), took_effect=True)
+    shop.orders.end_write(pending, "c", INFO, attempts=3)
+    shop.write("de")
+    fault.healed_ns = time.monotonic_ns()
+    append_fault(shop.run, fault)
+    shop.write("f")
+    shop.read("ccdef")
+    check = shop.judge().check("ledger orders")
+    (risk,) = check.evidence["at_risk"]
+    assert (risk["in_flight"], risk["sent_during"], check.evidence["retries"]) == (1, 2, 2)
+    assert judge_file(export(shop.run.path, None)[1]).check("ledger orders") == check
+    contents = read_contents(shop.run)
+    assert "POST /&lt;b&gt;orders" in render_html(contents)
+    assert "| <code>orders</code> | 4 | 2 | 0 | 2 | 4 | 1 | 1 | 0 |" in run_markdown(contents)
+    failure = ElementTree.fromstring(render_junit(contents)).find(".//testcase[@name='ledger orders']/failure")
+    assert "POST /<b>orders" in failure.text
+
+
+def test_evidence_is_bounded_and_still_accounts_for_every_loss(shop):
+    refs = [f"r{number}" for number in range(9000)]
+    shop.write(refs)
+    shop.read(refs[:6000])
+    evidence = shop.judge().check("ledger orders").evidence
+    assert evidence["lost"] == sum(mark["count"] for mark in evidence["marks"]) == 3000
+    assert len(evidence["marks"]) <= MAX_MARKS
+    assert evidence["lost_refs"] == refs[6000 : 6000 + MAX_REFS]
+    assert len(json.dumps(evidence)) < 100_000
