@@ -64,7 +64,8 @@ class ActiveFault:
         self._write_record = write
         self._say = say
         self._lock = threading.Lock()
-        self._heal_now = threading.Event()
+        self._heal_now = injection.healing
+        injection.report = self._report
         self._healed = threading.Event()
         self._injected_at: float | None = None
         self._ended: list[Member] = []
@@ -89,6 +90,8 @@ class ActiveFault:
             if self.record.took_effect and self.choice.cluster is not None and timed:
                 observer = threading.Thread(target=self._observe_outage, args=(self.choice.cluster,), daemon=True)
                 observer.start()
+            if self.record.took_effect:
+                self._fault.follow(self._injection)
             self._wait_for_heal_time()
         except Exception as error:  # even after a bug in the fault, it must be healed
             self.record.error = _message(error)
@@ -112,7 +115,10 @@ class ActiveFault:
         return self._fault.silences_in(self._injection)
 
     def explains_death(self, member: Member) -> bool:
-        """Whether this is a command that may have ended the member. If so, healing starts the member again."""
+        """Whether this fault may have ended the member. If so, healing starts the member again."""
+        if member in self._injection.may_exit:
+            self._injection.exited.add(member)
+            return True
         if self._fault.hits_members or self._healed.is_set():
             return False
         names = {one.name for target in self._injection.targets for one in target.members}
@@ -172,6 +178,7 @@ class ActiveFault:
             record.effect_ns = time.monotonic_ns() if self._fault.hits_members else record.requested_ns
             if self._fault.is_gradual:
                 record.figures["exit_s"] = round((record.effect_ns - record.requested_ns) / 1e9, 4)
+            if self._fault.is_gradual or self._fault.dates_from_injection:
                 record.effect_ns = record.requested_ns
             record.was_checked = not self._injection.memory.get("unseen_effect", False)
         else:
@@ -259,6 +266,9 @@ class ActiveFault:
             more = self._fault.end(self._injection)
         except Exception as error:  # a bug there must not leave the victims unhealed
             problems.append(_message(error))
+        for member in tuple(self._injection.may_exit):
+            member.process.wait_until_reported()
+        self._injection.may_exit.clear()
         if not self._fault.hits_members:
             for member in (member for target in self._injection.targets for member in target.members):
                 member.process.wait_until_reported()
@@ -308,6 +318,11 @@ class ActiveFault:
             return
         if not wait_until_back(self.choice.cluster, member, self._injection):
             problems.append(f"{member.name} is running, but found no leader within {BACK_WITHIN_S:g} s")
+
+    def _report(self, event: str) -> None:
+        with self._lock:
+            self.record.observed += f"; {event}"
+        self._say(event)
 
     def _describe(self) -> str:
         record = self.record

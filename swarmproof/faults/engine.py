@@ -22,10 +22,9 @@ from swarmproof.faults.selection import (
     CLUSTER_SELECTORS,
     Choice,
     NotNow,
+    candidates,
     check_target,
     choose,
-    find_member,
-    hit_by,
     normal_target,
     split_target,
 )
@@ -104,7 +103,7 @@ class FaultEngine:
         """
         check_spec(spec)
         refuse_command(spec.kind)
-        check_target(self._targets, spec.target)
+        check_target(self._targets, spec.selection)
         check_live(spec, self._targets, self._link_control)
         number = next(self._live_ids)
         record = FaultRecord(number, spec.kind, spec.target, requested_ns=time.monotonic_ns(), how=spec.how)
@@ -152,7 +151,7 @@ class FaultEngine:
         return [active.record for active in self._unfinished()]
 
     def explains_death(self, child: Node) -> bool:
-        """Whether a `command` fault accounts for the end of this process."""
+        """Whether an active fault accounts for the end of this process."""
         members = [member for target in self._targets for member in target.members if member.process is child]
         return any(active.explains_death(member) for member in members for active in self._unfinished())
 
@@ -206,7 +205,7 @@ class FaultEngine:
         while True:
             with self._deciding:  # a live request and the schedule must not each take half of a quorum
                 is_over = self._ending.is_set()
-                refused = self._in_the_way_of(record.target) if is_live else ""
+                refused = self._in_the_way_of(spec.selection) if is_live else ""
                 try:
                     choice = self._choose(spec, rng)
                     reason = self._not_yet(record.target, choice)
@@ -233,7 +232,7 @@ class FaultEngine:
         fault = CATALOGUE[spec.kind]
         if not fault.hits_members:
             return Choice((), "the plan specifies the command", None)
-        return fault.widen(choose(self._targets, spec.target, rng), rng)
+        return fault.widen(choose(self._targets, spec.selection, rng), rng)
 
     def _in_the_way_of(self, target: str) -> str:
         """Why a live fault on `target` is not even waited for; "" for nothing.
@@ -242,9 +241,7 @@ class FaultEngine:
         """
         if self._ending.is_set():
             return LOAD_IS_OVER
-        members = [member for home in hit_by(target, self._targets) for member in home.members]
-        if split_target(target)[0] not in CLUSTER_SELECTORS | {"all"}:
-            members = [find_member(self._targets, target)]
+        members = candidates(self._targets, target)
         for active in self._unfinished():
             if active.silences and any(member in members for member in active.choice.members):
                 victims = ", ".join(member.name for member in active.choice.members)

@@ -6,6 +6,7 @@ all injections, so state belongs in `Injection.memory`.
 
 import random
 import signal
+import threading
 from collections.abc import Callable, Mapping, Sequence, Set
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeVar
@@ -59,6 +60,13 @@ class Injection:
     wait: Callable[[float], object] = lambda seconds: None
     memory: dict[str, Any] = field(default_factory=dict)
     figures: dict[str, float | None] = field(default_factory=dict)  # those of the record
+    #: Set when the load ends or somebody heals the fault.
+    healing: threading.Event = field(default_factory=threading.Event)
+    #: Prints an event and adds it to the record's evidence.
+    report: Callable[[str], None] = lambda text: None
+    #: The members whose exit would be a result of the fault, and those of them that have exited.
+    may_exit: set[Member] = field(default_factory=set)
+    exited: set[Member] = field(default_factory=set)
 
     @property
     def members(self) -> Sequence[Member]:
@@ -112,6 +120,8 @@ class Fault:
     heals_from_injection = False
     # Whether its victims go on for a while after the signal. Clients feel it from the signal on.
     is_gradual = False
+    # Whether it is dated at the injection although its evidence comes later.
+    dates_from_injection = False
     # Whether it acts on processes that the supervisor has started.
     hits_members = True
     # Links that it acts on.
@@ -157,6 +167,13 @@ class Fault:
     def window_s(self, injection: Injection) -> float:
         """How long the effect of this one may take to be seen."""
         return self.effect_within_s
+
+    def follow(self, injection: Injection) -> None:
+        """Carry out the steps that come after the first effect was seen. Errors: NoEffect, TargetError."""
+
+    def takes_a_service(self, options: Mapping[str, str]) -> bool:
+        """Whether it applies to one service as a whole, so that the name of a cluster selects all its nodes."""
+        return False
 
     def end(self, injection: Injection) -> str:
         """End what is not a matter of one victim; what is to be added to what was observed. Errors: TargetError."""

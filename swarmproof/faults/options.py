@@ -4,6 +4,8 @@ from collections.abc import Callable
 from dataclasses import KW_ONLY, dataclass
 from typing import Final, Generic, TypeVar
 
+from pydantic import TypeAdapter
+
 T_co = TypeVar("T_co", covariant=True)
 
 #: The keys of every `[[fault]]` table.
@@ -22,6 +24,14 @@ RESERVED: Final = frozenset(
         "links",
     )
 )
+
+
+def read_yes(text: str) -> bool:
+    """Errors: ValueError."""
+    try:
+        return TypeAdapter(bool).validate_python(text)
+    except ValueError:
+        raise ValueError(f"{text!r} is neither yes nor no") from None
 
 
 @dataclass(frozen=True)

@@ -9,11 +9,9 @@ from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import Final
 
-from pydantic import TypeAdapter
-
 from swarmproof.disks.disk import Disk, Lost
 from swarmproof.faults.fault import Injection, NoEffect, disk_of, names_of, not_running
-from swarmproof.faults.options import Option
+from swarmproof.faults.options import Option, read_yes
 from swarmproof.faults.processes import EndsTheProcess
 from swarmproof.records.periods import show_s
 from swarmproof.runtime.process import KILL_WITHIN_S
@@ -30,14 +28,6 @@ LIMITS: Final = (
     "durability through sync() or syncfs(): the power fault cannot see these calls and discards what they synced",
     "the range of an msync() or of an O_DIRECT|O_DSYNC write: the power fault keeps the whole file",
 )
-
-
-def read_yes(text: str) -> bool:
-    """Errors: ValueError."""
-    try:
-        return TypeAdapter(bool).validate_python(text)
-    except ValueError:
-        raise ValueError(f"{text!r} is neither yes nor no") from None
 
 
 def read_names(text: str) -> Names:

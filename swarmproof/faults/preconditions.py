@@ -55,6 +55,8 @@ def check_fit(spec: FaultSpec, victims: Sequence[Victim], cluster: Victim | None
     """Errors: FaultMistake unless `victims` support the fault. `cluster`: the selected one, or else the only one."""
     fault, what = CATALOGUE[spec.kind], f"{spec.kind} {spec.target}"
     wanted = max(NODES_FOR.get(split_target(spec.target)[0], 1), fault.min_nodes)
+    if fault.takes_a_service(dict(spec.options)) and len(victims) > 1:
+        raise FaultMistake(f"{what}: name one service: {', '.join(victim.name for victim in victims)}")
     for capability in fault.requires:
         _require(what, capability, victims)
     if (nodes := sum(victim.nodes for victim in victims)) < wanted:
@@ -99,7 +101,7 @@ def _victim(target: Target) -> Victim:
 
 def check_live(spec: FaultSpec, targets: Sequence[Target], link_control: Network | None) -> None:
     """Errors: FaultMistake unless the running targets support the fault, with the links, disks and clocks they have."""
-    hit, cluster = hit_by(spec.target, targets), cluster_for(spec.target, targets)
+    hit, cluster = hit_by(spec.selection, targets), cluster_for(spec.selection, targets)
     victims = [_victim(target) for target in hit]
     check_fit(spec, victims, _victim(cluster) if cluster is not None else None)
     if spec.is_conditional or spec.every_s is not None:

@@ -6,13 +6,37 @@ from collections.abc import Mapping, Sequence
 from swarmproof.aliases import keep_released_names
 from swarmproof.faults.cuts import cut_off_first, read_cut_s
 from swarmproof.faults.fault import PEER_LINKS, Fault, Injection, NoEffect, names_of, not_running, signal_to
-from swarmproof.faults.options import Option
+from swarmproof.faults.options import Option, read_yes
 from swarmproof.faults.survivors import survives
-from swarmproof.records.periods import show_s
+from swarmproof.records.periods import parse_duration_s, show_s
 from swarmproof.runtime.process import KILL_WITHIN_S, State
 from swarmproof.targets.base import Member
 
 CUT_LINKS = Option("cut_links", read_cut_s, example="50ms", help="How long the node is isolated before it is killed.")
+
+
+def read_signal(text: str) -> signal.Signals:
+    """`HUP`, `sighup` or `1`. Errors: ValueError."""
+    name = f"SIG{text.upper().removeprefix('SIG')}"
+    try:
+        number = signal.Signals(int(text)) if text.isdecimal() else signal.Signals[name]
+    except (KeyError, ValueError):
+        raise ValueError("it is not a signal such as HUP, INT, QUIT, TERM or USR1") from None
+    if number in (signal.SIGSTOP, signal.SIGCONT):
+        raise ValueError("use the fault `pause` to stop and continue a process")
+    return number
+
+
+SIGNAL = Option("signal", read_signal, example="QUIT", types=(str, int), help="The signal, by name or number.")
+MAIN_ONLY = Option(
+    "main_only", read_yes, example="yes", default="no", types=(bool,), help="Signal only the main process."
+)
+EXIT_WITHIN = Option("exit_within", parse_duration_s, example="60s", help="How long the process may take to exit.")
+
+
+def signal_for(injection: Injection, member: Member) -> signal.Signals:
+    """The chosen signal, or else the one that asks this program to shut down."""
+    return injection.value(SIGNAL) if SIGNAL.name in injection.options else member.process.end_signal
 
 
 class Signal(Fault):
@@ -85,9 +109,25 @@ class Kill(EndsTheProcess):
 
 class Term(EndsTheProcess):
     name = "term"
-    summary = "SIGTERM: graceful shutdown"
+    summary = "SIGTERM to the whole process group, workers included; with main_only=yes, to the main process alone"
+    accepts = (SIGNAL, MAIN_ONLY, EXIT_WITHIN)
     effect_within_s = 10.0  # a graceful end is allowed to take its time
     is_gradual = True
+
+    def inject(self, injection: Injection) -> None:
+        if not injection.options:
+            super().inject(injection)
+            return
+        missed = []
+        for member in injection.members:
+            send = member.process.signal_main if injection.value(MAIN_ONLY) else member.process.signal
+            if not send(signal_for(injection, member), ends_it=True):
+                missed.append(not_running(member))
+        if missed:
+            raise NoEffect("; ".join(missed))
+
+    def window_s(self, injection: Injection) -> float:
+        return injection.value(EXIT_WITHIN) if EXIT_WITHIN.name in injection.options else self.effect_within_s
 
     def inject_one(self, victim: Member) -> None:
         signal_to(victim, victim.process.end_signal, ends_it=True)

@@ -27,6 +27,7 @@ _AFTER_OPERATIONS = re.compile(r"\bafter\s+([\d_,]+)\s+operations?\b", re.IGNORE
 _IN_FLIGHT = re.compile(
     r"\bwhen\s+(\d+)\s+(?:requests?\s+|writes?\s+)?(?:are\s+)?in\s+flight\b(?:\s+on\s+the\s+leader\b)?", re.IGNORECASE
 )
+_CHILD_OF = re.compile(r"\s*child\s+of\s+(.+)", re.IGNORECASE)
 _HEAL_WORDS = frozenset({"restart", "for", "heal", "resume"})
 
 
@@ -58,6 +59,14 @@ class FaultSpec:
     def is_conditional(self) -> bool:
         """Whether it waits for more than a time."""
         return self.after_operations is not None or self.in_flight is not None
+
+    @property
+    def selection(self) -> str:
+        """The target as a selector: `all of db` for `db`, if the kind applies to a whole service."""
+        selector, service = split_target(self.target)
+        is_name = service is None and selector not in CLUSTER_SELECTORS | {"all"} and " " not in selector
+        is_whole = is_name and CATALOGUE[self.kind].takes_a_service(dict(self.options))
+        return f"all of {selector}" if is_whole else self.target
 
     @property
     def what(self) -> str:
@@ -100,6 +109,13 @@ class ScheduledFault(NamedTuple):
     spec: FaultSpec
 
 
+def canonical(kind: str, target: str) -> tuple[str, str]:
+    """The registered kind and its target, for the spellings `rolling-term app` and `kill child of app`."""
+    if kind == "kill" and (child := _CHILD_OF.fullmatch(target)):
+        return "kill-child", child[1]
+    return "rolling-restart" if kind == "rolling-term" else kind, target
+
+
 def check_kind(kind: str) -> str:
     """Errors: FaultMistake that lists the catalogue."""
     if kind not in CATALOGUE:
@@ -129,9 +145,9 @@ def parse_fault(text: str) -> FaultSpec:
     words = rest.replace("@ ", "@").split()
     if len(words) < 2:
         raise FaultMistake(f"{text!r} is not a fault; write it like {EXAMPLE}")
-    kind = check_kind(words[0].lower())
-    refuse_command(kind)
-    clauses = _clauses(words[1:])
+    kind, rest = canonical(words[0].lower(), " ".join(words[1:]))
+    refuse_command(check_kind(kind))
+    clauses = _clauses(rest.split())
     words, toxics, links, options = _arguments(kind, clauses.pop("target"))
     target = " ".join(words)
     if not target:

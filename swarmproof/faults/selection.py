@@ -1,4 +1,4 @@
-"""Which nodes a fault affects: `leader`, `follower of db`, `node 2`, `majority`, `all`, or a name."""
+"""Which nodes a fault affects: `leader`, `follower of db`, `node 2`, `majority`, `all`, `random of app`, or a name."""
 
 import random
 import re
@@ -7,12 +7,15 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from swarmproof.runtime.errors import NoSuchTarget
+from swarmproof.runtime.node import State
 from swarmproof.stores.systems import LEADER
 from swarmproof.targets.base import Member, Target, member_named
 from swarmproof.targets.cluster import ClusterTarget
 
 _NODE = re.compile(r"(?:node\s*|n)?(\d+)")
-_OF_A_CLUSTER = re.compile(r"(leader|follower|majority|halves|bridge|all|(?:node\s*|n)?\d+) of (\S+)", re.IGNORECASE)
+_OF_A_CLUSTER = re.compile(
+    r"(leader|follower|majority|halves|bridge|all|random|(?:node\s*|n)?\d+) of (\S+)", re.IGNORECASE
+)
 LEADER_SELECTORS = frozenset({"leader", "follower"})
 CLUSTER_SELECTORS = LEADER_SELECTORS | {"majority", "halves", "bridge"}
 
@@ -81,10 +84,18 @@ def resolve(services: Sequence[Service], text: str) -> tuple[list[int], str | No
     clusters = {service.name: service.nodes for service in services if service.is_cluster}
     if wanted == "all" and name is None and not clusters:
         return list(range(len(services))), None
+    homes = {node: place for place, one in enumerate(services) for node in (*one.nodes, *one.companions)}
+    places = {service.name: place for place, service in enumerate(services)}
+    if name is not None and wanted in ("all", "random"):
+        return ([places[name]], None) if name in places else resolve(services, name)
     if wanted in CLUSTER_SELECTORS or wanted == "all":
         return [services.index(_cluster(services, wanted, name))], None
-    homes = {node: place for place, one in enumerate(services) for node in (*one.nodes, *one.companions)}
-    if name is not None:
+    groups = {one.name: one.nodes for one in services if not one.is_cluster and len(one.nodes) > 1}
+    if name is None and wanted in groups and wanted not in homes:
+        return [places[wanted]], None
+    if name in groups:
+        node = full_name(wanted, groups, name)
+    elif name is not None:
         node = full_name(wanted, clusters, _cluster(services, wanted, name).name)
     else:
         singles = {service.name: service.nodes[0] for service in services if len(service.nodes) == 1}
@@ -114,6 +125,12 @@ def find_member(targets: Sequence[Target], text: str) -> Member:
     return member_named([targets[place] for place in places], node or text)
 
 
+def candidates(targets: Sequence[Target], text: str) -> list[Member]:
+    """The process that `text` names, or else all among which it selects. Errors: NoSuchTarget."""
+    places, node = resolve([_service(target) for target in targets], text)
+    return [member for place in places for member in targets[place].members if node in (None, member.name)]
+
+
 def check_target(targets: Sequence[Target], text: str) -> None:
     """Errors: NoSuchTarget if `text` can never select anything here."""
     hit_by(text, targets)
@@ -121,13 +138,18 @@ def check_target(targets: Sequence[Target], text: str) -> None:
 
 def choose(targets: Sequence[Target], text: str, rng: random.Random) -> Choice:
     """The members that `text` means now. Errors: NoSuchTarget (never here), NotNow (wait for it)."""
-    wanted, hit = split_target(text)[0], hit_by(text, targets)
+    (wanted, name), hit, members = split_target(text), hit_by(text, targets), candidates(targets, text)
     cluster = next((target for target in hit if isinstance(target, ClusterTarget)), None)
     if wanted == "all":
-        return Choice([member for target in hit for member in target.members], "all nodes were selected", cluster)
+        return Choice(members, "all nodes were selected", cluster)
+    if wanted == "random" and name is not None:
+        running = [member for member in members if member.process.state is State.RUNNING]
+        if not running:
+            raise NotNow(f"no process of {name} was running")
+        return Choice([rng.choice(running)], f"chosen at random from {name}", cluster)
     if wanted in CLUSTER_SELECTORS and cluster is not None:
         return (_choose_by_role if cluster.has_leader else _choose_at_random)(cluster, wanted, rng)
-    return Choice([find_member(targets, text)], "selected by name", cluster)
+    return Choice(members, "selected by name", cluster)
 
 
 def _choose_at_random(cluster: ClusterTarget, wanted: str, rng: random.Random) -> Choice:

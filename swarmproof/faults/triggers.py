@@ -39,7 +39,7 @@ class Moment:
         if self._spec.after_operations is not None:
             return self._wait_for(self._spec.after_operations, self._operations, "operations were done", ending)
         if self._spec.in_flight is not None:
-            cluster = cluster_for(self._spec.target, self._targets)
+            cluster = cluster_for(self._spec.selection, self._targets)
             if cluster is None or cluster.watch is None:
                 raise NotReached("there is no leader on which requests could be in flight")
             with cluster.watch.urgently():

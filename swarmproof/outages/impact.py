@@ -32,8 +32,9 @@ STEADY_PER_S: Final = 5
 LUCK: Final = 0.01
 #: A success this soon after a fault may have been answered before it.
 IN_FLIGHT_S: Final = 0.25
-#: The kind of fault that is several kills in a row.
+#: The kinds of fault that take several nodes down in turn.
 ROLLING: Final = "rolling-kill"
+IN_TURN: Final = (ROLLING, "rolling-restart")
 
 
 class State(Enum):
@@ -80,7 +81,7 @@ class Impact:
     @property
     def injected_s(self) -> float:
         """When its last victim was gone."""
-        if self.fault.kind == ROLLING:
+        if self.fault.kind in IN_TURN:
             return self.healed_s
         return self.begin_s + (self.fault.figures.get("exit_s") or self.fault.figures.get("cut_s") or 0)
 
@@ -97,7 +98,7 @@ class Impact:
         """From the fault until every name worked again; 0 without an outage, None if that was not seen."""
         if self.unrecovered or not self.is_observed:
             return None
-        if self.fault.kind == ROLLING:
+        if self.fault.kind in IN_TURN:
             return round(max(outage.longest_s for outage in self.outages.values()), 4)
         return round(max(0.0, *(outage.end_s - self.begin_s for outage in self.outages.values())), 4)
 

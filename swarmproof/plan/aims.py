@@ -39,7 +39,7 @@ class Aims:
                 "`swarmproof new plan` does"
             )
         try:
-            _, node = resolve(self._services, fault.target)
+            _, node = resolve(self._services, fault.spec().selection)
         except NoSuchTarget as error:
             raise FaultMistake(f"{fault.kind} {fault.target}: {error}") from error
         hit = self.hit_by(fault)
@@ -51,7 +51,7 @@ class Aims:
     def hit_by(self, fault: FaultTable) -> Sequence[TargetTable]:
         """The targets that it selects; none if its `target` is only a label, as for a `command` fault."""
         try:
-            return [self._targets[place] for place in resolve(self._services, fault.target)[0]]
+            return [self._targets[place] for place in resolve(self._services, fault.spec().selection)[0]]
         except NoSuchTarget:
             return []
 

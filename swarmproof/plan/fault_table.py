@@ -9,7 +9,7 @@ from swarmproof.aliases.faults import FAULT_OPTIONS
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.commands import COMMAND
 from swarmproof.faults.options import RESERVED
-from swarmproof.faults.schedule import FaultMistake, FaultSpec, check_kind, fault_spec, option_of
+from swarmproof.faults.schedule import FaultMistake, FaultSpec, canonical, check_kind, fault_spec, option_of
 from swarmproof.records.periods import parse_period_s
 from swarmproof.targets.tables import Duration
 
@@ -58,6 +58,9 @@ class FaultTable(BaseModel):
     def _with_options(cls, table: object) -> object:
         if not isinstance(table, dict):
             return table
+        if isinstance(table.get("kind"), str) and isinstance(table.get("target"), str):
+            kind, target = canonical(table["kind"], table["target"])
+            table = {**table, "kind": kind, "target": target}
         for key, value in table.items():
             if key not in RESERVED and not (value is None and key in FAULT_OPTIONS):
                 _check_option(table.get("kind"), key, value)

@@ -9,7 +9,7 @@ System V shared memory that they made, and ends in the same way as the command d
 
 There are two keepers, one above the other, because anything may be killed: what loses the lower one is adopted by the
 upper one, and the lower one hears of the upper one's death, as the upper one does of the supervisor's. SIGTERM tells a
-keeper to kill everything below it.
+keeper to kill everything below it. SIGUSR1 gives what the command leaves behind time to finish; SIGUSR2 revokes that.
 
 Over the socket come a line of JSON, [PARENT_PID, USER or "", COMMAND, LEAVES], and back the pids of the lower keeper
 and of the command. So who looks for the command in a list of processes finds it once. With LEAVES a command that ends
@@ -35,7 +35,10 @@ PR_SET_CHILD_SUBREAPER = 36
 EXIT_NOT_FOUND = 127  # as launcher.py
 IPC_RMID = 0  # <linux/ipc.h>
 SHARED_MEMORY = Path("/proc/sysvipc/shm")
-KEPT_BACK = (signal.SIGCHLD, signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
+ALLOW_DRAIN, FORBID_DRAIN = signal.SIGUSR1, signal.SIGUSR2
+AWAITED = (signal.SIGCHLD, signal.SIGTERM, ALLOW_DRAIN, FORBID_DRAIN)
+KEPT_BACK = (*AWAITED, signal.SIGINT, signal.SIGHUP)
+DRAIN_S = 5.0
 # Between two looks at what is left: SIGKILL takes effect within microseconds, or after a wait for a disk.
 LOOK_AGAIN_S = 0.001
 libc = ctypes.CDLL(None, use_errno=True)
@@ -117,12 +120,26 @@ def keep(child: int, began_s: int, *, leaves: bool) -> NoReturn:
     """
     os.chdir("/")
     ended: dict[int, int] = {}  # pid -> wait status
-    while child not in ended and signal.sigwait({signal.SIGCHLD, signal.SIGTERM}) != signal.SIGTERM:
+    may_drain = False
+    while child not in ended and (number := signal.sigwait(AWAITED)) != signal.SIGTERM:
+        if number != signal.SIGCHLD:
+            may_drain = number == ALLOW_DRAIN
         reap(ended)
+    if may_drain and child in ended:
+        drain(ended)
     while not (leaves and child in ended) and reap(ended) and kill_children():
         time.sleep(LOOK_AGAIN_S)
     remove_shared_memory(ended, began_s)
     end_like(ended.get(child, signal.SIGKILL))
+
+
+def drain(ended: dict[int, int]) -> None:
+    """Wait until the remaining processes have exited, for at most DRAIN_S."""
+    deadline = time.monotonic() + DRAIN_S
+    while reap(ended) and (left_s := deadline - time.monotonic()) > 0:
+        received = signal.sigtimedwait(AWAITED, left_s)
+        if received is not None and received.si_signo in (signal.SIGTERM, FORBID_DRAIN):
+            return
 
 
 def reap(ended: dict[int, int]) -> bool:

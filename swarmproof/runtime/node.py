@@ -17,6 +17,23 @@ class State(Enum):
     EXITED = "exited"
 
 
+class Delivery(Enum):
+    """What a process does, or has done, with a signal."""
+
+    RECEIVED = "received"
+    PENDING = "pending"
+    IGNORED = "ignored"
+    UNKNOWN = "unknown"
+
+
+class Child(NamedTuple):
+    """One process of a node. The ids have a meaning only for that node."""
+
+    pid: int
+    parent: int
+    command: str
+
+
 class NodeSpec(NamedTuple):
     """What to run. The log goes to `directory`; `on_death(node, message)` reports an exit that nobody asked for."""
 
@@ -61,6 +78,10 @@ class Node(Protocol):
     def pause(self) -> None: ...
     def resume(self) -> None: ...
     def signal(self, number: Signals, *, ends_it: bool = False) -> bool: ...
+    def signal_main(self, number: Signals, *, ends_it: bool = False) -> bool: ...
+    def delivery_of(self, number: Signals) -> Delivery: ...
+    def family(self) -> list[Child]: ...
+    def kill_child(self, pid: int) -> bool: ...
     def expect_end(self, wanted: bool = True) -> None: ...
 
     def wait_until(self, probe: Callable[[], Result | None], timeout_s: float, what: str) -> Result: ...

@@ -14,8 +14,9 @@ from pathlib import Path
 from swarmproof.redaction import redact
 from swarmproof.runtime.errors import TargetNotReady, TargetNotStarted
 from swarmproof.runtime.guard import Guard
+from swarmproof.runtime.inspection import delivery_of, family_of, kill_descendant
 from swarmproof.runtime.memory import OUT_OF_MEMORY
-from swarmproof.runtime.node import Node, NodeSpec, Result
+from swarmproof.runtime.node import Child, Delivery, Node, NodeSpec, Result
 from swarmproof.runtime.node import State as State  # noqa: PLC0414
 from swarmproof.runtime.tree import ProcessTree
 
@@ -253,6 +254,26 @@ class ChildProcess:
         self.terminate()
         if not self.wait_for_exit(timeout_s):
             self.kill()
+
+    def signal_main(self, number: signal.Signals, *, ends_it: bool = False) -> bool:
+        """Send a signal to its main process only; whether there was one."""
+        with self._lock:
+            if self._tree is None or self._exited.is_set():
+                return False
+            self._end_is_wanted |= ends_it
+            return self._tree.signal_main(number)
+
+    def delivery_of(self, number: signal.Signals) -> Delivery:
+        """Whether its main process takes this signal, ignores it, or has one pending."""
+        return delivery_of(pid, number) if (pid := self.pid) else Delivery.UNKNOWN
+
+    def family(self) -> list[Child]:
+        """Its main process, then the descendants of that; empty when it has ended."""
+        return family_of(pid) if (pid := self.pid) else []
+
+    def kill_child(self, pid: int) -> bool:
+        """SIGKILL for one descendant of its main process; whether there was one with this id."""
+        return (main := self.pid) is not None and kill_descendant(main, pid)
 
     def signal(self, number: signal.Signals, *, ends_it: bool = False) -> bool:
         """Send a signal to its process group; whether there was a process to send it to."""

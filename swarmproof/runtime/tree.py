@@ -7,7 +7,7 @@ import subprocess
 import time
 from collections.abc import Sequence
 
-from swarmproof.runtime.keeper import Entry, all_processes, entry_of
+from swarmproof.runtime.keeper import ALLOW_DRAIN, FORBID_DRAIN, Entry, all_processes, entry_of
 
 # Stopped, traced, or gone.
 STANDING = "TtZX"
@@ -24,6 +24,7 @@ class ProcessTree:
         self.root = root
         self.pid = pid or root.pid
         self._keeper = keeper
+        self._may_drain = False
         entry = entry_of(root.pid)
         self.identity = (root.pid, entry.started if entry else 0)
 
@@ -34,13 +35,30 @@ class ProcessTree:
         """The program's exit code as subprocess has it, when everything of it is gone."""
         return self.root.wait(timeout_s)
 
+    def signal_main(self, number: signal.Signals) -> bool:
+        """To the program alone; whether it was there. If it exits, its children get time to finish."""
+        self._allow_drain(True)
+        try:
+            os.kill(self.pid, number)
+        except (ProcessLookupError, PermissionError):
+            return False
+        return True
+
     def signal(self, number: signal.Signals) -> bool:
         """To the program's own process group; whether there was one. After SIGKILL its keeper ends the others."""
+        if number not in (signal.SIGSTOP, signal.SIGCONT):
+            self._allow_drain(False)
         try:
             os.killpg(self.pid, number)
         except (ProcessLookupError, PermissionError):
             return False
         return True
+
+    def _allow_drain(self, allowed: bool) -> None:
+        if self._keeper is not None and allowed != self._may_drain:
+            self._may_drain = allowed
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(self._keeper, ALLOW_DRAIN if allowed else FORBID_DRAIN)
 
     def pause(self) -> bool:
         """SIGSTOP for all of them; returns when they stand still. Whether there was anything to stop."""
