@@ -73,6 +73,7 @@ class Load:
     options: Mapping[str, Any] = field(default_factory=dict)
     launch: Launch = field(default_factory=Launch)
     files: Sequence[Path] = ()  # all locustfiles, if `scenario` is one of several
+    env: Mapping[str, str] = field(default_factory=dict)
 
     @property
     def locustfiles(self) -> Sequence[Path]:
@@ -113,7 +114,7 @@ class LocustFleet:
         launch = load.launch
         whose = MAIN_JOB if launch.is_main_job else BUILT_IN if is_built_in(load.scenario) else OWN
         has_end = load.run_time_s is not None or load.web_port is not None or launch.may_be_endless
-        self._environment = own_environment() | environment_for_children()
+        self._environment = dict(load.env) | own_environment(load.env) | environment_for_children()
         if whose != OWN:  # numpy's BLAS threads spin when they start, and only a user's script might need them
             self._environment["OPENBLAS_NUM_THREADS"] = "1"
         self._hosts = {name: self._without_password(address) for name, address in load.hosts.items()}

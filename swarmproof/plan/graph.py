@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from graphlib import CycleError, TopologicalSorter
 
 from swarmproof.plan.errors import Place, PlacedError
-from swarmproof.targets.references import Reference, references_in
+from swarmproof.targets.references import Reference, broken_pattern, line_of_key, references_in
 from swarmproof.targets.tables import TargetTable
 
 #: For each target's name, the names of the targets that it waits for.
@@ -17,6 +17,14 @@ class Graph:
 
     def __init__(self, tables: Sequence[TargetTable]) -> None:
         self._tables = {table.name or table.kind: table for table in tables}
+        self._fields = {name: table.reference_fields for name, table in self._tables.items()}
+        self._owners = {name: name for name in self._tables}
+        for number, (name, table) in enumerate(self._tables.items()):
+            for instance, fields in table.instance_fields.items():
+                if instance in self._owners:
+                    message = f"instance {instance} of {name} collides with target {self._owners[instance]}"
+                    raise PlacedError(f"{message}; give one of them another `name`", ("target", number, "instances"))
+                self._fields[instance], self._owners[instance] = fields, name
         edges = {name: dict(self._edges_of(name, number)) for number, name in enumerate(self._tables)}
         self.dependencies: Edges = {name: list(needed) for name, needed in edges.items()}
         try:
@@ -35,35 +43,53 @@ class Graph:
             for number, (name, table) in enumerate(tables)
         }
 
-    def references(self, text: str, place: Place) -> list[Reference]:
-        """Those in `text`, checked. Errors: PlacedError."""
-        found = references_in(text, self._tables)
+    def references(self, text: str, place: Place, file: str = "") -> list[Reference]:
+        """Those in `text`, checked. `file`: where the text is from, if not from the plan. Errors: PlacedError."""
+
+        def error(message: str, excerpt: str, line: int) -> PlacedError:
+            return PlacedError(f"{file}, line {line}: {message}" if file else message, place, file or excerpt)
+
+        if start := broken_pattern(text, [name for name, fields in self._fields.items() if "nodes" in fields]):
+            example = f"{start[0]}{{host}}:{{port}}}}"
+            message = f"incomplete pattern: write it like {example}, and quote it in a command line if it has spaces"
+            raise error(message, start[0], text.count("\n", 0, start.start()) + 1)
+        found = references_in(text, self._fields)
         for reference in found:
-            name, field = reference
-            if name not in self._tables:
-                reason = f"there is no target {name!r}; {_choices(name, self._tables)}"
-            elif field not in (fields := self._tables[name].reference_fields):
-                reason = f"{name} has no field {field!r}; {_choices(field, fields)}"
-            else:
-                continue
-            message = f"unknown reference {reference}: {reason} (write {{{reference}}} for the literal text)"
-            raise PlacedError(message, place, str(reference))
+            if reason := self._why_unknown(*reference):
+                message = f"unknown reference {reference}: {reason} (write {{{reference}}} for the literal text)"
+                raise error(message, str(reference), line_of_key(text, ".".join(reference)))
         return found
+
+    def owner(self, reference: Reference) -> str:
+        """The target that it refers to: `app` for `{app1.port}`."""
+        return self._owners[reference.target]
+
+    def _why_unknown(self, name: str, field: str) -> str:
+        if name not in self._fields:
+            return f"there is no target {name!r}; {_choices(name, self._fields)}"
+        if field in self._fields[name]:
+            return ""
+        instances = [one for one, owner in self._owners.items() if owner == name and field in self._fields[one]]
+        if instances:
+            choices = f"{{{instances[0]}.{field}}} for one, or {{{name}.urls}} or {{{name}.nodes}} for all"
+            return f"{name} has {len(instances)} instances; use {choices}"
+        return f"{name} has no field {field!r}; {_choices(field, self._fields[name])}"
 
     def _edges_of(self, name: str, number: int) -> Iterator[tuple[str, tuple[Place, str]]]:
         """Each target that it needs, with the key and the text that say so."""
         table = self._tables[name]
         for other in table.depends_on or ():
             place = ("target", number, "depends_on")
-            if other not in self._tables:
+            if other not in self._owners:
                 message = f"depends_on: there is no target {other!r}; {_choices(other, self._tables)}"
                 raise PlacedError(message, place, other)
-            yield other, (place, other)
-        for key, text in table.templates():
+            yield self._owners[other], (place, other)
+        texts = [(key, text, "") for key, text in table.templates()]
+        for key, text, file in (*texts, *(("files", text, file) for file, text in table.file_templates())):
             place = ("target", number, key)
-            for reference in self.references(text, place):
-                if reference.target != name:
-                    yield reference.target, (place, str(reference))
+            for reference in self.references(text, place, file):
+                if self.owner(reference) != name:
+                    yield self.owner(reference), (place, file or str(reference))
 
 
 def _choices(word: str, known: Collection[str]) -> str:

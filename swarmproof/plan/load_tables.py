@@ -5,7 +5,7 @@ from typing import Annotated, Literal
 from pydantic import BaseModel, BeforeValidator, Field, model_validator
 
 from swarmproof.records.periods import parse_load_rate
-from swarmproof.targets.tables import STRICT, Duration, PathText
+from swarmproof.targets.tables import STRICT, Duration, Environment, PathText
 
 Rate = Annotated[str, BeforeValidator(parse_load_rate)]
 Option = PathText | int | float | bool | list[PathText | int | float | bool]
@@ -50,6 +50,8 @@ class LoadTable(BaseModel):
     """Locust worker processes; 0 is one process for everything."""
     host: str | None = None
     """The address to load: an external system, or a reference such as `{app.url}`."""
+    env: Environment = {}
+    """Environment variables for the locustfile. References such as `{postgres.url}` are replaced."""
     engine: bool = False
     """Drive all connections in one loop instead of running tasks, for throughput."""
     options: dict[str, Option] = {}

@@ -8,7 +8,7 @@ from importlib import resources
 from pathlib import Path
 from typing import Annotated, Any, cast
 
-from pydantic import BaseModel, BeforeValidator, Field, ValidationError, field_validator, model_validator
+from pydantic import BaseModel, BeforeValidator, Field, ValidationError, ValidationInfo, field_validator, model_validator
 
 from swarmproof.aliases import keep_released_names
 from swarmproof.faults.schedule import FaultMistake, FaultSpec
@@ -85,11 +85,16 @@ class Plan(BaseModel):
         return thresholds
 
     @model_validator(mode="after")
-    def _names_are_unique(self) -> "Plan":
+    def _names_are_unique(self, info: ValidationInfo) -> "Plan":
         names = [target.name or target.kind for target in self.target]
         for name in names:
             if names.count(name) > 1:
                 raise ValueError(f"two targets are called {name!r}; give one of them another `name`")
+        for number, table in enumerate(self.target):
+            try:
+                table.read_files((info.context or {}).get("folder") or Path())
+            except ValueError as error:
+                raise PlacedError(str(error), ("target", number, "files")) from error
         self.check_references()
         aims = Aims(self.target)
         aims.check_names()
@@ -102,7 +107,10 @@ class Plan(BaseModel):
 
     def check_references(self) -> list[Reference]:
         """Check all references and dependencies; returns the references of the load's host. Errors: PlacedError."""
-        return Graph(self.target).references(self.load.host or "", ("load", "host"))
+        graph = Graph(self.target)
+        for variable, text in self.load.env.items():
+            graph.references(text, ("load", "env", variable))
+        return graph.references(self.load.host or "", ("load", "host"))
 
     @property
     def stated_claims(self) -> str | None:
@@ -188,7 +196,7 @@ def load_plan(name_or_path: str) -> tuple[str, Plan, str]:
     built_in = plan_files()
     if name_or_path in built_in and not path.is_file():
         text = built_in[name_or_path].read_text("utf-8")
-        return name_or_path, parse_plan(text, f"plan {name_or_path}"), text
+        return name_or_path, parse_plan(text, f"plan {name_or_path}", built_in[name_or_path].parent), text
     if not path.is_file():
         if path.suffix == LOCUSTFILE_SUFFIX:
             raise PlanError(f"there is no locustfile {name_or_path}")
@@ -199,19 +207,19 @@ def load_plan(name_or_path: str) -> tuple[str, Plan, str]:
             "(or give the path of a TOML file)"
         )
     text = text_for_locustfile(path.name) if path.suffix == LOCUSTFILE_SUFFIX else read_plan_text(path)
-    return path.stem, parse_plan(text, str(path)), text
+    return path.stem, parse_plan(text, str(path), path.parent), text
 
 
-def parse_plan(text: str, where: str) -> Plan:
-    """A checked plan. Errors: PlanError with one sentence for the first mistake."""
+def parse_plan(text: str, where: str, folder: Path | None = None) -> Plan:
+    """A checked plan, whose files are in `folder`. Errors: PlanError with one sentence for the first mistake."""
     values = with_variables(parse_toml(text, where), text, where)
     remember(values)
-    return check_plan(values, text, where)
+    return check_plan(values, text, where, folder)
 
 
-def check_plan(values: Mapping[str, Any], text: str, where: str) -> Plan:
+def check_plan(values: Mapping[str, Any], text: str, where: str, folder: Path | None = None) -> Plan:
     try:
-        return Plan.model_validate(values)
+        return Plan.model_validate(values, context={"folder": folder})
     except ValidationError as error:
         raise PlanError(sentence_for(error, _MODELS, TARGET_KINDS, text, where)) from error
 

@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from swarmproof.plan.errors import Place, PlacedError, PlanError
 from swarmproof.redaction import remember
+from swarmproof.targets.command_lines import split_commands
 
 _REFERENCE: Final = re.compile(r"\{(?P<literal>\{env\.\w+\})\}|(?<!\$)\{env\.(?:(?P<name>[A-Za-z_]\w*)\})?", re.ASCII)
 _SHELL_PART: Final = re.compile(r"""'[^']*'|"(?:[^"\\]|\\.)*+"|(?:[^'"\\]|\\.)++|.+""", re.DOTALL)
@@ -25,6 +26,11 @@ class _Expansion:
         self._where = where
 
     def expand(self, value: Any, place: Place) -> Any:
+        if place[::2] == ("target", "before") and len(place) == 3:  # split first, as for `command` below
+            try:
+                value = split_commands(value)
+            except ValueError as error:
+                raise self._error(place, "", f"before: {error}") from error
         if isinstance(value, dict):
             return {key: self.expand(item, (*place, key)) for key, item in value.items()}
         if isinstance(value, list):

@@ -6,9 +6,11 @@ Those in MULTI_TARGET ignore `--host` and need an option per target; its default
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from swarmproof.redaction import remember
 from swarmproof.runtime.errors import TargetError
 from swarmproof.stores.systems import SYSTEMS
 from swarmproof.targets.base import Target
+from swarmproof.targets.references import expand
 
 
 def _kinds_by_scenario() -> tuple[dict[str, tuple[str, ...]], dict[str, dict[str, tuple[str, ...]]]]:
@@ -42,7 +44,7 @@ def hosts_for(
     if chosen is None:
         need = f" of kind {' or '.join(wanted)}" if wanted else ""
         raise TargetError(f"the scenario {scenario} has no target; add a [[target]]{need}, or host in [load]")
-    return {"host": chosen.address, **(chosen.client_options if scenario == "store_kv" else {})}
+    return {"host": _default_host(chosen), **(chosen.client_options if scenario == "store_kv" else {})}
 
 
 def hosts_for_own(
@@ -64,7 +66,25 @@ def hosts_for_own(
     if not targets:
         return {}
     wanted = (*HOST_OF_SCENARIO.get(locustfile.stem, ()), "command")
-    return {"host": (_first(wanted, targets) or targets[0]).address}
+    return {"host": _default_host(_first(wanted, targets) or targets[0])}
+
+
+def environment_for(env: Mapping[str, str], targets: Sequence[Target]) -> dict[str, str]:
+    """`[load] env` with its references replaced. Errors: TargetError."""
+    by_name = {target.name: target for target in targets}
+    variables = {name: expand(text, by_name) for name, text in env.items()}
+    remember(variables)
+    return variables
+
+
+def _default_host(target: Target) -> str:
+    """Most clients take one address, and loading only the first instance would hide the faults of the others."""
+    if target.kind == "command" and len(target.members) > 1:
+        raise TargetError(
+            f"{target.name} has {len(target.members)} instances, so [load] needs a host: that of a proxy in front of "
+            f'them, or host = "{{{target.members[0].name}.url}}"'
+        )
+    return target.address
 
 
 def _hosts_of_each(

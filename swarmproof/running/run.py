@@ -31,7 +31,7 @@ from swarmproof.report.progress_bar import progress_bar
 from swarmproof.running.dry_run import print_schedule
 from swarmproof.running.leadership import LeadershipLog
 from swarmproof.running.live import LiveProgress
-from swarmproof.running.load_hosts import hosts_for, hosts_for_own
+from swarmproof.running.load_hosts import environment_for, hosts_for, hosts_for_own
 from swarmproof.running.read_back import print_cleanup, print_preflight, read_back
 from swarmproof.running.recovery_wait import finish_failover
 from swarmproof.running.run_facts import facts_at_start
@@ -174,6 +174,7 @@ class Session:
                 links=links,
                 launch=request.launch,
                 options=load.locust_options,
+                env=environment_for(load.env, supervisor.targets),
                 files=find_locustfiles(load.locustfile, request.beside),
             ),
             supervisor.guard,

@@ -1,7 +1,7 @@
 """References in the texts of a plan: `{NAME.FIELD}` of a target, and a command's own `{port}` and `{data}`."""
 
 import re
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from typing import Final, NamedTuple, Protocol
 
 from swarmproof.runtime.errors import TargetError
@@ -10,7 +10,16 @@ from swarmproof.runtime.errors import TargetError
 _COMMON_FIELDS: Final = ("url", "host", "port", "user", "database", "nodes")
 #: Except with these names, as in the f-string of an inline script. `{env.NAME}` is replaced when the plan is parsed.
 _VARIABLES: Final = ("self", "args", "env")
-_BRACES: Final = re.compile(r"\$\{+[\w.-]*\}|\{\{(?!port\})(?P<escaped>[\w.-]+)\}\}|\{(?P<key>[\w.-]+)\}", re.ASCII)
+#: In the pattern of `{NAME.nodes:PATTERN}`, these are each node's.
+_NODE_KEYS: Final = ("n", "name", "host", "port")
+_BRACES: Final = re.compile(
+    r"""\$\{+[\w.-]*\} | \{\{(?!port\})(?P<escaped>[\w.-]+)\}\} | \{(?P<key>[\w.-]+)\}
+    | (?<!\$)\{(?!(?:self|args|env)\.)(?P<list>[\w.-]+\.nodes):
+      (?=[^}]{0,1000}\{[\w.-]+\})  # without a placeholder it is a format specification
+      (?P<pattern>(?: [^{}] | \{(?: [^{}] | \{[^{}]*+\} )*+\} )*+)\}""",
+    re.ASCII | re.VERBOSE,
+)
+_PATTERN_START: Final = re.compile(r"(?<!\$)\{([\w.-]+)\.nodes:", re.ASCII)
 
 
 class Referable(Protocol):
@@ -27,7 +36,26 @@ class Reference(NamedTuple):
 
 def keys_in(*texts: str) -> list[str]:
     """The words in single braces, except for the shell's `${...}`."""
-    return [found["key"] for text in texts for found in _BRACES.finditer(text) if found["key"]]
+    return [key for text in texts for _, key in _keys(text)]
+
+
+def _keys(text: str) -> Iterator[tuple[int, str]]:
+    for found in _BRACES.finditer(text):
+        if key := found["key"] or found["list"]:
+            yield found.start(), key
+        if found["pattern"]:
+            yield from ((found.start("pattern") + at, key) for at, key in _keys(found["pattern"]) if key not in _NODE_KEYS)
+
+
+def line_of_key(text: str, key: str) -> int:
+    """The line of its first use."""
+    return text.count("\n", 0, next(at for at, one in _keys(text) if one == key)) + 1
+
+
+def broken_pattern(text: str, names: Collection[str]) -> re.Match[str] | None:
+    """The start of a `{NAME.nodes:PATTERN}` that is not closed or has no placeholder."""
+    starts = _PATTERN_START.finditer(text)
+    return next((one for one in starts if one[1] in names and not _BRACES.match(text, one.start())), None)
 
 
 def references_in(text: str, names: Collection[str]) -> list[Reference]:
@@ -44,17 +72,29 @@ def expand(
     def replace(found: re.Match[str]) -> str:
         if key := found["escaped"]:
             return f"{{{key}}}" if key in values or _reference(key, targets) else found[0]
-        key = found["key"] or ""
+        key = found["key"] or found["list"] or ""
         if key in values:
             return quote(values[key])
         name, _, field = key.rpartition(".")
-        if name not in targets:
-            return found[0]
+        if name not in targets:  # the fields of an instance, such as `app1.port`, are among those of `app`
+            groups = (targets[group].references() for group in targets if name.removeprefix(group).isdecimal())
+            return next((quote(fields[key]) for fields in groups if key in fields), found[0])
         if (value := targets[name].references().get(field)) is None:
             raise TargetError(f"cannot resolve {found[0]}: {name} has no {field}")
+        if pattern := found["pattern"]:
+            separator = "" if pattern[-1] == ";" or pattern[-1].isspace() else ","
+            nodes = _nodes(name, targets[name], value)
+            return separator.join(expand(pattern, targets, {**values, **node}, quote) for node in nodes)
         return quote(value)
 
     return _BRACES.sub(replace, text)
+
+
+def _nodes(name: str, target: Referable, addresses: str) -> Iterator[dict[str, str]]:
+    names = dict(enumerate((member.name for member in getattr(target, "members", ())), 1))
+    for number, address in enumerate(addresses.split(","), 1):
+        host, _, port = address.rpartition(":")
+        yield {"n": str(number), "name": names.get(number, f"{name}{number}"), "host": host, "port": port}
 
 
 def _reference(key: str, names: Collection[str]) -> Reference | None:

@@ -45,6 +45,16 @@ Port = Annotated[int, Field(ge=1, le=65535)]
 PathText = Annotated[str, AfterValidator(with_home)]
 
 
+def _environment(variables: dict[str, str]) -> dict[str, str]:
+    for name, value in variables.items():
+        if not name or "=" in name or "\0" in name + value:
+            raise ValueError(f"{name!r} cannot be set: a variable needs a name without `=`, and no NUL character")
+    return variables
+
+
+Environment = Annotated[dict[str, PathText], AfterValidator(_environment)]
+
+
 def _as_number(value: object) -> object:
     """`nodes = "3"` means 3, as `users = "20"` means 20."""
     return int(value) if isinstance(value, str) and value.strip().isdecimal() else value
@@ -77,6 +87,13 @@ class TargetTableBase(BaseModel):
         """(key, text) for each text that may contain references. Its target replaces them in `resolve`."""
         return []
 
+    def read_files(self, folder: Path) -> None:
+        """Read `file_templates`, relative to the plan's folder. Errors: ValueError."""
+
+    def file_templates(self) -> list[tuple[str, str]]:
+        """(path, text) for each file that may contain references."""
+        return []
+
     def relative_to(self, folder: Path) -> Self:
         """The table with its relative paths resolved against the plan's folder."""
         return self
@@ -94,6 +111,16 @@ class TargetTableBase(BaseModel):
     def reference_fields(self) -> tuple[str, ...]:
         """The keys of its target's `references()`."""
         return ("url", "host", "port")
+
+    @property
+    def member_names(self) -> list[str]:
+        """The names of its processes. Not for clusters, where they depend on the rest of the plan."""
+        return [self.name or self.kind]
+
+    @property
+    def instance_fields(self) -> Mapping[str, tuple[str, ...]]:
+        """`reference_fields` for each instance that references can name."""
+        return {}
 
     @property
     def disk_names(self) -> Names | None:

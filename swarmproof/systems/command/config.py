@@ -1,31 +1,36 @@
 """Its [[target]] table."""
 
-from collections.abc import Set
+from collections.abc import Mapping, Set
 from pathlib import Path
-from typing import Literal, Self
+from typing import Annotated, Literal, Self
 
-from pydantic import Field
+from pydantic import BeforeValidator, Field, PrivateAttr, model_validator
 
 from swarmproof.stores.systems import DATA
-from swarmproof.systems.command.target import CommandTarget, is_own_probe, uses_own_port
+from swarmproof.systems.command.files import Template, check_use, read_templates
+from swarmproof.systems.command.placeholders import instance_names, uses_own_port
+from swarmproof.systems.command.readiness import RUNNING, is_own_probe
+from swarmproof.systems.command.steps import STEP_WITHIN_S
+from swarmproof.systems.command.target import CommandTarget
 from swarmproof.targets.base import Context, Target
+from swarmproof.targets.command_lines import split_commands, split_words
 from swarmproof.targets.references import keys_in
-from swarmproof.targets.tables import DataTable, Duration, PathText, Port
+from swarmproof.targets.tables import DataTable, Duration, Environment, PathText, Port
 
 
 class CommandTable(DataTable):
-    """Any program. `{port}`, `{data}` and `{NAME.FIELD}` are replaced in command, env, ready and host."""
+    """Any program. `{port}`, `{data}` and `{NAME.FIELD}` are replaced in command, env, ready, host, before and files."""
 
     kind: Literal["command"]
     command: str | list[str]
     """The program with its arguments. `{port}`, `{data}` and references such as `{NAME.url}` are replaced."""
     ready: str = "tcp"
-    """Readiness probe: `"tcp"`, `"tcp:HOST:PORT"`, `"http://HOST:PORT/PATH"` or `"log:REGULAR EXPRESSION"`."""
+    """`"tcp"`, `"tcp:HOST:PORT"`, `"http://HOST:PORT/PATH"`, `"log:REGEX"`, or `"running"` (default without a port)."""
     port: Port | None = None
     """The port that `{port}` stands for; a free one by default."""
     host: str | None = None
     """The address for clients. Default: its port on loopback, with `http://` if `ready` uses HTTP, else `tcp://`."""
-    env: dict[str, PathText] = Field({})
+    env: Environment = Field({})
     """Additional environment variables. `{port}`, `{data}` and references such as `{NAME.url}` are replaced."""
     cwd: PathText | None = None
     """Working directory; the plan's folder by default."""
@@ -33,36 +38,105 @@ class CommandTable(DataTable):
     """Timeout of the readiness probe."""
     data: PathText | None = None
     """An existing data folder, relative to `cwd`. Disk faults need this key or `{data}`."""
+    instances: int | None = Field(None, ge=1, le=64)
+    """Run this many copies, named `NAME1`, `NAME2` and so on, each with its own `{port}` and `{data}`."""
+    before: Annotated[list[list[PathText]], BeforeValidator(split_commands)] = Field([])
+    """A command, or several, to run once before the first start. Each must exit with code 0."""
+    before_within: Duration = Field(STEP_WITHIN_S, gt=0)
+    """Timeout of each `before` command."""
+    files: list[PathText] = Field([], max_length=64)
+    """Text files, relative to `cwd`. The folder `{files}` has copies of them with all placeholders replaced."""
+
+    _templates: list[Template] | None = PrivateAttr(None)
+
+    @model_validator(mode="after")
+    def _instances_do_not_collide(self) -> Self:
+        if len(self.member_names) == 1:
+            return self
+        if self.port is not None:
+            raise ValueError(f"{self.instances} instances cannot share port {self.port}; remove `port`, use {{port}}")
+        if self.ready != "tcp" and is_own_probe(self._name, self.ready) and not _varies(self.ready, "port"):
+            raise ValueError("`ready` would probe the same address for every instance; use {port} in it")
+        if self.disk and self._shares_data:
+            raise ValueError("instances cannot share a simulated disk; use {n} in `data`, or {data} without that key")
+        for key in keys_in(*(word for step in self.before for word in step)):
+            if key == "port" or (key == "data" and not self._shares_data):
+                raise ValueError(f"`before` runs once for all instances, but each has its own {{{key}}}")
+        return self
+
+    @property
+    def member_names(self) -> list[str]:
+        return instance_names(self._name, self.instances)
 
     @property
     def capabilities(self) -> Set[str]:
         has_data = self.data is not None or "data" in keys_in(*self._inputs())
-        return super().capabilities - (set() if has_data else {DATA})
+        return super().capabilities - (set() if has_data and not self._shares_data else {DATA})
 
     @property
     def reference_fields(self) -> tuple[str, ...]:
-        name = self.name or self.kind
-        if self.port or is_own_probe(name, self.ready) or uses_own_port(name, self._inputs()):
-            return super().reference_fields
-        return ("url",) if self.host else ()
+        fields = self._address_fields()
+        if self.instances is None:
+            return fields
+        lists = [name for name, needed in (("urls", "url"), ("nodes", "port")) if needed in fields]
+        return (*(fields if self.instances == 1 else ()), *lists)
+
+    @property
+    def instance_fields(self) -> Mapping[str, tuple[str, ...]]:
+        return dict.fromkeys(self.member_names, self._address_fields()) if self.instances else {}
 
     def templates(self) -> list[tuple[str, str]]:
-        words = [self.command] if isinstance(self.command, str) else self.command
+        try:
+            words = split_words(self.command)
+        except ValueError:  # reported when the target is built
+            words = [str(self.command)]
         texts = {"command": words, "env": [*self.env.values()], "ready": [self.ready], "host": [self.host or ""]}
+        texts["before"] = [word for step in self.before for word in step]
         return [(key, text) for key, values in texts.items() for text in values]
+
+    def read_files(self, folder: Path) -> None:
+        if self.files and self._templates is None:
+            self._templates = read_templates(self.files, folder / (self.cwd or ""))
+            check_use(self._templates, [text for _, text in self.templates()])
+
+    def file_templates(self) -> list[tuple[str, str]]:
+        return [(template.source, template.text) for template in self._files()]
 
     def relative_to(self, folder: Path) -> Self:
         return self.model_copy(update={"cwd": str((folder / (self.cwd or "")).resolve())})
 
+    @property
+    def _name(self) -> str:
+        return self.name or self.kind
+
+    @property
+    def _shares_data(self) -> bool:
+        return len(self.member_names) > 1 and self.data is not None and not _varies(self.data, "data")
+
+    def _files(self) -> list[Template]:
+        self.read_files(Path())  # a table that is not part of a plan has not read them yet
+        return self._templates or []
+
     def _inputs(self) -> list[str]:
-        return [text for key, text in self.templates() if key != "host"]
+        return [*(text for key, text in self.templates() if key != "host"), *(file.text for file in self._files())]
+
+    def _is_given_port(self) -> bool:
+        return self.port is not None or uses_own_port(self._name, self._inputs())
+
+    def _probe(self) -> str:
+        return self.ready if "ready" in self.model_fields_set or self.host or self._is_given_port() else RUNNING
+
+    def _address_fields(self) -> tuple[str, ...]:
+        if self._is_given_port() or is_own_probe(self._name, self._probe()):
+            return super().reference_fields
+        return ("url",) if self.host else ()
 
     def build(self, context: Context) -> Target:
         return CommandTarget(
             self.command,
             context,
-            name=self.name or self.kind,
-            ready=self.ready,
+            name=self._name,
+            ready=self._probe(),
             port=self.port,
             host=self.host,
             env=self.env or None,
@@ -70,4 +144,13 @@ class CommandTable(DataTable):
             ready_within_s=self.ready_within,
             links=self.link_kinds,
             data=self.data,
+            instances=self.instances,
+            before=self.before,
+            before_within_s=self.before_within,
+            files=self._files(),
         )
+
+
+def _varies(text: str, key: str) -> bool:
+    """Whether the text differs between instances."""
+    return not {"n", "name", key}.isdisjoint(keys_in(text))

@@ -1,148 +1,39 @@
-"""A command of the user's as a target: any program, in any language, ready by a probe or a line in its log."""
+"""A command of the user's as a target: any program, in one or several instances."""
 
 import os
 import re
-import shlex
+import shutil
+import threading
 from collections.abc import Collection, Mapping, Sequence
-from contextlib import closing, suppress
-from http import HTTPStatus
-from http.client import HTTPConnection, HTTPException
+from concurrent.futures import ThreadPoolExecutor, as_completed
 from pathlib import Path
-from typing import NamedTuple
-from urllib.parse import urlsplit
 
+from swarmproof.aliases import keep_released_names
 from swarmproof.network.linked_hosts import through_links
 from swarmproof.network.links import CLIENTS, LinkPlan, link_name
+from swarmproof.redaction import redact
 from swarmproof.runtime.errors import TargetError, TargetNotStarted
-from swarmproof.runtime.ports import free_ports, require_free
-from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, Context, Member, Target, accepts
+from swarmproof.runtime.node import Node, NodeSpec
+from swarmproof.runtime.own_python import path_with_own_scripts
+from swarmproof.runtime.ports import free_ports
+from swarmproof.systems.command.files import Template, private_folder, render
+from swarmproof.systems.command.member import CommandMember
+from swarmproof.systems.command.placeholders import Fields, Instance, data_folder, instance_names, uses_own_port
+from swarmproof.systems.command.readiness import connects, is_own_probe, parse_ready
+from swarmproof.systems.command.steps import STEP_WITHIN_S, run_steps
+from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, Context, MemberRow, Target
 from swarmproof.targets.clocks import give_clocks, refuse_without_clocks
-from swarmproof.targets.disks import check_disk, is_dead, put_on_disks, settle_disks
-from swarmproof.targets.references import expand, keys_in
+from swarmproof.targets.command_lines import split_words
+from swarmproof.targets.disks import put_on_disks, settle_disks
+from swarmproof.targets.references import Referable, expand
 from swarmproof.targets.tables import with_home
-
-READY_FORMS = '"tcp", "tcp:PORT", "tcp:HOST:PORT", "http://HOST:PORT/PATH", or "log:REGULAR EXPRESSION"'
-#: A server that accepts and then says nothing is asked again.
-HTTP_ANSWER_WITHIN_S = 2.0
-
-
-class TcpReady(NamedTuple):
-    """Ready when something accepts there."""
-
-    host: str
-    port: int
-
-
-class HttpReady(NamedTuple):
-    """Ready when a GET of `path` there is answered with a status below 400."""
-
-    host: str
-    port: int
-    path: str
-
-    def answers(self) -> bool:
-        connection = HTTPConnection(self.host, self.port, timeout=HTTP_ANSWER_WITHIN_S)
-        with suppress(OSError, HTTPException), closing(connection):
-            connection.request("GET", self.path)
-            return connection.getresponse().status < HTTPStatus.BAD_REQUEST
-        return False
-
-
-class LogReady(NamedTuple):
-    """Ready when a line of its log matches."""
-
-    pattern: "re.Pattern[str]"
-
-
-Ready = TcpReady | HttpReady | LogReady
-
-
-def parse_ready(text: str, port: int) -> Ready:
-    """`tcp`, `tcp:9000`, `tcp:localhost:9000`, `http://localhost:80/health`, `log:listening`. Errors: TargetError."""
-    kind, _, rest = text.partition(":")
-    if kind == "http" and rest.startswith("//"):
-        return _parse_http(text)
-    if kind == "log" and rest:
-        try:
-            return LogReady(re.compile(rest, re.MULTILINE))
-        except re.error as error:
-            raise TargetError(f"ready = {text!r} is not a regular expression: {error}") from error
-    if kind == "tcp":
-        rest = rest.removeprefix("//")
-        host, _, number = rest.rpartition(":")
-        if not rest:
-            return TcpReady(LOOPBACK, port)
-        if number.isdecimal() and 0 < int(number) < 65536:
-            return TcpReady(host or LOOPBACK, int(number))
-    raise TargetError(f"ready = {text!r} is not understood; it can be {READY_FORMS}")
-
-
-def _parse_http(text: str) -> HttpReady:
-    try:
-        url = urlsplit(text)
-        host, port = url.hostname, url.port
-    except ValueError as error:
-        raise TargetError(f"ready = {text!r} is not a URL: {error}") from error
-    if not host or not text.isascii() or not text.isprintable() or " " in text:
-        raise TargetError(f"ready = {text!r} is not a URL such as http://127.0.0.1:8000/health")
-    return HttpReady(host, port or 80, (url.path or "/") + (f"?{url.query}" if url.query else ""))
-
-
-class CommandMember(Member):
-    """The process of the command."""
-
-    def __init__(
-        self,
-        name: str,
-        command: Sequence[str],
-        ready: Ready,
-        around: Context,
-        *,
-        env: Mapping[str, str] | None,
-        cwd: Path | None,
-        ready_within_s: float,
-        data: Path | None,
-        port: int | None = None,
-        probes_itself: bool = True,
-    ) -> None:
-        self.name = name
-        #: Where it listens, if that is known.
-        self.endpoint = (LOOPBACK, port) if port is not None else None
-        if probes_itself and not isinstance(ready, LogReady):
-            self.endpoint = (ready.host, ready.port)
-        self._data = data
-        self._ready = ready
-        self._ready_within_s = ready_within_s
-        self.process = around.member_node(name, command, env=env, cwd=cwd)
-
-    @property
-    def data(self) -> Path | None:
-        return self._data
-
-    def start(self, timeout_s: float | None = None) -> None:
-        within_s = self._ready_within_s if timeout_s is None else timeout_s
-        check_disk(self)
-        self.process.start()
-        if isinstance(self._ready, LogReady):
-            self.process.wait_for_line(self._ready.pattern, within_s)
-        elif isinstance(self._ready, HttpReady):
-            asked = f"http://{self._ready.host}:{self._ready.port}{self._ready.path}"
-            self.process.wait_until(self.answers, within_s, f"answer GET {asked} with a status below 400")
-        else:
-            self.process.wait_until(self.answers, within_s, f"accept connections on port {self._ready.port}")
-
-    def answers(self) -> bool:
-        if isinstance(self._ready, HttpReady):
-            return self._ready.answers()
-        if isinstance(self._ready, TcpReady):
-            return accepts(self._ready.host, self._ready.port)
-        return self.process.pid is not None
 
 
 class CommandTarget(Target):
     """Any command. `host` is the address that the users get; by default the port, as http:// if it is asked so."""
 
     kind = "command"
+    _members: Sequence[CommandMember]
 
     def __init__(
         self,
@@ -158,6 +49,10 @@ class CommandTarget(Target):
         ready_within_s: float = READY_WITHIN_S,
         links: Collection[str] = (),
         data: str | None = None,
+        instances: int | None = None,
+        before: Sequence[Sequence[str]] = (),
+        before_within_s: float = STEP_WITHIN_S,
+        files: Sequence[Template] = (),
     ) -> None:
         """With `links`, clients are given a link in front of the port, also where `host` spells it out.
 
@@ -167,105 +62,168 @@ class CommandTarget(Target):
         self._around = around
         self._link_control = around.link_control if CLIENTS in links else None
         try:
-            words = shlex.split(command) if isinstance(command, str) else list(command)
+            words = split_words(command)
         except ValueError as error:
             raise TargetError(f"command = {command!r} is not a command line: {error}") from error
         if not words:
             raise TargetError(f"the command of target {name} is empty; give the program and its arguments")
         self._words, self._env = [with_home(word) for word in words], env or {}
-        self._ready_text, self._ready_within_s, self._host, self._cwd = ready, ready_within_s, host, cwd
-        texts = [*words, ready, *self._env.values()]
-        if port is None and not uses_own_port(name, texts) and is_own_probe(name, ready):
-            # The program chooses its port, and `ready` says which.
-            port = getattr(parse_ready(expand(ready, {}, {f"{name}.host": LOOPBACK}), 0), "port", None)
-        self._has_port = port is not None or uses_own_port(name, texts)
-        self._port = port or free_ports(1)[0]
-        self._client_port = free_ports(1)[0] if self._link_control is not None else self._port
-        fresh = (around.nodes_dir / name / "data").absolute()
-        self._makes_data = "data" in keys_in(*(texts if data is None else [data]))
-        if self._makes_data:
-            self._data: Path | None = Path(expand(data or "{data}", {}, {"data": str(fresh)}))
-        else:
-            self._data = _folder(name, data, cwd)
-        self._data_text = str(fresh if self._makes_data or self._data is None else self._data.absolute())
+        self._ready, self._ready_within_s, self._host, self._cwd = ready, ready_within_s, host, cwd
+        self._before, self._before_within_s, self._files = before, before_within_s, files
+        self._is_group = instances is not None
+        self._is_extended = bool(instances or before or files)
+        self._cancelled = threading.Event()
+        texts = [*words, ready, *self._env.values(), *(word for step in before for word in step)]
+        texts += [file.text for file in files]
+        is_given_port = port is not None or uses_own_port(name, texts)
+        self._has_port = is_given_port or is_own_probe(name, ready)
+
+        def instance(number: int, member: str) -> Instance:
+            known = {"n": str(number), "name": member, "host": LOOPBACK} if self._is_extended else {}
+            own_port = port
+            if self._has_port and not is_given_port:  # the program chooses its port, and `ready` says which
+                own_port = getattr(parse_ready(expand(ready, {}, {**known, f"{name}.host": LOOPBACK}), 0), "port", None)
+            own_port = own_port or free_ports(1)[0]
+            client_port = own_port if self._link_control is None else free_ports(1)[0]
+            folder = data_folder(member, data and expand(data, {}, known), texts, around.nodes_dir, cwd)
+            return Instance(number, member, own_port, client_port, folder, private_folder() if files else None)
+
+        self._instances = [instance(*one) for one in enumerate(instance_names(name, instances), 1)]
         self.resolve({})
         if around.clock:
-            program = self._member.process.command[0]
-            refuse_without_clocks(name, self.kind, str((cwd or Path()) / program) if os.sep in program else program)
+            program = self._members[0].process.command[0]
+            program = str((cwd or Path()) / program) if os.sep in program else program
+            refuse_without_clocks(name, self.kind, shutil.which(program, path=path_with_own_scripts()) or program)
 
-    def resolve(self, targets: Mapping[str, Target]) -> None:
+    def resolve(self, targets: Mapping[str, Referable]) -> None:
         # A command's references to itself bypass the proxy: they say where to listen.
-        own = {"port": str(self._port), "data": self._data_text}
-        own |= {f"{self.name}.port": own["port"], f"{self.name}.host": LOOPBACK}
-        is_http = self._ready_text.startswith(("http:", f"{{{self.name}.url}}"))
-        host = self._host or f"{'http' if is_http else 'tcp'}://{LOOPBACK}:{{port}}"
-        own[f"{self.name}.url"] = expand(host, targets, own)
-        address = through_links(expand(host, targets, {**own, "port": str(self._client_port)}), self.links)
-        self.address = address if self._has_port or self._host else ""
-
-        is_log = self._ready_text.startswith("log:")
-        self._probes_itself = is_own_probe(self.name, self._ready_text)
-        ready = expand(self._ready_text, targets, own, re.escape if is_log else str)
-        # A probe of another target can be parsed only once that target is known.
-        self._ready = parse_ready(ready if targets or is_log or self._probes_itself else "tcp", self._port)
-        self._member = CommandMember(
-            self.name,
-            [expand(word, targets, own) for word in self._words],
-            self._ready,
-            self._around,
-            env={variable: expand(value, targets, own) for variable, value in self._env.items()} or None,
-            cwd=self._cwd,
-            ready_within_s=self._ready_within_s,
-            data=self._data,
-            port=self._port if self._has_port else None,
-            probes_itself=self._probes_itself,
-        )
-        self._members = [self._member]
+        self._targets = {**targets, self.name: Fields(self._fields(targets, linked=False))}
+        self._references = self._fields(targets, linked=True)
+        self._members = [self._member(one, are_others_known=bool(targets)) for one in self._instances]
+        first = self._instances[0]
+        self.address = self._url_of(first.name)
+        if (nodes := self._references.get("nodes")) and nodes not in self.address:
+            self.address = self.address.replace(f"{first.host}:{first.client_port}", nodes)
 
     def references(self) -> Mapping[str, str]:
-        if self._has_port:  # `host` need not be a URL
-            return {"url": self.address, "host": LOOPBACK, "port": str(self._client_port)}
-        return {"url": self.address}
+        return self._references
 
     @property
     def links(self) -> Mapping[int, int]:
-        return {self._port: self._client_port} if self._link_control is not None else {}
+        return {one.port: one.client_port for one in self._instances} if self._link_control is not None else {}
+
+    def rows(self) -> list[MemberRow]:
+        return [row._replace(address=redact(self._url_of(row.name))) for row in super().rows()]
 
     def start(self) -> None:
-        ready = self._ready
-        if self._probes_itself and not isinstance(ready, LogReady):
-            require_free(self.name, ready.port, ready.host)
-        if self._makes_data and self._data is not None:
-            self._data.mkdir(parents=True, exist_ok=True)
+        self._cancelled.clear()
+        for member in self._members:
+            member.require_free_port()
         try:
-            if self._link_control is not None:
-                self._link_control.open(
-                    LOOPBACK, [LinkPlan(link_name(CLIENTS, self.name), self._client_port, self._port)]
-                )
-            put_on_disks([self._member], self._around.disk, self._around.guard)
-            give_clocks([self._member], self._around.clock, self._around.guard)
-            self._member.start()
-            settle_disks([self._member])
+            self._prepare()
+            steps = [self._step("before", words) for words in self._before]
+            run_steps(self.name, "before", steps, self._before_within_s, self._cancelled)
+            self._start_members()
+            settle_disks(self._members)
         except BaseException:
             self.stop()
             raise
 
+    def cancel_start(self) -> None:
+        self._cancelled.set()
 
-def _folder(name: str, data: str | None, cwd: Path | None) -> Path | None:
-    """Errors: TargetNotStarted when it is not there."""
-    if data is None:
-        return None
-    folder = (cwd or Path()) / data
-    if not is_dead(folder) and not folder.is_dir():
-        raise TargetNotStarted(f"cannot start {name}: data = {data!r} is not a folder ({folder.absolute()}); create it")
-    return folder
+    def stop(self) -> None:
+        self.cancel_start()
+        try:
+            super().stop()
+        finally:
+            for one in self._instances:
+                if one.files:
+                    self._around.guard.remove(one.files)
+
+    def _prepare(self) -> None:
+        around = self._around
+        for one in self._instances:
+            if one.data.is_new and one.data.path is not None:
+                one.data.path.mkdir(parents=True, exist_ok=True)
+            if one.files:
+                render(self._files, one.files, self._targets, self._own(one), around.guard)
+            if self._link_control is not None:
+                self._link_control.open(one.host, [LinkPlan(link_name(CLIENTS, one.name), one.client_port, one.port)])
+        put_on_disks(self._members, around.disk, around.guard)
+        give_clocks(self._members, around.clock, around.guard)
+
+    def _start_members(self) -> None:
+        for member in self._members:
+            if self._cancelled.is_set():
+                raise TargetNotStarted(f"the start of {self.name} was cancelled")
+            member.launch()
+        if len(self._members) == 1:
+            self._members[0].wait_until_ready()
+            return
+        pool = ThreadPoolExecutor(len(self._members))
+        try:
+            for waited in as_completed([pool.submit(member.wait_until_ready) for member in self._members]):
+                waited.result()
+        finally:
+            pool.shutdown(wait=False)  # after a failure, the other waits end when `stop` ends their processes
+
+    def _fields(self, targets: Mapping[str, Referable], *, linked: bool) -> dict[str, str]:
+        """The values of references to it. Those of an instance have keys such as `app1.port`."""
+        ports = {one.name: str(one.client_port if linked else one.port) for one in self._instances}
+        nodes = ",".join(f"{one.host}:{ports[one.name]}" for one in self._instances)
+        lists = {"nodes": nodes} if self._is_group and self._has_port else {}
+        is_http = self._ready.startswith(("http:", f"{{{self.name}.url}}"))
+        each = {}
+        for one in self._instances:
+            fields = {"host": one.host, "port": ports[one.name]}
+            default = f"{'http' if is_http else 'tcp'}://{one.host}:{{port}}" if self._has_port else ""
+            known = {**targets, self.name: Fields(fields | lists)}
+            url = expand(self._host or default, known, {**self._own(one), "port": fields["port"]})
+            each[one.name] = {"url": through_links(url, self.links) if linked else url}
+            each[one.name] |= fields if self._has_port or not linked else {}
+        if not self._is_group:
+            return each[self.name]
+        lists["urls"] = ",".join(fields["url"] for fields in each.values())
+        named = {f"{name}.{field}": value for name, fields in each.items() for field, value in fields.items()}
+        return (each[self._instances[0].name] if len(each) == 1 else {}) | lists | named
+
+    def _url_of(self, member: str) -> str:
+        return self._references[f"{member}.url" if self._is_group else "url"]
+
+    def _own(self, one: Instance) -> dict[str, str]:
+        return one.placeholders(extended=self._is_extended)
+
+    def _expand(self, text: str, one: Instance) -> str:
+        return expand(text, self._targets, self._own(one))
+
+    def _environment(self, one: Instance) -> dict[str, str]:
+        return {"PATH": path_with_own_scripts()} | {name: self._expand(text, one) for name, text in self._env.items()}
+
+    def _member(self, one: Instance, *, are_others_known: bool) -> CommandMember:
+        probes_itself = is_own_probe(self.name, self._ready)
+        ready = expand(self._ready, self._targets, self._own(one), str if connects(self._ready) else re.escape)
+        if connects(ready) and not probes_itself and not are_others_known:
+            ready = "tcp"  # a probe of another target cannot be parsed yet
+        return CommandMember(
+            one.name,
+            [self._expand(word, one) for word in self._words],
+            parse_ready(ready, one.port),
+            self._around,
+            env=self._environment(one),
+            cwd=self._cwd,
+            ready_within_s=self._ready_within_s,
+            data=one.data.path,
+            port=one.port if self._has_port else None,
+            probes_itself=probes_itself,
+        )
+
+    def _step(self, key: str, words: Sequence[str]) -> Node:
+        """It has the environment and the files of the first instance."""
+        first, folder = self._instances[0], self._around.nodes_dir / self.name / key
+        command = [self._expand(word, first) for word in words]
+        name = f"the `{key}` command of {self.name}"
+        return self._around.node(NodeSpec(name, command, folder, self._environment(first), self._cwd))
 
 
-def uses_own_port(name: str, texts: Sequence[str]) -> bool:
-    """Whether these texts pass the command its port."""
-    return not {"port", f"{name}.port", f"{name}.url"}.isdisjoint(keys_in(*texts))
-
-
-def is_own_probe(name: str, ready: str) -> bool:
-    """Whether `ready` connects to the command itself, as opposed to reading its log or probing another target."""
-    return not ready.startswith("log:") and all(key.rpartition(".")[0] in ("", name) for key in keys_in(ready))
+keep_released_names(__name__)

@@ -1,0 +1,96 @@
+"""The forms of a command's `ready` key."""
+
+import re
+from contextlib import closing, suppress
+from http import HTTPStatus
+from http.client import HTTPConnection, HTTPException
+from typing import NamedTuple
+from urllib.parse import urlsplit
+
+from swarmproof.runtime.errors import TargetError
+from swarmproof.targets.base import LOOPBACK
+from swarmproof.targets.references import keys_in
+
+RUNNING = "running"
+READY_FORMS = '"tcp", "tcp:PORT", "tcp:HOST:PORT", "http://HOST:PORT/PATH", "log:REGULAR EXPRESSION", or "running"'
+#: A server that accepts and then says nothing is asked again.
+HTTP_ANSWER_WITHIN_S = 2.0
+
+
+class TcpReady(NamedTuple):
+    """Ready when something accepts there."""
+
+    host: str
+    port: int
+
+
+class HttpReady(NamedTuple):
+    """Ready when a GET of `path` there is answered with a status below 400."""
+
+    host: str
+    port: int
+    path: str
+
+    def answers(self) -> bool:
+        connection = HTTPConnection(self.host, self.port, timeout=HTTP_ANSWER_WITHIN_S)
+        with suppress(OSError, HTTPException), closing(connection):
+            connection.request("GET", self.path)
+            return connection.getresponse().status < HTTPStatus.BAD_REQUEST
+        return False
+
+
+class LogReady(NamedTuple):
+    """Ready when a line of its log matches."""
+
+    pattern: "re.Pattern[str]"
+
+
+class RunningReady(NamedTuple):
+    """Ready when it has not exited for so long, which catches most configuration errors."""
+
+    for_s: float = 1.0
+
+
+Ready = TcpReady | HttpReady | LogReady | RunningReady
+
+
+def parse_ready(text: str, port: int) -> Ready:
+    """`tcp`, `tcp:9000`, `tcp:localhost:9000`, `http://localhost:80/health`, `log:listening`. Errors: TargetError."""
+    if text == RUNNING:
+        return RunningReady()
+    kind, _, rest = text.partition(":")
+    if kind == "http" and rest.startswith("//"):
+        return _parse_http(text)
+    if kind == "log" and rest:
+        try:
+            return LogReady(re.compile(rest, re.MULTILINE))
+        except re.error as error:
+            raise TargetError(f"ready = {text!r} is not a regular expression: {error}") from error
+    if kind == "tcp":
+        rest = rest.removeprefix("//")
+        host, _, number = rest.rpartition(":")
+        if not rest:
+            return TcpReady(LOOPBACK, port)
+        if number.isdecimal() and 0 < int(number) < 65536:
+            return TcpReady(host or LOOPBACK, int(number))
+    raise TargetError(f"ready = {text!r} is not understood; it can be {READY_FORMS}")
+
+
+def _parse_http(text: str) -> HttpReady:
+    try:
+        url = urlsplit(text)
+        host, port = url.hostname, url.port
+    except ValueError as error:
+        raise TargetError(f"ready = {text!r} is not a URL: {error}") from error
+    if not host or not text.isascii() or not text.isprintable() or " " in text:
+        raise TargetError(f"ready = {text!r} is not a URL such as http://127.0.0.1:8000/health")
+    return HttpReady(host, port or 80, (url.path or "/") + (f"?{url.query}" if url.query else ""))
+
+
+def is_own_probe(name: str, ready: str) -> bool:
+    """Whether `ready` connects to the command itself, as opposed to reading its log or probing another target."""
+    return connects(ready) and all(key.rpartition(".")[0] in ("", name) for key in keys_in(ready))
+
+
+def connects(ready: str) -> bool:
+    return ready != RUNNING and not ready.startswith("log:")

@@ -1,0 +1,42 @@
+"""Commands that run to completion while a target starts, such as a migration."""
+
+import shlex
+import threading
+import time
+from collections.abc import Sequence
+from typing import Final
+
+from swarmproof.redaction import redact_data
+from swarmproof.runtime.errors import TargetNotStarted
+from swarmproof.runtime.node import Node
+
+STEP_WITHIN_S: Final = 120.0
+_POLL_S: Final = 0.05
+_STOP_WITHIN_S: Final = 1.0
+_SHOWN_CHARS: Final = 80
+_LINE_CHARS: Final = 300
+
+
+def run_steps(target: str, key: str, steps: Sequence[Node], within_s: float, cancelled: threading.Event) -> None:
+    """Run them in order. `key` is theirs in the plan. Errors: TargetNotStarted, with nothing left running."""
+    for step in steps:
+        deadline = time.monotonic() + within_s
+        try:
+            step.start()
+            while not step.wait_for_exit(_POLL_S):
+                if cancelled.is_set():
+                    raise _failure(target, key, step, "was cancelled")
+                if time.monotonic() > deadline:
+                    raise _failure(target, key, step, f"did not finish within {within_s:g} s ({key}_within)")
+        finally:
+            step.stop(_STOP_WITHIN_S)
+        if step.exit_code != 0:
+            raise _failure(target, key, step, step.describe_end())
+
+
+def _failure(target: str, key: str, step: Node, reason: str) -> TargetNotStarted:
+    command = " ".join(shlex.join(redact_data(step.command)).split())
+    shown = command if len(command) <= _SHOWN_CHARS else f"{command[:_SHOWN_CHARS]}..."
+    lines = [line[:_LINE_CHARS] for line in step.last_lines()]
+    log = f"its log ends with: {' | '.join(lines)}" if lines else "its log is empty"
+    return TargetNotStarted(f"cannot start {target}: its `{key}` command ({shown}) {reason}; {log} ({step.log_path})")
