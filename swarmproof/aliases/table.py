@@ -33,6 +33,9 @@ _TABLES: Final = {
 
 #: Names of a module. "module" has moved, ":name" was renamed, "module:name" is both.
 NAMES: Final[dict[str, Renamed]] = {
+    "systems.command.target": _in(
+        "systems.command.readiness", "HTTP_ANSWER_WITHIN_S HttpReady LogReady READY_FORMS Ready TcpReady"
+    ),
     "acceptance.hostile_clients": _WIRE,
     "cli": {
         **_in("commands.acceptance", "BAD_CLIENTS CodecName"),

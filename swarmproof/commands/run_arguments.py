@@ -8,6 +8,7 @@ from swarmproof.api.execution import is_several, open_plan
 from swarmproof.launcher.argument_check import check_arguments
 from swarmproof.launcher.locust_arguments import SCRIPT_FIRST, SHARED, Answer, Question
 from swarmproof.launcher.scenarios import find_locustfiles, is_built_in
+from swarmproof.plan.early_environment import early_environment
 from swarmproof.plan.for_locustfile import LOCUSTFILE_SUFFIX
 from swarmproof.plan.schema import built_in_plans
 
@@ -36,7 +37,7 @@ def read_arguments(words: Sequence[str], run_options: Mapping[str, int]) -> Answ
             has_plan=not (name.endswith(LOCUSTFILE_SUFFIX) or is_several(name)),
             plan_options=plan.load.locust_options,
         )
-        answer = check_arguments(question)
+        answer = check_arguments(question, early_environment(plan))
     answer.for_run.insert(0, name)
     return answer
 

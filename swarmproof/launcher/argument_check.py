@@ -12,6 +12,7 @@ import subprocess
 import sys
 import tempfile
 import traceback
+from collections.abc import Mapping
 from dataclasses import asdict
 from pathlib import Path
 from typing import Any, Final, NoReturn
@@ -29,8 +30,8 @@ IMPORT_WITHIN_S: Final = 90
 _TAIL_BYTES: Final = 16 * 1024
 
 
-def check_arguments(question: Question) -> Answer:
-    """Errors: TargetError."""
+def check_arguments(question: Question, env: Mapping[str, str] | None = None) -> Answer:
+    """`env`: additional variables for the locustfile. Errors: TargetError."""
     with tempfile.TemporaryFile() as result, tempfile.TemporaryFile() as log:
         with subprocess.Popen(
             own_program(__name__, str(result.fileno())),
@@ -38,7 +39,7 @@ def check_arguments(question: Question) -> Answer:
             stdout=log,
             stderr=log,
             pass_fds=[result.fileno()],
-            env=os.environ | own_environment(),
+            env={**os.environ, **(env or {}), **own_environment(env)},
             start_new_session=True,
         ) as process:
             try:

@@ -110,6 +110,8 @@ class _Walk:
         deadline = time.monotonic() + _CANCEL_WITHIN_S
         terminated: set[int | None] = {None}
         while time.monotonic() < deadline and (busy := [one for one in self.threads if self.threads[one].is_alive()]):
+            for target in busy:
+                target.cancel_start()
             for process in (member.process for target in busy for member in target.members):
                 if (pid := process.pid) not in terminated:
                     terminated.add(pid)

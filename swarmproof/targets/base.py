@@ -124,6 +124,9 @@ class Target(ABC):
     def start(self) -> None:
         """Start everything and wait until it answers. Errors: TargetError, with nothing left running."""
 
+    def cancel_start(self) -> None:  # noqa: B027  optional
+        """Called from another thread: end what `start` waits for, other than its members."""
+
     def limits(self) -> list[str]:
         """What a run against this target cannot check, for the verdict."""
         return []

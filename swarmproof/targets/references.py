@@ -26,6 +26,15 @@ class Referable(Protocol):
     def references(self) -> Mapping[str, str]: ...
 
 
+class Fields(NamedTuple):
+    """Fixed values for the references to a target."""
+
+    values: Mapping[str, str]
+
+    def references(self) -> Mapping[str, str]:
+        return self.values
+
+
 class Reference(NamedTuple):
     target: str
     field: str
@@ -44,7 +53,9 @@ def _keys(text: str) -> Iterator[tuple[int, str]]:
         if key := found["key"] or found["list"]:
             yield found.start(), key
         if found["pattern"]:
-            yield from ((found.start("pattern") + at, key) for at, key in _keys(found["pattern"]) if key not in _NODE_KEYS)
+            yield from (
+                (found.start("pattern") + at, key) for at, key in _keys(found["pattern"]) if key not in _NODE_KEYS
+            )
 
 
 def line_of_key(text: str, key: str) -> int:

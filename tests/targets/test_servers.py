@@ -13,7 +13,8 @@ from swarmproof.running.services import start_all, stop_all
 from swarmproof.runtime.errors import NoSuchTarget, TargetError, TargetNotReady, TargetNotStarted
 from swarmproof.runtime.ports import free_ports, is_free
 from swarmproof.runtime.process import State
-from swarmproof.systems.command.target import CommandTarget, HttpReady, LogReady, TcpReady, parse_ready
+from swarmproof.systems.command.readiness import HttpReady, LogReady, TcpReady, parse_ready
+from swarmproof.systems.command.target import CommandTarget
 from swarmproof.systems.reference.target import SCHEMES, ServerTarget
 from swarmproof.targets.base import Surroundings, Target, accepts, member_named
 

@@ -19,7 +19,7 @@ from swarmproof.targets.tables import DataTable, Duration, Environment, PathText
 
 
 class CommandTable(DataTable):
-    """Any program. `{port}`, `{data}` and `{NAME.FIELD}` are replaced in command, env, ready, host, before and files."""
+    """Any program. Placeholders and references are replaced in command, env, ready, host, before and files."""
 
     kind: Literal["command"]
     command: str | list[str]
@@ -45,7 +45,7 @@ class CommandTable(DataTable):
     before_within: Duration = Field(STEP_WITHIN_S, gt=0)
     """Timeout of each `before` command."""
     files: list[PathText] = Field([], max_length=64)
-    """Text files, relative to `cwd`. The folder `{files}` has copies of them with all placeholders replaced."""
+    """Text files, relative to the plan. The folder `{files}` has copies of them with all placeholders replaced."""
 
     _templates: list[Template] | None = PrivateAttr(None)
 
@@ -76,10 +76,8 @@ class CommandTable(DataTable):
     @property
     def reference_fields(self) -> tuple[str, ...]:
         fields = self._address_fields()
-        if self.instances is None:
-            return fields
         lists = [name for name, needed in (("urls", "url"), ("nodes", "port")) if needed in fields]
-        return (*(fields if self.instances == 1 else ()), *lists)
+        return (*(fields if len(self.member_names) == 1 else ()), *lists)
 
     @property
     def instance_fields(self) -> Mapping[str, tuple[str, ...]]:
@@ -96,13 +94,14 @@ class CommandTable(DataTable):
 
     def read_files(self, folder: Path) -> None:
         if self.files and self._templates is None:
-            self._templates = read_templates(self.files, folder / (self.cwd or ""))
+            self._templates = read_templates(self.files, folder)
             check_use(self._templates, [text for _, text in self.templates()])
 
     def file_templates(self) -> list[tuple[str, str]]:
         return [(template.source, template.text) for template in self._files()]
 
     def relative_to(self, folder: Path) -> Self:
+        self.read_files(folder)
         return self.model_copy(update={"cwd": str((folder / (self.cwd or "")).resolve())})
 
     @property

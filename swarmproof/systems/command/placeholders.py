@@ -1,6 +1,6 @@
 """The instances of a command, and the values of their own placeholders such as `{port}`."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -33,15 +33,6 @@ class DataFolder(NamedTuple):
     path: Path | None  # what disk faults act on
     text: str  # the value of `{data}`
     is_new: bool
-
-
-class Fields(NamedTuple):
-    """Fixed values for the references to a target."""
-
-    values: Mapping[str, str]
-
-    def references(self) -> Mapping[str, str]:
-        return self.values
 
 
 def instance_names(name: str, instances: int | None) -> list[str]:

@@ -18,14 +18,14 @@ from swarmproof.runtime.own_python import path_with_own_scripts
 from swarmproof.runtime.ports import free_ports
 from swarmproof.systems.command.files import Template, private_folder, render
 from swarmproof.systems.command.member import CommandMember
-from swarmproof.systems.command.placeholders import Fields, Instance, data_folder, instance_names, uses_own_port
+from swarmproof.systems.command.placeholders import Instance, data_folder, instance_names, uses_own_port
 from swarmproof.systems.command.readiness import connects, is_own_probe, parse_ready
 from swarmproof.systems.command.steps import STEP_WITHIN_S, run_steps
 from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, Context, MemberRow, Target
 from swarmproof.targets.clocks import give_clocks, refuse_without_clocks
 from swarmproof.targets.command_lines import split_words
 from swarmproof.targets.disks import put_on_disks, settle_disks
-from swarmproof.targets.references import Referable, expand
+from swarmproof.targets.references import Fields, Referable, expand
 from swarmproof.targets.tables import with_home
 
 
@@ -172,7 +172,7 @@ class CommandTarget(Target):
         """The values of references to it. Those of an instance have keys such as `app1.port`."""
         ports = {one.name: str(one.client_port if linked else one.port) for one in self._instances}
         nodes = ",".join(f"{one.host}:{ports[one.name]}" for one in self._instances)
-        lists = {"nodes": nodes} if self._is_group and self._has_port else {}
+        lists = {"nodes": nodes} if self._has_port else {}
         is_http = self._ready.startswith(("http:", f"{{{self.name}.url}}"))
         each = {}
         for one in self._instances:
@@ -182,11 +182,9 @@ class CommandTarget(Target):
             url = expand(self._host or default, known, {**self._own(one), "port": fields["port"]})
             each[one.name] = {"url": through_links(url, self.links) if linked else url}
             each[one.name] |= fields if self._has_port or not linked else {}
-        if not self._is_group:
-            return each[self.name]
         lists["urls"] = ",".join(fields["url"] for fields in each.values())
         named = {f"{name}.{field}": value for name, fields in each.items() for field, value in fields.items()}
-        return (each[self._instances[0].name] if len(each) == 1 else {}) | lists | named
+        return (each[self._instances[0].name] if len(each) == 1 else {}) | lists | (named if self._is_group else {})
 
     def _url_of(self, member: str) -> str:
         return self._references[f"{member}.url" if self._is_group else "url"]
