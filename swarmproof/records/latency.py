@@ -98,6 +98,8 @@ class Summary:
     p999_us: float
     p9999_us: float
     max_us: float
+    #: There were requests, and all had `response_time=None`.
+    is_untimed: bool = False
 
 
 class LatencyStore:
@@ -297,7 +299,7 @@ class LatencyStore:
             unknown=unknown,
             cancelled=cancelled,
             rate=count / (end - begin) if end > begin else 0.0,
-            min_us=float(histogram.min_us) if count else 0.0,
+            min_us=float(histogram.min_us) if histogram.total else 0.0,
             mean_us=histogram.sum_us / histogram.total if histogram.total else 0.0,
             p50_us=p50,
             p90_us=p90,
@@ -306,6 +308,7 @@ class LatencyStore:
             p999_us=p999,
             p9999_us=p9999,
             max_us=float(histogram.max_us),
+            is_untimed=count > 0 and not histogram.total,
         )
 
     def by_second(
@@ -335,6 +338,7 @@ class LatencyStore:
         for operation in self.operations():
             for kind in (RESPONSE, SERVICE):
                 values = asdict(self.summary(operation, kind))
+                del values["is_untimed"]
                 yield {"operation": values.pop("operation"), "time": kind, **values}
 
     def _names(self, operation: str | None) -> list[str]:

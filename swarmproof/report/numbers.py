@@ -23,8 +23,8 @@ def in_words(seconds: float) -> str:
 
 
 def times_of(summary: Summary, times_us: Iterable[float]) -> list[str]:
-    """Each as `duration`; a dash where no operation ended, since nothing took no time."""
-    return [duration(time_us) if summary.count else "–" for time_us in times_us]
+    """Each as `duration`; a dash where no response time was measured."""
+    return [duration(time_us) if summary.count and not summary.is_untimed else "–" for time_us in times_us]
 
 
 def count(number: int) -> str:

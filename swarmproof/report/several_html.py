@@ -99,7 +99,7 @@ def _trend_charts(rows: Sequence[RunRow]) -> dict[str, str]:
     """Each figure over the runs, oldest first; the colour of a dot is the verdict."""
     figures: list[tuple[str, list[float | None]]] = [
         ("Rate, per second", [row.rate if row.count else None for row in rows]),
-        ("p99 response time, ms", [row.p99_us / 1000 if row.count else None for row in rows]),
+        ("p99 response time, ms", [row.p99_us / 1000 if row.p999_us else None for row in rows]),
         ("First acknowledged write after a fault, s", [row.first_ack_s for row in rows]),
     ]
     return {

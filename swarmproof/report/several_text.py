@@ -53,8 +53,8 @@ def pair_rows(pair: OperationPair) -> list[list[str]]:
 
 
 def _both(pair: OperationPair, one: Percentile) -> list[str]:
-    """A dash for the run in which none of them ended."""
-    return [duration(us) if ended else "–" for us, ended in zip((one.a_us, one.b_us), pair.count, strict=True)]
+    """A dash for the run in which none of them has a response time."""
+    return [duration(us) if ended and us else "–" for us, ended in zip((one.a_us, one.b_us), pair.count, strict=True)]
 
 
 def times(ratio: float | None) -> str:
@@ -81,7 +81,7 @@ def trend_lines(trend: Trend) -> list[str]:
 
 
 def trend_row(row: RunRow) -> list[str]:
-    times_us = [duration(value) if row.count else "–" for value in (row.p50_us, row.p99_us, row.p999_us)]
+    times_us = [duration(value) if row.p999_us else "–" for value in (row.p50_us, row.p99_us, row.p999_us)]
     first_ack = f"{row.first_ack_s:.2f} s" if row.first_ack_s is not None else "–"
     verdict = row.headline or row.verdict.upper()
     return [

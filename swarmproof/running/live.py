@@ -165,7 +165,7 @@ class LiveProgress:
     @staticmethod
     def _cells(name: str, one: dict[str, Any]) -> Iterable[str]:
         counts = [count(int(one.get(key, 0))) for key in ("count", "failed", "unknown")]
-        times = [duration(float(one.get(key, 0.0))) for key in ("p50_us", "p99_us")]
+        times = [duration(float(one.get(key, 0.0))) if one.get("p99_us") else "–" for key in ("p50_us", "p99_us")]
         return [printable(name), *counts, rate(float(one.get("rate", 0.0))), *times]
 
     @staticmethod

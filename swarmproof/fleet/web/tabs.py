@@ -11,6 +11,7 @@ from swarmproof.fleet.live import Live
 from swarmproof.fleet.standing import standing
 from swarmproof.outages.recovery import bound_of
 from swarmproof.records.faults import FaultRecord
+from swarmproof.records.latency import Summary
 
 Row = dict[str, Any]
 
@@ -70,6 +71,10 @@ def extended_stats(live: Live) -> list[dict[str, Any]]:
     ]
 
 
+def _time(summary: Summary, time_us: float) -> int | str:
+    return "–" if summary.is_untimed else round(time_us)
+
+
 def percentile_rows(live: Live) -> list[Row]:
     """Response and service time of each operation, in microseconds."""
     rows = [
@@ -80,13 +85,13 @@ def percentile_rows(live: Live) -> list[Row]:
             "failed": summary.failed,
             "unknown": summary.unknown,
             "rate": round(summary.rate, 1),
-            "mid": round(summary.p50_us),
-            "ninety": round(summary.p90_us),
-            "ninetyfive": round(summary.p95_us),
-            "ninetynine": round(summary.p99_us),
-            "threenines": round(summary.p999_us),
-            "fournines": round(summary.p9999_us),
-            "max": round(summary.max_us),
+            "mid": _time(summary, summary.p50_us),
+            "ninety": _time(summary, summary.p90_us),
+            "ninetyfive": _time(summary, summary.p95_us),
+            "ninetynine": _time(summary, summary.p99_us),
+            "threenines": _time(summary, summary.p999_us),
+            "fournines": _time(summary, summary.p9999_us),
+            "max": _time(summary, summary.max_us),
         }
         for kind, summary in live.summaries()
     ]
