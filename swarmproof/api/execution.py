@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from pydantic import TypeAdapter
 
-from swarmproof.api.result import CheckResult, LedgerResult, Outage, Percentiles, RequestStats, RunResult
+from swarmproof.api.result import CheckResult, LedgerResult, Outage, Percentiles, RequestStats, RunResult, ServiceStats
 from swarmproof.faults.schedule import FaultMistake
 from swarmproof.fleet.launch import Launch
 from swarmproof.network.proxy.toxics import ToxicMistake
@@ -89,6 +89,10 @@ def _result(exit_code: int, contents: Contents) -> RunResult:
         checks={check.name: check for check in TypeAdapter(list[CheckResult]).validate_python(contents.checks)},
         not_checked=result.not_checked,
         operations=contents.verdict.get("operations", 0),
+        services={
+            name: ServiceStats(one.mean_cpu_percent, one.peak_cpu_percent, one.peak_memory_mib, len(one.restarts_s))
+            for name, one in contents.services.items()
+        },
         total=_stats(latency.summary()),
         requests={name: _stats(latency.summary(name)) for name in latency.operations()},
         outages=tuple(TypeAdapter(list[Outage]).validate_python(rows)),
@@ -100,5 +104,6 @@ def _result(exit_code: int, contents: Contents) -> RunResult:
 
 def _stats(summary: Summary) -> RequestStats:
     times_us = [getattr(summary, one.name.replace("_ms", "_us")) for one in fields(Percentiles)]
-    percentiles = Percentiles(*(time_us / 1000 if summary.count else math.nan for time_us in times_us))
+    is_timed = summary.count and not summary.is_untimed
+    percentiles = Percentiles(*(time_us / 1000 if is_timed else math.nan for time_us in times_us))
     return RequestStats(summary.count, summary.failed, summary.unknown, summary.rate, percentiles)

@@ -85,6 +85,16 @@ class LedgerResult:
     refused_present_refs: tuple[str, ...] = field(default=(), repr=False)
 
 
+@dataclass(frozen=True)
+class ServiceStats:
+    """One service with its child processes during the load. 100 percent is one core; NaN means not measured."""
+
+    mean_cpu_percent: float
+    peak_cpu_percent: float
+    peak_memory_mib: float
+    restarts: int
+
+
 @dataclass(frozen=True, repr=False)
 class RunResult:
     """What `run_plan` returns. `verdict` covers correctness only; `ok` also covers thresholds and harness errors."""
@@ -102,6 +112,7 @@ class RunResult:
     directory: Path
     report: Path | None
     output: str = ""
+    services: dict[str, ServiceStats] = field(default_factory=dict)
     ledgers: dict[str, LedgerResult] = field(default_factory=dict)
 
     @property

@@ -16,6 +16,7 @@ from swarmproof.records.faults import FaultRecord, read_faults
 from swarmproof.records.latency import RESPONSE, SERVICE, LatencyStore, Summary
 from swarmproof.records.leadership import Leader, read_leaders
 from swarmproof.records.progress import ProgressReader
+from swarmproof.records.resources import ResourceReader, ServiceUsage
 from swarmproof.records.run_directory import (
     CONTROL_SOCKET,
     FAULTS_JSONL,
@@ -51,6 +52,7 @@ class Second:
     p50_us: float
     p99_us: float
     max_us: float
+    is_timed: bool = True
 
     @property
     def count(self) -> int:
@@ -104,6 +106,7 @@ class Live:
         self._seconds: dict[int, Second] = {}
         self._progress: tuple[Path, ProgressReader, list[dict[str, Any]]] | None = None
         self._files = RunFiles()
+        self._resources: tuple[Path, ResourceReader] | None = None
 
     # -- which run ---------------------------------------------------------------------------------------------
 
@@ -199,7 +202,7 @@ class Live:
                 break
             for at_s, histogram, (ok, failed, unknown, cancelled) in store.by_second(start_s=start_s):
                 times_us = (*histogram.percentiles_us((50, 99)), float(histogram.max_us))
-                self._seconds[at_s] = Second(at_s, ok, failed, unknown, cancelled, *times_us)
+                self._seconds[at_s] = Second(at_s, ok, failed, unknown, cancelled, *times_us, histogram.total > 0)
         return [self._seconds[at_s] for at_s in sorted(self._seconds)]
 
     def progress(self) -> list[dict[str, Any]]:
@@ -211,6 +214,15 @@ class Live:
         _, reader, lines = self._progress
         lines.extend(reader.read_new())
         return lines
+
+    def services(self) -> dict[str, ServiceUsage]:
+        """CPU, memory and restarts so far."""
+        if self.run is None or not self.start_ns:
+            return {}
+        known = self._resources
+        if known is None or (known[0], known[1].start_ns) != (self.run.path, self.start_ns):
+            known = self._resources = self.run.path, ResourceReader(self.run, self.start_ns)
+        return known[1].read(self.end_ns)
 
     # -- what was done, and what was seen -------------------------------------------------------------------------
 

@@ -15,6 +15,7 @@ from swarmproof.records.faults import FaultRecord, read_faults
 from swarmproof.records.latency import LatencyStore
 from swarmproof.records.leadership import Leader, read_leaders
 from swarmproof.records.progress import read_totals
+from swarmproof.records.resources import RESOURCES_JSONL, ResourceReader, ServiceUsage
 from swarmproof.records.run_directory import (
     CONTROL_SOCKET,
     COUNTEREXAMPLE_JSON,
@@ -66,6 +67,7 @@ class Contents:
     notes: list[str] = field(default_factory=list)
     #: Harness errors that are in no file, such as a report that could not be written.
     problems: list[str] = field(default_factory=list)
+    services: dict[str, ServiceUsage] = field(default_factory=dict)
 
     @property
     def result(self) -> Result:
@@ -160,6 +162,7 @@ def read_contents(run: RunDirectory) -> Contents:
     contents.progress = _read(contents, "progress", lambda: read_totals(run), [])
     contents.leaders = _read(contents, "leaders", lambda: read_leaders(run), [])
     contents.outages = _read(contents, "outages", lambda: redact_data(_read_outages(run)), [])
+    contents.services = _read(contents, "resource samples", lambda: _read_services(contents), {})
     contents.breakers = _read(contents, "circuit breakers", lambda: read_breakers(run), Breakers())
     contents.notes += [f"harness error: {text}" for text in texts(contents.facts.get("harness_problems"))]
     if ending := _why_unfinished(contents):
@@ -175,6 +178,14 @@ def _read(contents: Contents, what: str, read: Callable[[], T], nothing: T) -> T
         reason = error.strerror if isinstance(error, OSError) else error
         contents.notes.append(f"the {what} of this run cannot be read: {reason or type(error).__name__}")
         return nothing
+
+
+def _read_services(contents: Contents) -> dict[str, ServiceUsage]:
+    reader = ResourceReader(contents.run, contents.start_ns or 0)
+    services = reader.read(contents.latency.end_ns)
+    if reader.damaged_lines:
+        contents.notes.append(f"{RESOURCES_JSONL} is damaged: {count(reader.damaged_lines)} of its lines were skipped")
+    return services
 
 
 def _read_outages(run: RunDirectory) -> list[dict[str, str]]:

@@ -28,6 +28,7 @@ from swarmproof.report.series import (
     slow_operations,
     time_series,
 )
+from swarmproof.report.services import service_series, services_section
 from swarmproof.report.table import COLUMNS, latency_tables
 from swarmproof.report.timeline import timeline
 from swarmproof.report.transaction_cycle import transaction_cycle
@@ -53,6 +54,8 @@ def render_html(contents: Contents) -> str:
         "ledgers": ledger_marks(contents.verdict),
         "leaders": leader_ribbon(contents),
     }
+    if any(usage.points for usage in contents.services.values()):
+        data["services"] = service_series(contents.services)
     return render(
         "run.html",
         contents=contents,
@@ -64,6 +67,7 @@ def render_html(contents: Contents) -> str:
         counterexample=_counterexample(contents),
         ledgers=ledger_section(contents.verdict),
         faults_section=faults_section(contents),
+        services_section=services_section(contents),
         columns=COLUMNS,
         latencies=latency_tables(contents.latency),
         failures=[(count(number), operation, text) for number, operation, text in failure_rows(contents.failures)],

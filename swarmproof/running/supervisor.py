@@ -23,6 +23,7 @@ from swarmproof.plan.graph import Graph
 from swarmproof.records.faults import FaultRecord, append_fault
 from swarmproof.records.run_directory import CONTROL_SOCKET, FAULTS_JSONL, RunDirectory
 from swarmproof.running.building import build_targets
+from swarmproof.running.sampler import Sampler
 from swarmproof.running.services import start_all, stop_all
 from swarmproof.runtime.control import ControlServer, Reply, Request
 from swarmproof.runtime.guard import Guard
@@ -70,6 +71,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         self.next_run: Callable[[], RunDirectory] | None = None
         # What could not be written, a sentence each: the run goes on, and is judged by what there is.
         self.unwritten: list[str] = []
+        self.sampler = Sampler(lambda: bool(self.progress), say)
         self._records = run
         self._seed = seed
         self._records_lock = threading.Lock()
@@ -116,6 +118,10 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         self._records, self.progress = run, {}
         # Each test has its own key: a value left by an earlier test would look like an unexplained write.
         self.engine = self._new_engine(f"{PROBE_KEY}-{run.path.name}")
+        self._start_sampler()
+
+    def _start_sampler(self) -> None:
+        self.sampler.start(self._records, [member.process for target in self.targets for member in target.members])
 
     def __exit__(self, *_: object) -> None:
         self.close()
@@ -129,10 +135,12 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         self.guard.protect(self.run.file(CONTROL_SOCKET))
         self._control = ControlServer(self.run, self.handle)
         start_all(self.targets, self.say, self._graph.start_order())
+        self._start_sampler()
 
     def stop_targets(self) -> None:
         """Continue what is paused, stop everything. Idempotent."""
         self.engine.abandon()
+        self.sampler.stop()
         for problem in stop_all(self.targets, self._graph.dependencies):
             self.say(problem)
         if self.link_control is not None:
@@ -223,6 +231,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         self.say(sentence)
 
     def _write_fault(self, record: FaultRecord) -> None:
+        self.sampler.note_fault(record)
         with self._records_lock:
             try:
                 append_fault(self._records, record)

@@ -112,6 +112,7 @@ class WebSession(Session):
         self.read_back()
         self.note_end()
         self._supervisor.history.flush()
+        self._supervisor.sampler.stop()
         self._supervisor.stage = "judging"
         self._codes.append(super().conclude())
         self._problems = []

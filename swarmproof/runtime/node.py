@@ -46,6 +46,14 @@ class NodeSpec(NamedTuple):
     on_death: Callable[["Node", str], None] | None = None
 
 
+class Usage(NamedTuple):
+    """Of all processes of a node. `cpu_s` counts from its last start, and includes processes that have ended."""
+
+    cpu_s: float = 0.0
+    memory_bytes: int = 0
+    processes: int = 0
+
+
 class Node(Protocol):
     """A program that can be restarted under the same name. `process.ChildProcess` documents each member."""
 
@@ -67,6 +75,7 @@ class Node(Protocol):
     @property
     def exit_code(self) -> int | None: ...
     def pids(self) -> list[int]: ...
+    def usage(self) -> Usage | None: ...
     def describe_end(self) -> str: ...
     def last_lines(self, count: int = ...) -> list[str]: ...
     def is_stopped_by_kernel(self) -> bool: ...

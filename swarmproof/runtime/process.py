@@ -16,7 +16,7 @@ from swarmproof.runtime.errors import TargetNotReady, TargetNotStarted
 from swarmproof.runtime.guard import Guard
 from swarmproof.runtime.inspection import delivery_of, family_of, kill_descendant
 from swarmproof.runtime.memory import OUT_OF_MEMORY
-from swarmproof.runtime.node import Child, Delivery, Node, NodeSpec, Result
+from swarmproof.runtime.node import Child, Delivery, Node, NodeSpec, Result, Usage
 from swarmproof.runtime.node import State as State  # noqa: PLC0414
 from swarmproof.runtime.tree import ProcessTree
 
@@ -110,6 +110,13 @@ class ChildProcess:
     def pids(self) -> list[int]:
         """Its process and all that it has started; empty when it has ended, or the system does not list them."""
         return [entry.pid for entry in self._tree.members()] if self._tree and self.pid is not None else []
+
+    def usage(self) -> Usage | None:
+        """Zero when it has exited, None where the system does not list its processes. For one thread at a time."""
+        tree = self._tree
+        if tree is None or tree.meter is None:
+            return None
+        return Usage() if self._exited.is_set() else tree.meter.read()
 
     def describe_end(self) -> str:
         """How it ended: `exited with code 3`, `was killed by SIGKILL`."""

@@ -8,6 +8,7 @@ import time
 from collections.abc import Sequence
 
 from swarmproof.runtime.keeper import ALLOW_DRAIN, FORBID_DRAIN, Entry, all_processes, entry_of
+from swarmproof.runtime.usage import UsageMeter
 
 # Stopped, traced, or gone.
 STANDING = "TtZX"
@@ -24,6 +25,7 @@ class ProcessTree:
         self.root = root
         self.pid = pid or root.pid
         self._keeper = keeper
+        self.meter = UsageMeter(keeper) if keeper is not None else None
         self._may_drain = False
         entry = entry_of(root.pid)
         self.identity = (root.pid, entry.started if entry else 0)

@@ -110,7 +110,7 @@ function bands(parts, f, top, bottom) {
     const text = `${fault.kind} ${fault.target}`;
     row = begin < labelEnd ? (row + 1) % 3 : 0;
     const anchor = begin > f.width - 120 ? "end" : "start";
-    parts.push(shape("text", { class: "label", x: begin + (anchor === "end" ? -4 : 4), y: top + 12 + 14 * row, "text-anchor": anchor }, text));
+    parts.push(shape("text", { class: "label", "data-fault": fault.id, x: begin + (anchor === "end" ? -4 : 4), y: top + 12 + 14 * row, "text-anchor": anchor }, text));
     labelEnd = begin + 8 * text.length;
   }
 }
@@ -239,10 +239,11 @@ function readOff() {
 function draw() {
   drawResponse();
   drawRate();
+  drawServices();
   readOff();
 }
 
-for (const id of ["response", "rate"]) {
+for (const id of ["response", "rate", "cpu", "memory"]) {
   const svg = $(id);
   svg.addEventListener("pointermove", (event) => {
     if (!data || !data.series.t.length) return;
@@ -428,6 +429,7 @@ function show() {
   tiles();
   draw();
   tables();
+  showServices();
   targets();
 }
 

@@ -28,6 +28,7 @@ from swarmproof.own_options import own_name
 from swarmproof.records.periods import parse_duration_s
 from swarmproof.records.plain_text import write_csv
 from swarmproof.records.run_directory import REPORT_HTML
+from swarmproof.report.services import fault_logs
 from swarmproof.runtime.control import ControlError
 
 logger = logging.getLogger(__name__)
@@ -35,7 +36,12 @@ logger = logging.getLogger(__name__)
 #: No page of another site can set it without a preflight, and preflights do not carry our origin.
 OWN_HEADER: Final = "X-Swarmproof"
 
-ASSETS: Final = {"page.css": "text/css", "page.js": "text/javascript", "page.link.js": "text/javascript"}
+ASSETS: Final = {
+    "page.css": "text/css",
+    "page.js": "text/javascript",
+    "page.link.js": "text/javascript",
+    "page.services.js": "text/javascript",
+}
 
 #: What the buttons stand for; everything else of the catalogue is for `swarmproof fault`.
 KINDS: Final = ("kill", "pause", "partition")
@@ -153,6 +159,16 @@ def _blueprint(guarded_by_login: Callable[[Any], Any], live: Live, base: str) ->
     @route("/swarmproof/live")
     def live_data() -> Response:
         return _fresh(jsonify(view(live, time.monotonic_ns())))
+
+    @route("/swarmproof/logs/<int:fault_id>")
+    def logs(fault_id: int) -> Response:
+        fault = next((fault for fault in live.faults() if fault.id == fault_id), None)
+        if fault is None or live.run is None:
+            raise BadRequest("this test has no such fault", 404)
+        try:
+            return _fresh(jsonify({"logs": fault_logs(live.run, fault, live.start_ns)}))
+        except ValueError as error:
+            raise BadRequest(str(error), 500) from error
 
     @route("/swarmproof/standing")
     def standing_data() -> Response:

@@ -9,6 +9,7 @@ from swarmproof.fleet.web.tabs import bounds_of, figures_of
 from swarmproof.records.run_directory import REPORT_HTML
 from swarmproof.records.violations import INFORMATIONAL
 from swarmproof.report.failures import failure_rows
+from swarmproof.report.services import service_series
 
 #: More points than this on a time axis show nothing more; longer runs are shown in wider stretches.
 MAX_POINTS: Final = 300
@@ -57,6 +58,7 @@ def view(live: Live, now_ns: int) -> dict[str, Any]:
                 if example.kind not in INFORMATIONAL
             ][:MAX_MARKS],
         },
+        "services": service_series(live.services()),
         "nodes": status.nodes,
         "leader": _leader(status.leader()),
         "clusters": [{"name": name, "leader": _leader(status.leader(name))} for name in status.clusters],
@@ -81,7 +83,7 @@ def _leader(found: tuple[str, int] | None) -> dict[str, Any] | None:
     return {"name": found[0], "term": found[1]} if found else None
 
 
-def _total(live: Live) -> dict[str, float]:
+def _total(live: Live) -> dict[str, float | None]:
     total = live.total()
     dropped = next((line["dropped"] for line in reversed(live.progress()) if "dropped" in line), 0)
     return {
@@ -89,8 +91,8 @@ def _total(live: Live) -> dict[str, float]:
         "failed": total.failed,
         "unknown": total.unknown,
         "dropped": dropped,
-        "p50": total.p50_us / 1000,
-        "p99": total.p99_us / 1000,
+        "p50": None if total.is_untimed else total.p50_us / 1000,
+        "p99": None if total.is_untimed else total.p99_us / 1000,
     }
 
 
@@ -136,7 +138,7 @@ def _lasted_s(start_s: int, stop_s: int, begin_s: float, end_s: float) -> float:
 
 def _worst(stretch: list[Second], name: str) -> float | None:
     """The worst second of a stretch: percentiles of several seconds cannot be averaged."""
-    return max((round(getattr(second, name) / 1000, 3) for second in stretch if second.count), default=None)
+    return max((round(getattr(second, name) / 1000, 3) for second in stretch if second.is_timed), default=None)
 
 
 def _dropped(live: Live, starts: range, width: int) -> list[float]:

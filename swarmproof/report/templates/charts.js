@@ -28,7 +28,7 @@ function faultMarks() {
     last = fault.from;
     if (data.faults.length <= 16)
       annotations.push({yshift: 11 * level, xref: "x", yref: "paper", x: fault.from, y: 1, yanchor: "bottom",
-        xanchor: "left",
+        xanchor: "left", name: String(data.faults.indexOf(fault)), captureevents: "services" in data,
         text: plain(fault.text) + (fault.took_effect ? "" : " (no effect)"), showarrow: false,
         font: {size: 11, color: colour}});
   }

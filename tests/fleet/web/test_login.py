@@ -57,7 +57,7 @@ def test_login_base_path_and_a_run_without_a_supervisor(tmp_path: Path) -> None:
         chromium(tmp_path / "profile", color_scheme="dark") as browser,
         web_ui(tmp_path, "--web-login", "-u", "2", "-r", "2", **login) as address,
     ):
-        for path in ("", "/live", "/report", "/percentiles.csv", "/standing", "/asset/page.js"):
+        for path in ("", "/live", "/report", "/percentiles.csv", "/standing", "/logs/1", "/asset/page.js"):
             assert status_of(f"{address}/swarmproof{path}") == 302, path
         assert status_of(f"{address}/swarmproof/act", b"{}", **{"X-Swarmproof": "1"}) == 302
         assert status_of(address.removesuffix(BASE) + "/swarmproof") == 404

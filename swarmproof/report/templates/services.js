@@ -1,0 +1,30 @@
+// CPU and memory of the services, with the time axis and fault bands of charts.js.
+"use strict";
+function drawServices() {
+  const hues = [css("--blue"), css("--orange"), css("--valid"), "#c266a7", css("--unknown"), css("--grey"), "#8672e0"];
+  const dashes = ["solid", "dash", "dot", "dashdot"];
+  for (const [id, unit] of [["cpu", "%"], ["memory", " MiB"]]) {
+    const traces = data.services.flatMap((service, place) => {
+      const color = hues[place % hues.length], dash = dashes[Math.floor(place / hues.length) % dashes.length];
+      const shared = {name: plain(service.name), legendgroup: String(place)};
+      return [{...shared, x: service.t, y: service[id], mode: service.t.length > 1 ? "lines" : "markers",
+        line: {color, dash, width: 1.6}, hovertemplate: "%{y:,.1f}"},
+      {...shared, x: service.restarts, y: service.restarts.map(() => 0), mode: "markers", showlegend: false,
+        marker: {color, symbol: "triangle-up", size: 11}, cliponaxis: false, hovertemplate: "restarted"}];
+    });
+    document.getElementById(id).style.height = `${240 + 20 * Math.ceil(data.services.length / 7)}px`;
+    Plotly.react(id, traces, layout({...faultMarks(), showlegend: true, xaxis: {range, ticksuffix: " s"},
+      yaxis: {rangemode: "tozero", ticksuffix: unit}}), options);
+  }
+}
+drawServices();
+matchMedia("(prefers-color-scheme: dark)").addEventListener("change", drawServices);
+for (const event of ["beforeprint", "afterprint"])
+  addEventListener(event, () => ["cpu", "memory"].forEach(id => Plotly.Plots.resize(id)));
+for (const id of ["latency", "rate", "cpu", "memory"])
+  document.getElementById(id).on("plotly_clickannotation", ({annotation}) => {
+    const logs = document.querySelectorAll("#services .logs")[annotation.name];
+    if (!logs) return;
+    logs.open = true;
+    logs.scrollIntoView();
+  });
