@@ -69,6 +69,8 @@ class Graph:
             return f"there is no target {name!r}; {_choices(name, self._fields)}"
         if field in self._fields[name]:
             return ""
+        if not self._fields[name]:
+            return f"{name} has no field {field!r}, because it has no port; pass it {{port}}, or set its `port`"
         instances = [one for one, owner in self._owners.items() if owner == name and field in self._fields[one]]
         if instances:
             choices = f"{{{instances[0]}.{field}}} for one, or {{{name}.urls}} or {{{name}.nodes}} for all"
