@@ -23,6 +23,7 @@ Load
 
 Applications
     Ledger         records the writes of any Locust user and checks that each acknowledged one exists exactly once
+    invariant      decorates a function that checks the application's state once, after recovery
 
 Verdicts
     check_history  checks a history of key-value operations (`swarmproof.judge.judge` checks a run directory)
@@ -61,6 +62,7 @@ if TYPE_CHECKING:
     from swarmproof.users.websocket.messages import WebSocketMessagesUser
     from swarmproof.users.websocket.rpc import WebSocketRpcUser
     from swarmproof.users.websocket.tools import WebSocketToolsUser
+    from swarmproof.workloads.ledger.invariants import invariant
     from swarmproof.workloads.ledger.ledger import Ledger
 
 __all__ = [
@@ -94,6 +96,7 @@ __all__ = [
     "WebSocketRpcUser",
     "WebSocketToolsUser",
     "check_history",
+    "invariant",
     "read_jsonl",
     "run_plan",
 ]
@@ -130,6 +133,7 @@ _HOMES = {
     "WebSocketRpcUser": "users.websocket.rpc",
     "WebSocketToolsUser": "users.websocket.tools",
     "check_history": "judge",
+    "invariant": "workloads.ledger.invariants",
     "read_jsonl": "records.jsonl",
 }
 

@@ -82,6 +82,8 @@ class FaultEngine:
         self._live_ids = itertools.count(FIRST_LIVE_ID)
         self._ending = threading.Event()
         self._load_start_ns: int | None = None
+        #: Returns why scheduled faults must wait, or "".
+        self.hold: Callable[[], str] = str
         self._scheduler: threading.Thread | None = None
         self._waiting: list[threading.Thread] = []
 
@@ -208,7 +210,7 @@ class FaultEngine:
                 refused = self._in_the_way_of(spec.selection) if is_live else ""
                 try:
                     choice = self._choose(spec, rng)
-                    reason = self._not_yet(record.target, choice)
+                    reason = ("" if is_live else self.hold()) or self._not_yet(record.target, choice)
                     if is_planned_kill and reasons and not reason and resumption.is_pending(choice.cluster):
                         reason = "no request had succeeded again"
                 except NotNow as error:

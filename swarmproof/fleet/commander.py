@@ -14,6 +14,7 @@ from locust.runners import MasterRunner
 from swarmproof.exit_codes import EXIT_HARNESS, EXIT_INVALID
 from swarmproof.fleet import clocks, reach, thresholds
 from swarmproof.fleet.abort import Watch
+from swarmproof.fleet.audit import AUDITORS, Audit
 from swarmproof.fleet.console import print_summary, stream_of
 from swarmproof.fleet.health import Health
 from swarmproof.fleet.last_reports import Outstanding, wait_for_last_reports
@@ -84,7 +85,8 @@ class Commander(RunExtension):
         self._progress: ProgressWriter | None = None
         self._results = Results()
         self.stopped_by_hand = False  # by the Stop button of the web UI
-        self._judging: Any = None  # the greenlet that reads back and judges the last test, without a supervisor
+        self._judging: Any = None  # the greenlet that reads back and judges the last test
+        self._audit: Audit | None = None
         self._judged: Judged | None = None
         self._metrics: MetricsServer | None = serve_metrics(self)
 
@@ -113,7 +115,7 @@ class Commander(RunExtension):
     def _begin(self) -> bool:
         if self._judging is not None:  # new writes must not meet the final reads of the previous test
             self._judging.join()
-        self._judging = self._judged = None
+        self._judging = self._judged = self._audit = None
         self._outstanding, self._unreachable, self.stopped_by_hand = Outstanding(), "", False
         self._stopping_ns = 0
         self._results.forget()
@@ -124,6 +126,9 @@ class Commander(RunExtension):
             self._cannot_begin(str(error))
             return False
         self.problem = ""
+        if AUDITORS:
+            self._audit = Audit(self.environment, self.run)
+            self._audit.begin()
         # Workers get these with the other options.
         setattr(options, own_name(options, "run_dir"), str(self.run.path.absolute()))
         options.run_token = mark(self.run)
@@ -290,7 +295,7 @@ class Commander(RunExtension):
         try:
             if self._judging is not None:
                 self._judging.join()
-            elif self._judges_itself():
+            elif self._audit or self._judges_itself():
                 self._finish(is_last=True)
                 self._judge()
         except KeyboardInterrupt:
@@ -301,11 +306,13 @@ class Commander(RunExtension):
     def _judges_itself(self) -> bool:
         if self.run is None or is_planned(self.environment.parsed_options):
             return False
-        return any(hasattr(user, "read_written") for user in self.environment.user_classes)
+        return bool(self._audit) or any(hasattr(user, "read_written") for user in self.environment.user_classes)
 
     def _judge(self) -> None:
+        if self._audit:
+            self._audit.read()
         if self.run is not None and self._judges_itself():
-            self._judged = read_and_judge(self.environment, self.run)
+            self._judged = read_and_judge(self.environment, self.run, is_audited=bool(self._audit))
 
     def _on_quit(self, exit_code: int = 0, **_: Any) -> None:
         if self._metrics:

@@ -26,13 +26,13 @@ class Judged(NamedTuple):
     text: str
 
 
-def read_and_judge(environment: Any, run: RunDirectory) -> Judged | None:
+def read_and_judge(environment: Any, run: RunDirectory, *, is_audited: bool = False) -> Judged | None:
     """Call it when all records are in `run`. None: the users wrote no history, or it could not be judged."""
     from swarmproof.fleet.final_reads import read_back
 
     try:
         reads = read_back(environment, run)
-        if not reads:
+        if not reads and not is_audited:
             return None
         run.update_json(RUN_JSON, {"final_reads": reads})
         command = own_program(__name__, str(run.path))

@@ -12,6 +12,7 @@ from swarmproof.judge.checks import (
     durability,
     faults,
     generator,
+    invariants,
     linearizability,
     liveness,
     protocol,
@@ -114,7 +115,7 @@ def judge_operations(operations: Iterable[Operation], stated: str | None, limits
 
 def checks_of_run(case: Case) -> list[Check]:
     """The checks that cannot be repeated from a history."""
-    return _answers(_OF_RUN, case)
+    return [*invariants.checks(case), *_answers(_OF_RUN, case)]
 
 
 def verdict_of(case: Case, of_run: list[Check] | None = None, *, needs_final_reads: bool = True) -> Verdict:

@@ -23,10 +23,14 @@ REPLICATED_WITHIN_S: Final = 5.0
 
 
 def read_back(
-    supervisor: Supervisor, fleet: LocustFleet, run: RunDirectory, say: Callable[[str], None]
+    supervisor: Supervisor,
+    fleet: LocustFleet,
+    run: RunDirectory,
+    say: Callable[[str], None],
+    late: dict[str, list[str]] | None = None,
 ) -> dict[str, Any]:
     """`final_reads` of run.json. Call it when all faults are healed. Errors: HistoryError, OSError."""
-    late = {cluster.name: _wait_for(cluster, supervisor, say) for cluster in supervisor.clusters}
+    late = wait_for_clusters(supervisor, say) if late is None else late
     stores = written_in(run)
     homes = [_cluster_of(store, supervisor.clusters) for store in stores]
     for store, cluster in zip(stores, homes, strict=True):
@@ -56,6 +60,11 @@ def read_back(
         for line in describe(found):
             say(f"{name}: {line}" if len(reads) > 1 else line)
     return reads
+
+
+def wait_for_clusters(supervisor: Supervisor, say: Callable[[str], None]) -> dict[str, list[str]]:
+    """By cluster, the nodes that have not rejoined and caught up."""
+    return {cluster.name: _wait_for(cluster, supervisor, say) for cluster in supervisor.clusters}
 
 
 def print_preflight(run: RunDirectory, printer: Printer) -> None:

@@ -28,6 +28,7 @@ from swarmproof.report.contents import Contents
 from swarmproof.report.outcome import report_run
 from swarmproof.report.printer import Printer, targets_table
 from swarmproof.report.progress_bar import progress_bar
+from swarmproof.running.audit import AuditWatch
 from swarmproof.running.dry_run import print_schedule
 from swarmproof.running.leadership import LeadershipLog
 from swarmproof.running.live import LiveProgress
@@ -186,6 +187,7 @@ class Session:
         self._run = run
         self._reader = ProgressReader(run)
         self._leadership = LeadershipLog(run, self._supervisor.clusters)
+        self._audit = AuditWatch(run, self._supervisor)
         self._problems: list[str] = []
         self._interrupted = False
         self.contents = Contents(run)
@@ -202,29 +204,37 @@ class Session:
             upcoming = [(fault.due_s, fault.spec.what) for fault in self._schedule]
             with LiveProgress(printer, clusters, self._plan.load.run_time, active=active, upcoming=upcoming) as live:
                 self._follow(live)
+            if self._audit.is_ready:
+                self._stop_locust(ends_early=False)
         except KeyboardInterrupt:
             if self._request.launch.is_main_job and not ProgressReader(self._supervisor.run).read_new():
                 self._printer.say("Ctrl-C before any load: there is nothing to check")
                 fleet.stop()
                 raise
-            self._interrupted = True
-            self._printer.say("Ctrl-C: ending the load early; press it again to exit without a verdict")
+            self._interrupted |= not self._audit.is_ready
+            doing = "finishing the final reads" if self._audit.is_ready else "ending the load early"
+            self._printer.say(f"Ctrl-C: {doing}; press it again to exit without a verdict")
             if self._request.launch.is_main_job:
                 finish_failover(self._supervisor, self._run)
-            fleet.stop()
+            self._stop_locust()
         except HarnessFailed as error:
             self._problems.append(str(error))
-            fleet.stop()
+            self._stop_locust()
         except (RuntimeError, MemoryError) as error:
             if not is_out_of_memory(error):
                 raise
             self._problems.append(OUT_OF_MEMORY)  # what was seen until then is judged
-            fleet.stop()
+            self._stop_locust()
         fleet.wait_for_workers()
         fleet.output.show_new()
         problem = fleet.problem()
         if problem:
             self._problems.append(problem)
+
+    def _stop_locust(self, *, ends_early: bool = True) -> None:
+        self._audit.finish(self._fleet, OVERTIME_S + self._request.launch.stop_timeout_s)
+        if ends_early or self._fleet.commander.pid is not None:
+            self._fleet.stop()
 
     def settle(self) -> None:
         """Heal and read everything back, then stop."""
@@ -266,7 +276,7 @@ class Session:
         self._reads: dict[str, Any] = {}
         self._lost_disks = lost_disks([member for target in self._supervisor.targets for member in target.members])
         with self._writing("the final reads"):
-            self._reads = read_back(self._supervisor, self._fleet, self._run, self._printer.say)
+            self._reads = read_back(self._supervisor, self._fleet, self._run, self._printer.say, self._audit.late_nodes)
         print_cleanup(self._run, self._printer)
 
     def note_end(self) -> None:
@@ -304,6 +314,8 @@ class Session:
         while self._locust_is_running():
             self._read_progress(live)
             self._check_targets()
+            if self._audit.is_ready:
+                break
             if not self._supervisor.progress and self._request.launch.expect_workers:
                 began = time.monotonic()  # the user may take any time to start the workers
             waited_s = time.monotonic() - began
@@ -331,10 +343,12 @@ class Session:
                 self._begin(int(line.get("start_ns", line["at_ns"])))
             self._supervisor.progress, self._progress_at = line, time.monotonic()
             live.show(line)
+        self._audit.poll()
         live.refresh()
 
     def _begin(self, start_ns: int) -> None:
         self.tell_settings()
+        self._supervisor.engine.hold = self._audit.why_faults_wait
         self._supervisor.engine.begin(self._schedule, start_ns)
 
     def _fail_without_load(self) -> NoReturn:

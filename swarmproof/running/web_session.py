@@ -109,6 +109,7 @@ class WebSession(Session):
         self._interrupted = bool(facts.get("interrupted"))
         if unreachable := facts.get("load", {}).get("unreachable"):
             self._add_problem(unreachable)
+        self._audit.read(self._fleet, WRITTEN_WITHIN_S)
         self.read_back()
         self.note_end()
         self._supervisor.history.flush()

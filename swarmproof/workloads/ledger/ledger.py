@@ -7,6 +7,7 @@ from typing import Any, Final
 
 from swarmproof.fleet import extension  # noqa: F401  (attaches itself, so plain `locust` records and judges)
 from swarmproof.records.durations import parse_duration_s
+from swarmproof.workloads.ledger.reading import register
 
 MAX_NAME_LENGTH: Final = 64
 
@@ -50,6 +51,7 @@ class Ledger:
         except (TypeError, ValueError) as error:
             raise type(error)(f"{self!r}: {error}") from None
         LEDGERS[name] = self
+        register(self)
 
     def __repr__(self) -> str:
         return f"Ledger({self.name!r})"

@@ -1,0 +1,126 @@
+"""`@invariant`: a function of the locustfile that checks the application's state once, after recovery."""
+
+import inspect
+import time
+from collections.abc import Callable
+from typing import Any, Final, NamedTuple, TypeVar, overload
+
+from swarmproof.fleet import extension  # noqa: F401  (attaches itself, so plain `locust` records and judges)
+from swarmproof.fleet.audit import AUDITORS, Audit, Auditor
+from swarmproof.records.audit import HELD, INVARIANTS, UNDECIDED, VIOLATED
+from swarmproof.records.durations import parse_duration_s
+from swarmproof.records.run_directory import RUN_JSON
+from swarmproof.workloads.ledger.read_client import RECOVERY_S, ReadClient, describe, time_limit
+from swarmproof.workloads.ledger.reading import LedgerAuditor
+
+F = TypeVar("F", bound=Callable[..., Any])
+Login = Callable[[Any], Any]
+
+TIMEOUT_S: Final = 60.0
+
+
+class Invariant(NamedTuple):
+    function: Callable[..., Any]
+    takes_client: bool
+    login: Login | None
+    host: str | None
+    timeout_s: float
+
+
+_DECLARED: Final[dict[str, Invariant]] = {}
+
+
+@overload
+def invariant(name: F) -> F: ...
+@overload
+def invariant(
+    name: str | None = None, *, login: Login | None = None, host: str | None = None, timeout: str | float = TIMEOUT_S
+) -> Callable[[F], F]: ...
+def invariant(
+    name: Any = None, *, login: Login | None = None, host: str | None = None, timeout: str | float = TIMEOUT_S
+) -> Any:
+    """Run `f(client)` or `f()` once, after the faults are healed and the ledgers are read.
+
+    A failed assertion, or returning False, makes the verdict INVALID. Any other exception makes it UNKNOWN.
+    `login` defaults to that of the first ledger on the same host. Errors: TypeError, ValueError.
+    """
+    timeout_s = parse_duration_s(timeout)
+    if not timeout_s:
+        raise ValueError("@invariant: timeout= must be more than 0")
+    if login is not None and not callable(login):
+        raise TypeError("@invariant: login= must be a function of (client)")
+
+    def declare(function: F) -> F:
+        title = getattr(function, "__name__", "") if name is None or name is function else name
+        if not isinstance(title, str) or not title.strip() or not title.isprintable():
+            raise ValueError('@invariant takes a name of one line, such as @invariant("stock is constant")')
+        if title in _DECLARED:
+            raise ValueError(f"there is already an invariant named {title!r}")
+        _DECLARED[title] = Invariant(function, _takes_client(title, function), login, host, timeout_s)
+        AUDITORS.add(InvariantAuditor)
+        return function
+
+    return declare(name) if callable(name) else declare
+
+
+def _takes_client(title: str, function: Callable[..., Any]) -> bool:
+    signature = inspect.signature(function)
+    deferred = (inspect.iscoroutinefunction, inspect.isgeneratorfunction, inspect.isasyncgenfunction)
+    required = [
+        one
+        for one in signature.parameters.values()
+        if one.default is one.empty and one.kind not in (one.VAR_POSITIONAL, one.VAR_KEYWORD)
+    ]
+    if any(test(function) for test in deferred) or len(required) > 1 or "self" in signature.parameters:
+        raise TypeError(f"the invariant {title!r} must be a plain function of (client) or of no arguments")
+    return bool(required) or "client" in signature.parameters
+
+
+def evaluate(one: Invariant, environment: Any) -> tuple[str, str]:
+    """The outcome and its message."""
+    logins = (ledger.login for ledger in LedgerAuditor.ledgers.values() if ledger.login and ledger.host == one.host)
+    login = one.login or next(logins, None)
+    deadline, has_started = time.monotonic() + one.timeout_s, False
+    overdue = f"it did not finish within {one.timeout_s:g} s; see timeout="
+    with ReadClient(environment, one.host) as client:
+        client.retry_until = time.monotonic() + min(RECOVERY_S, one.timeout_s / 2)
+        try:
+            with time_limit(lambda: overdue if time.monotonic() > deadline else ""):
+                if login and one.takes_client:
+                    login(client)
+                has_started = True
+                result = one.function(client) if one.takes_client else one.function()
+        except Exception as error:
+            if not (has_started and isinstance(error, AssertionError)):
+                return UNDECIDED, describe(client.error or error)
+            message = describe(error)
+        else:
+            if result is None and not __debug__:
+                return UNDECIDED, "Python runs with -O, which removes assertions"
+            if result is not None and type(result).__name__ not in ("bool", "bool_"):  # numpy has its own
+                return UNDECIDED, f"it returned a value of type {type(result).__name__}; assert, or return a bool"
+            if result is None or result:
+                return HELD, ""
+            message = "it returned False"
+        return (UNDECIDED, describe(client.error)) if client.error else (VIOLATED, message)
+
+
+class InvariantAuditor(Auditor):
+    """Records each invariant as undecided at the start, so that one which never runs cannot be overlooked."""
+
+    rank = LedgerAuditor.rank + 1
+
+    def __init__(self, audit: Audit) -> None:
+        super().__init__(audit)
+        self._outcomes = dict.fromkeys(_DECLARED, (UNDECIDED, "Locust ended before it had run to its end"))
+        self._record()
+
+    def read(self) -> None:
+        for name, one in list(_DECLARED.items()):
+            self.audit.say(f"checking the invariant {name!r}")
+            self._outcomes[name] = evaluate(one, self.audit.environment)
+            self._record()
+
+    def _record(self) -> None:
+        entries = [{"name": name, "outcome": how, "message": text} for name, (how, text) in self._outcomes.items()]
+        self.audit.run.update_json(RUN_JSON, {INVARIANTS: entries})

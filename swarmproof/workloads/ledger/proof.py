@@ -1,0 +1,138 @@
+"""Proves each reader on an acknowledged write while the load runs. Scheduled faults wait for that."""
+
+import contextlib
+import time
+from collections.abc import Sequence
+from typing import Final
+
+import gevent
+from gevent.event import Event
+
+from swarmproof.fleet.audit import Audit
+from swarmproof.records.events import EventLog
+from swarmproof.records.faults import read_faults
+from swarmproof.records.ledgers import LedgerLog
+from swarmproof.records.operations import OK, HistoryError
+from swarmproof.workloads.ledger.read_client import BrokenReader, describe
+from swarmproof.workloads.ledger.read_pages import MAX_SAMPLED_ROWS, Sample
+from swarmproof.workloads.ledger.read_writes import Write, writes_of
+from swarmproof.workloads.ledger.reader import Reader, Snapshot
+
+#: Faults wait this long plus `within`, and at most for half of the run time.
+HOLD_S: Final = 10.0
+#: The users wait this long for the lists of existing rows.
+BASELINE_S: Final = 1.0
+#: A call in progress at the end of the load may finish: interrupting it could break a connection that it shares.
+GRACE_S: Final = 5.0
+_CANDIDATES: Final = 500
+_LOOKUPS: Final = 3
+_BACKOFF: Final = 1.3
+
+
+def why_unproved(acknowledged: Sequence[Write], snapshot: Snapshot) -> str:
+    """For a read that found none of these writes."""
+    if not acknowledged:
+        return "no write was acknowledged"
+    text = f"the reader found no acknowledged write, such as {acknowledged[0].key!r}"
+    if snapshot.stored:
+        return f"{text}; lookup= returned {next(iter(snapshot.stored.values()))!r:.60}, which is not its ref"
+    if snapshot.first_rows:
+        return (
+            f"{text}, among {snapshot.rows} values such as {snapshot.first_rows[0]!r:.60}; "
+            "it must return the refs, or the ids given to ref.assign(), from every page"
+        )
+    return text
+
+
+class Proof:
+    """All calls of readers before the end of the load. They run one at a time, as they may share a connection."""
+
+    def __init__(self, audit: Audit, readers: Sequence[Reader], log: EventLog) -> None:
+        self._audit, self._readers, self._log = audit, readers, log
+        self._problems: dict[Reader, str] = {}
+        self._stopped, self._has_baseline = Event(), Event()
+        run_time_s = getattr(audit.environment.parsed_options, "run_time", None) or float("inf")
+        hold_s = min(HOLD_S + max(reader.ledger.within_s or 0 for reader in readers), run_time_s / 2)
+        self._hold_until = time.monotonic() + hold_s
+        audit.hold_faults("a ledger's reader had not yet found a write", hold_s)
+        baseline_s = min(BASELINE_S, run_time_s / 4)
+        gevent.get_hub().loop.update_now()
+        self._greenlet = gevent.spawn(self._run, time.monotonic() + baseline_s)
+        self._has_baseline.wait(baseline_s)
+
+    def stop(self) -> None:
+        self._stopped.set()
+        self._greenlet.join(GRACE_S)
+        self._greenlet.kill(timeout=GRACE_S)
+
+    def _run(self, baseline_until: float) -> None:
+        lists = [reader for reader in self._readers if reader.ledger.read is not None]
+        for reader in lists:
+            with contextlib.suppress(Exception):  # the proof reports it
+                if time.monotonic() < baseline_until:
+                    reader.read_baseline(baseline_until)
+        self._has_baseline.set()
+        self._prove_all()
+        pause_s = 1.0
+        while lists and self._pause(pause_s):
+            lists = [reader for reader in lists if reader.is_proved and self._sample(reader)]
+            pause_s *= _BACKOFF
+
+    def _pause(self, seconds: float) -> bool:
+        """Whether the load still runs afterwards."""
+        return not (self._stopped.wait(seconds) or self._audit.load_has_ended)
+
+    def _prove_all(self) -> None:
+        pending, pause_s, has_warned = list(self._readers), 0.2, False
+        while pending and self._pause(pause_s):
+            try:
+                writes = writes_of(self._audit.run, {one.origin for one in pending}, max_acknowledged=_CANDIDATES)
+            except HistoryError:  # the final read reports it
+                break
+            pending = [reader for reader in pending if not self._prove(reader, writes[reader.origin])]
+            pause_s *= _BACKOFF
+            if time.monotonic() < self._hold_until:
+                pause_s = min(pause_s, 1.0)
+            elif not has_warned:
+                has_warned = True
+                for reader in pending:
+                    self._audit.say(f"ledger {reader.ledger.name}: reader not proved yet: {self._problems[reader]}")
+        self._audit.hold_faults("")
+
+    def _prove(self, reader: Reader, writes: list[Write]) -> bool:
+        """Whether no further attempt is needed."""
+        name = reader.ledger.name
+        try:
+            writes = [write for write in writes if write.status == OK]
+            if reader.ledger.lookup is not None:
+                writes = list(dict.fromkeys(writes[:_LOOKUPS] + writes[-_LOOKUPS:]))
+                reader.answers.clear()
+            snapshot = self._read(reader, writes) if writes else Snapshot()
+        except BrokenReader as error:
+            self._audit.say(f"ledger {name}: {describe(error)}")
+            return True
+        except Exception as error:
+            self._problems[reader] = describe(error)
+            return False
+        if write := next(filter(snapshot.has, writes), None):
+            reader.is_proved = True
+            LedgerLog(self._log, name).proof(write.ref)
+            self._audit.say(f"ledger {name}: the reader found an acknowledged write")
+        else:
+            self._problems[reader] = why_unproved(writes, snapshot)
+            reader.close()  # its login may have come before the account existed
+        return reader.is_proved
+
+    def _sample(self, reader: Reader) -> bool:
+        """Note how a list grows, which reveals a page limit. Returns whether it is still short enough for that."""
+        with contextlib.suppress(Exception):  # only the final read has to succeed
+            if reader.samples and all(fault.healed_ns or fault.error for fault in read_faults(self._audit.run)):
+                return self._read(reader, []).rows <= MAX_SAMPLED_ROWS
+        return bool(reader.samples)
+
+    def _read(self, reader: Reader, writes: Sequence[Write]) -> Snapshot:
+        at_ns = time.monotonic_ns()
+        snapshot = reader.read(writes, until_found=True)
+        if snapshot.rows <= MAX_SAMPLED_ROWS:
+            reader.samples.append(Sample(at_ns, snapshot.rows, frozenset(snapshot.first_rows)))
+        return snapshot

@@ -1,0 +1,162 @@
+"""The HTTP client of readers and invariants, and the time limits on their code."""
+
+import contextlib
+import signal
+import sysconfig
+import time
+import traceback
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any, Final
+
+import gevent
+import locust  # noqa: F401  (it must patch ssl before requests imports it)
+import requests
+
+from swarmproof.redaction import redact
+
+#: For one request, and for a reader that neither gets a response nor yields a value.
+STALL_S: Final = 30.0
+CONNECT_S: Final = 5.0
+#: For how long errors are retried after the load, while the application recovers.
+RECOVERY_S: Final = 20.0
+RETRY_S: Final = 0.5
+
+_DENIED: Final = (401, 403, 407)
+_BUSY: Final = (408, 429)
+_MAX_MESSAGE: Final = 400
+_LIBRARIES: Final = (sysconfig.get_path("stdlib"), sysconfig.get_path("purelib"), str(Path(__file__).parents[2]))
+
+
+class ReadError(Exception):
+    """The application gave no usable answer. A later attempt may succeed."""
+
+    def __init__(self, message: str, status: int = 0) -> None:
+        super().__init__(message)
+        self.status = status
+
+
+class BrokenReader(Exception):
+    """The user's function has to be changed; retrying is pointless."""
+
+
+class _Overdue(BaseException):
+    """Not an Exception, which a retry loop in the user's code would catch."""
+
+
+class _Response(requests.Response):
+    """Accepts the calls of a `catch_response` block, so that users and readers can share a login function."""
+
+    def success(self) -> None:
+        """There are no statistics to update."""
+
+    def failure(self, reason: object) -> None:
+        raise ReadError(str(reason))
+
+
+class ReadClient(requests.Session):
+    """A session with a base URL, outside Locust's statistics, in which an error cannot pass for absence."""
+
+    def __init__(self, environment: Any, host: str | None = None) -> None:
+        super().__init__()
+        users = environment.user_classes
+        hosts = {str(one).rstrip("/") for one in [host or environment.host] if one}
+        hosts = hosts or {user.host.rstrip("/") for user in users if str(user.host).startswith("http")}
+        self.base_url = hosts.pop() if len(hosts) == 1 else ""
+        self.trust_env = False  # as in Locust's clients
+        if host is None and any(getattr(user, "insecure", False) for user in users):
+            self.verify = False
+        #: The last error, even if the user's code caught it.
+        self.error: ReadError | None = None
+        self.last_response: requests.Response | None = None
+        self.active_at = time.monotonic()
+        #: For lookups: 404 and 410 are the only error statuses that mean absence.
+        self.is_strict = False
+        #: For invariants, which run only once: until then GET and HEAD are retried, and 401 and 403 do not raise.
+        self.retry_until = 0.0
+
+    def request(self, method: Any, url: Any, *arguments: Any, **options: Any) -> requests.Response:
+        for locust_only in ("name", "catch_response", "context"):
+            options.pop(locust_only, None)
+        options.setdefault("timeout", (CONNECT_S, STALL_S))
+        method, url = method.upper(), str(url)
+        label = f"{method} {url.partition('?')[0]}"
+        if not url.lower().startswith(("http://", "https://")):
+            if not self.base_url.startswith("http"):
+                raise BrokenReader(f"{label}: the users have no single HTTP host; pass host= or use a full URL")
+            url = f"{self.base_url}/{url.removeprefix('/')}"
+        while True:
+            try:
+                response = super().request(method, url, *arguments, **options)
+            except requests.RequestException as cause:
+                error = ReadError(f"{label} failed: {type(cause).__name__}")
+            else:
+                response.__class__ = _Response
+                self.last_response, self.active_at, status = response, time.monotonic(), response.status_code
+                if not self._is_error(status):
+                    return response
+                hint = "; log in with login=" if status in _DENIED else ""
+                error = ReadError(f"{label} returned {status}{hint}", status)
+                if self.retry_until and status in _DENIED:
+                    self.error = error
+                    return response
+            if method not in ("GET", "HEAD") or time.monotonic() >= self.retry_until:
+                self.error = error
+                raise error
+            gevent.sleep(RETRY_S)
+
+    def _is_error(self, status: int) -> bool:
+        if self.is_strict:
+            return status >= 400 and status not in (404, 410)
+        return status >= 500 or status in (*_DENIED, *_BUSY)
+
+    def raise_caught_error(self) -> None:
+        if self.error is not None:
+            raise self.error
+
+
+@contextlib.contextmanager
+def time_limit(why_overdue: Callable[[], str]) -> Iterator[None]:
+    """Interrupt the block with ReadError once `why_overdue` returns a reason, even if it never yields to gevent."""
+    caller = gevent.getcurrent()
+
+    def watch() -> None:
+        while True:
+            gevent.sleep(RETRY_S)
+            if why := why_overdue():
+                gevent.kill(caller, _Overdue(why))
+
+    def on_cpu_time(*_: Any) -> None:
+        if gevent.getcurrent() is caller and (why := why_overdue()):
+            raise _Overdue(why)
+
+    watcher = gevent.spawn(watch)
+    owns_timer = signal.getsignal(signal.SIGVTALRM) in (signal.SIG_DFL, signal.SIG_IGN)
+    if owns_timer:
+        signal.signal(signal.SIGVTALRM, on_cpu_time)
+        signal.setitimer(signal.ITIMER_VIRTUAL, 1, 1)
+    try:
+        try:
+            yield
+        finally:
+            if owns_timer:
+                signal.setitimer(signal.ITIMER_VIRTUAL, 0)
+                signal.signal(signal.SIGVTALRM, signal.SIG_IGN)
+            watcher.kill()
+    except _Overdue as overdue:
+        raise ReadError(str(overdue)) from None
+    except (SystemExit, gevent.Timeout) as error:  # from the user's code, and no Exception either
+        raise ReadError(describe(error)) from None
+
+
+def describe(error: BaseException) -> str:
+    """One line without secrets, with the place in the user's code."""
+    text = redact(" ".join(str(error).split()))[:_MAX_MESSAGE]
+    if isinstance(error, ReadError | BrokenReader):
+        return text
+    frames = traceback.extract_tb(error.__traceback__)
+    own = [frame for frame in frames if frame.filename.endswith(".py") and not frame.filename.startswith(_LIBRARIES)]
+    place = f" ({Path(own[-1].filename).name}:{own[-1].lineno})" if own else ""
+    if isinstance(error, AssertionError):
+        return (text or redact((own and own[-1].line) or "an assertion failed")) + place
+    return f"{type(error).__name__}: {text}{place}"

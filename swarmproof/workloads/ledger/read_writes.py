@@ -1,0 +1,63 @@
+"""The recorded writes that a reader has to look for."""
+
+from collections.abc import Collection, Iterable, Iterator, Set
+from typing import Final, NamedTuple, TypeVar
+
+import gevent
+
+from swarmproof.records.events import read_events
+from swarmproof.records.ledgers import DETAIL, LEDGER, WRITE, ref_and_id
+from swarmproof.records.operations import OK
+from swarmproof.records.run_directory import RunDirectory
+
+T = TypeVar("T")
+
+_ITEMS_PER_TURN: Final = 200
+
+
+class Write(NamedTuple):
+    ref: str
+    server_id: str | None
+    status: str
+    #: When it returned or, if it did not, began.
+    at_ns: int
+
+    @property
+    def key(self) -> str:
+        return self.ref if self.server_id is None else self.server_id
+
+    def is_in(self, values: Collection[str]) -> bool:
+        return self.ref in values or self.key in values
+
+
+def cooperatively(items: Iterable[T]) -> Iterator[T]:
+    """Lets users and heartbeats run during a long loop."""
+    for number, item in enumerate(items, 1):
+        yield item
+        if number % _ITEMS_PER_TURN == 0:
+            gevent.sleep(1e-6)  # sleep(0) would not poll the sockets
+
+
+def writes_of(run: RunDirectory, ledgers: Set[str], *, max_acknowledged: int | None = None) -> dict[str, list[Write]]:
+    """By ledger. Errors: HistoryError."""
+    writes: dict[str, list[Write]] = {name: [] for name in ledgers}
+    ids: dict[str, dict[str, str]] = {name: {} for name in ledgers}
+    acknowledged = dict.fromkeys(ledgers, 0)  # of the ledgers that need more
+    for event in cooperatively(read_events(run)):
+        if not acknowledged:
+            break
+        if event.model != LEDGER or (name := event.key or "") not in writes:
+            continue
+        if event.what == DETAIL:
+            ref, server_id = ref_and_id(event)
+            if server_id is not None:
+                ids[name][ref] = server_id
+        elif event.what == WRITE and name in acknowledged:
+            writes[name].append(Write(*ref_and_id(event), event.status, event.return_ns or event.call_ns))
+            acknowledged[name] += event.status == OK
+            if acknowledged[name] == max_acknowledged:
+                del acknowledged[name]
+    return {
+        name: [one._replace(server_id=ids[name][one.ref]) if one.ref in ids[name] else one for one in some]
+        for name, some in writes.items()
+    }

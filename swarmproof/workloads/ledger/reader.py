@@ -1,0 +1,262 @@
+"""Calls a ledger's `read` or `lookup` function, and validates what it returns."""
+
+import contextlib
+import random
+import re
+import time
+import uuid
+from collections import Counter
+from collections.abc import Iterable, Iterator, KeysView, Mapping, Sequence, Set
+from dataclasses import dataclass, field
+from numbers import Integral, Number
+from typing import TYPE_CHECKING, Any, Final
+
+import gevent
+
+from swarmproof.records.ledgers import as_text
+from swarmproof.workloads.ledger.read_client import STALL_S, BrokenReader, ReadClient, ReadError, describe, time_limit
+from swarmproof.workloads.ledger.read_pages import MAX_SAMPLED_ROWS, Sample, next_page_hint
+from swarmproof.workloads.ledger.read_writes import Write, cooperatively
+
+if TYPE_CHECKING:
+    from swarmproof.workloads.ledger.ledger import Ledger
+
+CONCURRENT_LOOKUPS: Final = 8
+#: The time for one complete read, and what each write adds to it.
+READ_S: Final = 120.0
+PER_LISTED_S: Final = 0.002
+PER_LOOKUP_S: Final = 0.05
+#: Beyond these, a list is taken to be endless.
+MAX_FOREIGN_ROWS: Final = 20_000_000
+MAX_REPETITIONS: Final = 1000
+MAX_BASELINE_ROWS: Final = 200_000
+
+_EXAMPLE: Final = 'return the refs or ids, such as [row["ref"] for row in client.get("/orders").json()]'
+
+Answer = bool | int | str
+
+
+@dataclass
+class Snapshot:
+    """The result of one read. `found` has only this test's refs and ids; `rows` counts all."""
+
+    found: Counter[str] = field(default_factory=Counter)
+    stored: dict[str, str] = field(default_factory=dict)
+    shows_duplicates: bool = True
+    rows: int = field(default=0, compare=False)
+    first_rows: list[str] = field(default_factory=list, compare=False)
+    next_page: str = field(default="", compare=False)
+
+    def has(self, write: Write) -> bool:
+        return write.is_in(self.found) or self.stored.get(write.key) == write.ref
+
+
+class Reader:
+    """The reader of one ledger in one test. Its methods raise whatever the user's functions raise."""
+
+    def __init__(self, ledger: "Ledger", environment: Any) -> None:
+        self.ledger = origin = ledger
+        while origin.follows is not None:
+            origin = origin.follows
+        #: The ledger that has the writes.
+        self.origin = origin.name
+        self.is_proved = False
+        #: Values that were listed before the users started.
+        self.baseline: set[str] = set()
+        self.samples: list[Sample] = []
+        #: By key, the results of lookups. They outlast a failed read, so that the next one continues from there.
+        self.answers: dict[str, Answer] = {}
+        self._environment = environment
+        self._client: ReadClient | None = None
+
+    def close(self) -> None:
+        """The next read starts a new session and logs in again."""
+        if self._client is not None:
+            self._client.close()
+        self._client = None
+
+    def read_baseline(self, deadline: float) -> None:
+        """Collect what the list shows until `deadline`, when the users start."""
+        with self._session(READ_S) as client:
+            for number, value in enumerate(self._values(client, Snapshot())):
+                if time.monotonic() >= deadline or number >= MAX_BASELINE_ROWS:
+                    break
+                self.baseline.add(value)
+
+    def read(self, writes: Sequence[Write], *, until_found: bool = False) -> Snapshot:
+        """`until_found`: abandon a long list once it has shown one of the writes."""
+        if self.ledger.lookup is not None:
+            with self._session(READ_S + PER_LOOKUP_S * len(writes)) as client:
+                return self._look_up(client, writes)
+        wanted = {value for write in writes for value in (write.ref, write.key)}
+        snapshot = Snapshot()
+        with self._session(READ_S + PER_LISTED_S * len(writes)) as client:
+            for value in self._values(client, snapshot):
+                if value in wanted:
+                    snapshot.found[value] += 1
+                if snapshot.found.get(value, 0) > MAX_REPETITIONS or snapshot.rows > MAX_FOREIGN_ROWS + len(wanted):
+                    raise BrokenReader(f"read= had not ended after {snapshot.rows} values; does its paging advance?")
+                if snapshot.rows <= MAX_SAMPLED_ROWS:
+                    snapshot.first_rows.append(value)
+                elif until_found and (snapshot.found or not wanted):
+                    return snapshot
+            if not until_found:
+                snapshot.next_page = next_page_hint(client.last_response)
+        return snapshot
+
+    @contextlib.contextmanager
+    def _session(self, limit_s: float) -> Iterator[ReadClient]:
+        is_new = self._client is None
+        client = self._client = self._client or ReadClient(self._environment, self.ledger.host)
+        began = client.active_at = time.monotonic()
+
+        def why_overdue() -> str:
+            if time.monotonic() - client.active_at > STALL_S:
+                return f"the reader did not return within {STALL_S:g} s"
+            return f"the reader did not finish within {limit_s:.0f} s" if time.monotonic() - began > limit_s else ""
+
+        try:
+            with time_limit(why_overdue):
+                if is_new and self.ledger.login is not None:
+                    self.ledger.login(client)
+                client.error = client.last_response = None
+                yield client
+                client.raise_caught_error()
+        except BaseException as error:
+            self._client = None
+            last = client.last_response
+            if isinstance(error, ValueError | LookupError | TypeError) and last is not None:
+                request = f"{last.request.method} {last.request.path_url.partition('?')[0]}"
+                raise ReadError(f"{describe(error)}, after {request} returned {last.status_code}") from error
+            raise
+        finally:
+            client.close()  # an idle connection would occupy a server thread; cookies and headers remain
+
+    def _values(self, client: ReadClient, snapshot: Snapshot) -> Iterator[str]:
+        assert self.ledger.read is not None
+        result: Any = self.ledger.read(client)
+        is_response = hasattr(result, "status_code")
+        if is_response or isinstance(result, str | bytes | Mapping) or not isinstance(result, Iterable):
+            if (last := client.last_response) is not None and not last.ok:
+                raise ReadError(f"{last.request.path_url.partition('?')[0]} returned {last.status_code}")
+            raise BrokenReader(f"read= returned {_kind(result)}; {_EXAMPLE}")
+        snapshot.shows_duplicates = not isinstance(result, Set | KeysView)
+        for value in cooperatively(result):
+            client.active_at = time.monotonic()
+            snapshot.rows += 1
+            if type(value) is not str and value is not None and (isinstance(value, bool) or not _is_scalar(value)):
+                advice = "return one column, such as [row[0] for row in rows], or use `yield from` for a page"
+                raise BrokenReader(
+                    f"read= returned {_kind(value)} as an item; {advice if isinstance(value, Sequence) else _EXAMPLE}"
+                )
+            yield "" if value is None else as_text(value)
+
+    def _look_up(self, client: ReadClient, writes: Sequence[Write]) -> Snapshot:
+        writes = [write for write in writes if write.server_id is not None] or writes
+        if not writes:
+            return Snapshot()
+        client.is_strict = True
+        self._check_absent(client, writes[0].key)
+        pending = iter({write.key: None for write in writes if write.key not in self.answers})
+        errors: list[BaseException] = []
+
+        def work() -> None:
+            try:
+                for key in cooperatively(pending):
+                    if errors:
+                        return
+                    self.answers[key] = self._ask(client, key)
+            except (Exception, SystemExit, gevent.Timeout) as error:
+                errors.append(error)
+
+        # A lookup that does not use `client` may share one database connection between its calls.
+        others = [gevent.spawn(work) for _ in range(CONCURRENT_LOOKUPS - 1) if client.last_response is not None]
+        try:
+            work()
+            gevent.joinall(others)
+        finally:
+            gevent.killall(others, timeout=1)
+        if errors:
+            raise errors[0]
+        self._check_absent(client, writes[0].key)  # an expired session may redirect everything to a login page
+        return _interpret(self.answers, writes)
+
+    def _ask(self, client: ReadClient, key: str) -> Answer:
+        assert self.ledger.lookup is not None
+        answer = self.ledger.lookup(client, key)
+        client.raise_caught_error()
+        client.active_at = time.monotonic()
+        if answer is None or isinstance(answer, bool):
+            return bool(answer)
+        if not _is_scalar(answer):
+            raise BrokenReader(
+                f"lookup= returned {_kind(answer)}; return True or False, a count, or the stored ref, "
+                'such as client.get(f"/orders/{key}").status_code == 200'
+            )
+        return int(answer) if isinstance(answer, Integral) else as_text(answer)
+
+    def _check_absent(self, client: ReadClient, like: str) -> None:
+        for _ in range(3):  # a random key may exist by chance
+            key = unwritten_key(like)
+            try:
+                if not (answer := self._ask(client, key)):
+                    return
+            except ReadError as error:
+                if error.status not in (400, 422):  # the application may validate keys, as by a checksum
+                    raise
+                client.error = None
+                return
+            except (LookupError, TypeError, ValueError) as error:
+                raise ReadError(f"lookup= must return False for a missing key, but raised {describe(error)}") from error
+        raise BrokenReader(
+            f"lookup= returned {answer!r:.60} for {key!r}, which was never written; it must return False, None or 0"
+        )
+
+
+def unwritten_key(like: str) -> str:
+    """A random key of the same form, so that routes and column types accept it."""
+    rng = random.SystemRandom()  # the script may have seeded the global generator
+    with contextlib.suppress(ValueError):
+        uuid.UUID(like)
+        return str(uuid.uuid4()) if "-" in like else uuid.uuid4().hex
+    number = str(rng.randrange(2_000_000_000, 2**31))
+    if like.isdigit():
+        return number
+    if sum(map(str.isdigit, like)) >= 6:
+        return re.sub(r"\d", lambda _: str(rng.randrange(10)), like)
+    name, at, domain = like.partition("@")
+    return f"{name[:-10] if len(name) > 15 else name}{number}{at}{domain}"
+
+
+def _interpret(answers: Mapping[str, Answer], writes: Sequence[Write]) -> Snapshot:
+    # An integer is a count, unless the function evidently returns the row's numeric id or ref.
+    numbers = [write for write in writes if type(answers[write.key]) is int and answers[write.key] not in (0, 1)]
+    echoes = sum(str(answers[write.key]) in (write.ref, write.key) for write in numbers)
+    are_counts = 2 * echoes <= sum(bool(answers[write.key]) for write in writes) - 1 or not echoes
+    snapshot = Snapshot()
+    for write in writes:
+        if not (answer := answers[write.key]):
+            continue
+        if type(answer) is int and are_counts:
+            if not 0 < answer <= MAX_REPETITIONS:
+                raise BrokenReader(f"lookup= returned {answer} for {write.key!r}, which is not a plausible count")
+            snapshot.found[write.key] = answer
+            continue
+        snapshot.shows_duplicates = False
+        if answer is True or str(answer) == write.key:
+            snapshot.found[write.key] = 1
+        elif write.server_id is None:
+            raise BrokenReader(f"lookup= returned {answer!r:.60} for {write.key!r}; return True, a count or that ref")
+        else:
+            snapshot.stored[write.key] = str(answer)
+    return snapshot
+
+
+def _is_scalar(value: object) -> bool:
+    if isinstance(value, str | bytes | bytearray | memoryview | Number):
+        return True
+    return not isinstance(value, Iterable) and type(value).__str__ is not object.__str__  # UUID, ObjectId
+
+
+def _kind(value: object) -> str:
+    return "None" if value is None else f"a value of type {type(value).__name__.lstrip('_')}"
