@@ -44,6 +44,8 @@ MODELS: Final[dict[str, type[BaseModel]]] = {
 TYPES: Final = {
     "Duration": "duration",
     "Port": "port",
+    "Environment": "table",
+    "Commands": "text or list",
     "PathText": "text",
     "Text": "text or number",
     "str": "text",

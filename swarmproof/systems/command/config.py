@@ -17,6 +17,8 @@ from swarmproof.targets.command_lines import split_commands, split_words
 from swarmproof.targets.references import keys_in
 from swarmproof.targets.tables import DataTable, Duration, Environment, PathText, Port
 
+Commands = Annotated[list[list[PathText]], BeforeValidator(split_commands)]
+
 
 class CommandTable(DataTable):
     """Any program. Placeholders and references are replaced in command, env, ready, host, before and files."""
@@ -40,7 +42,7 @@ class CommandTable(DataTable):
     """An existing data folder, relative to `cwd`. Disk faults need this key or `{data}`."""
     instances: int | None = Field(None, ge=1, le=64)
     """Run this many copies, named `NAME1`, `NAME2` and so on, each with its own `{port}` and `{data}`."""
-    before: Annotated[list[list[PathText]], BeforeValidator(split_commands)] = Field([])
+    before: Commands = Field([])
     """A command, or several, to run once before the first start. Each must exit with code 0."""
     before_within: Duration = Field(STEP_WITHIN_S, gt=0)
     """Timeout of each `before` command."""
