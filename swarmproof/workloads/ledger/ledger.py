@@ -1,13 +1,16 @@
 """The `Ledger` that a locustfile declares, and the ledgers of this process."""
 
 import inspect
+import sys
 from collections.abc import Callable, Iterable
 from datetime import timedelta
 from typing import Any, Final
 
 from swarmproof.fleet import extension  # noqa: F401  (attaches itself, so plain `locust` records and judges)
 from swarmproof.records.durations import parse_duration_s
+from swarmproof.workloads.ledger.attempts import Statuses
 from swarmproof.workloads.ledger.reading import register
+from swarmproof.workloads.ledger.write import Write, Writer
 
 MAX_NAME_LENGTH: Final = 64
 
@@ -43,6 +46,7 @@ class Ledger:
         self.read, self.lookup, self.login = read, lookup, login
         self.host = host
         self.follows = follows
+        self._writer: Writer | None = None
         try:
             self.within_s = _seconds(within)
             self.acknowledged = _statuses("acknowledged", acknowledged)
@@ -52,6 +56,19 @@ class Ledger:
             raise type(error)(f"{self!r}: {error}") from None
         LEDGERS[name] = self
         register(self)
+
+    def write(self, ref: object = None) -> Write:
+        """`with ledger.write() as ref:` records all attempts in the block as one write.
+
+        Pass `ref` to use a unique value of your own instead of a generated one. Errors: TypeError, ValueError.
+        """
+        if self.follows is not None:
+            raise TypeError(f"{self!r} has no writes of its own; call write() on {self.follows!r}, which it follows")
+        if self._writer is None or not self._writer.is_current:
+            statuses = Statuses(self.acknowledged, self.refused, self.within_s is not None)
+            self._writer = Writer(self.name, statuses, self.within_s)
+        caller = sys._getframe(1)
+        return Write(self._writer, ref, (caller.f_code.co_filename, caller.f_lineno))
 
     def __repr__(self) -> str:
         return f"Ledger({self.name!r})"

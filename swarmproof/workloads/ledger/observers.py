@@ -1,0 +1,260 @@
+"""Observes the clients used in `write()` blocks.
+
+HTTP is observed below each library's redirects and retries: the response that a script gets hides earlier requests,
+and a final "connection refused" may follow one that was applied. Nothing is wrapped before the first write.
+"""
+
+import functools
+import sys
+from collections.abc import Callable
+from itertools import takewhile
+from typing import Any, Final
+
+from gevent import getcurrent
+from locust import events
+
+from swarmproof.locust_adapter.caught_responses import STOCK_CLASSES, script_result
+from swarmproof.workloads.ledger.attempts import Attempt
+from swarmproof.workloads.ledger.blocks import SCOPES, Scope
+
+#: Set on connections and responses.
+_ATTEMPT: Final = "_ledger_attempt"
+_CHAIN: Final = "_ledger_attempts"
+
+Observer = Callable[..., Any]
+
+
+def _around(owner: Any, name: str) -> Callable[[Observer], None]:
+    """In a block, calls of that method go to `observer(scope, call, *arguments)`; `call()` runs the original."""
+    original = getattr(owner, name)
+
+    def install(observer: Observer) -> None:
+        @functools.wraps(original)
+        def observed(*arguments: Any, **named: Any) -> Any:
+            if not SCOPES or (scope := SCOPES.get(getcurrent())) is None:
+                return original(*arguments, **named)
+            return observer(scope, functools.partial(original, *arguments, **named), *arguments, **named)
+
+        setattr(owner, name, observed)
+
+    return install
+
+
+def _http_client(module: Any) -> None:
+    """Used by HttpUser, requests, urllib3 and urllib."""
+
+    @_around(module.HTTPConnection, "putrequest")
+    def putrequest(scope: Scope, call: Any, connection: Any, method: str, url: str, *_: Any, **__: Any) -> Any:
+        setattr(connection, _ATTEMPT, scope.begin(method, url))
+        return call()
+
+    @_around(module.HTTPConnection, "endheaders")
+    def endheaders(scope: Scope, call: Any, connection: Any, message_body: Any = None, **_: Any) -> Any:
+        attempt = getattr(connection, _ATTEMPT, None)
+        if attempt and connection.sock is None and connection.auto_open:
+            try:
+                connection.connect()  # as `send` would, where its errors look like those of sending
+            except BaseException:
+                attempt.unsent = True
+                scope.search(attempt, message_body)
+                raise
+        return call()
+
+    @_around(module.HTTPConnection, "send")
+    def send(scope: Scope, call: Any, connection: Any, data: Any) -> Any:
+        if attempt := getattr(connection, _ATTEMPT, None):
+            scope.search(attempt, data)
+        return call()
+
+    @_around(module.HTTPConnection, "getresponse")
+    def getresponse(_: Scope, call: Any, connection: Any) -> Any:
+        attempt = vars(connection).pop(_ATTEMPT, None)
+        response = call()
+        if attempt:
+            attempt.status = response.status
+        return response
+
+
+def _urllib3(module: Any) -> None:
+    @_around(module.HTTPConnectionPool, "urlopen")
+    def urlopen(scope: Scope, call: Any, _pool: Any, method: str, url: str, *_: Any, **named: Any) -> Any:
+        before = len(scope.attempts)
+        try:
+            return call()
+        except BaseException as error:
+            if len(scope.attempts) == before:  # with TLS it connects before http.client sees the request
+                cause = getattr(error, "reason", error)
+                scope.begin(method, url).unsent = isinstance(cause, module.exceptions.ConnectTimeoutError)
+            scope.search(scope.attempts[before], named.get("body"))
+            raise
+
+
+def _geventhttpclient(module: Any) -> None:
+    """Used by Locust's FastHttpUser. It takes a socket from its pool each time that it sends a request."""
+    sending: dict[Scope, Callable[[], Attempt]] = {}
+
+    @_around(module.HTTPClient, "request")
+    def request(scope: Scope, call: Any, _client: Any, method: str, request_uri: str, *rest: Any, **named: Any) -> Any:
+        content = *rest, named.get("body"), *(named.get("headers") or {}).values()
+        begin = functools.partial(scope.begin, method, request_uri, *content)
+        first = [begin()]
+        sending[scope] = lambda: first.pop() if first else begin()
+        try:
+            response = call()
+        finally:
+            del sending[scope]
+        scope.attempts[-1].status = response.status_code
+        return response
+
+    @_around(module.ConnectionPool, "get_socket")
+    def get_socket(scope: Scope, call: Any, _pool: Any) -> Any:
+        if scope not in sending:
+            return call()
+        attempt = sending[scope]()
+        try:
+            return call()
+        except BaseException:
+            attempt.unsent = True
+            raise
+
+
+def _httpx(module: Any) -> None:
+    @_around(module.HTTPTransport, "handle_request")
+    def handle_request(scope: Scope, call: Any, _transport: Any, request: Any) -> Any:
+        body = request.read() if isinstance(request.stream, module.ByteStream) else None
+        attempt = scope.begin(request.method, str(request.url), body, *request.headers.values())
+        try:
+            response = call()
+        except (module.ConnectError, module.ConnectTimeout, module.PoolTimeout):
+            attempt.unsent = True
+            raise
+        attempt.status = response.status_code
+        return response
+
+
+def _own_http(_: Any) -> None:
+    from swarmproof.load.recording.failures import ConnectFailed
+    from swarmproof.users.http.connection import HttpConnection
+    from swarmproof.users.http.reports import CaughtResponse
+    from swarmproof.users.http.round_trips import RoundTrips
+
+    original = HttpConnection.exchange
+
+    # Without `_around`: forwarding `*arguments` would show in this client's throughput.
+    def exchange(self: HttpConnection, request_id: Any, data: bytes, call: Any) -> Any:
+        if not SCOPES or (scope := SCOPES.get(getcurrent())) is None:
+            return original(self, request_id, data, call)
+        method, url, _ = data[: data.index(b"\r\n")].decode("latin-1").split(" ", 2)
+        attempt = scope.begin(method, url, data)
+        answer = original(self, request_id, data, call)
+        attempt.status = answer.head.status
+        return answer
+
+    HttpConnection.exchange = exchange  # type: ignore[method-assign]
+
+    @_around(RoundTrips, "make")
+    def make(scope: Scope, call: Any, _trips: Any, trip: Any, *_: Any) -> Any:
+        before = len(scope.attempts)
+        try:
+            return call()
+        except BaseException as error:
+            unsent = isinstance(error, ConnectFailed)
+            if unsent or (len(scope.attempts) == before and not trip.call_ns):
+                template, body = trip.last
+                scope.begin(template.method, template.url, body.data).unsent = unsent
+            raise
+
+    _caught_responses(CaughtResponse)
+
+
+def _circuit_breaker(module: Any) -> None:
+    @_around(module.Recording, "refuses")
+    def refuses(scope: Scope, call: Any, recording: Any) -> Any:
+        if is_refused := call():
+            scope.begin(recording.request_type, "").unsent = True
+        return is_refused
+
+
+def _caught_responses(owner: Any) -> None:
+    @_around(owner, "__enter__")
+    def enter(scope: Scope, call: Any, response: Any) -> Any:
+        setattr(response, _CHAIN, _attempts_behind(response, scope.attempts))
+        return call()
+
+    @_around(owner, "__exit__")
+    def leave(scope: Scope, call: Any, response: Any, kind: Any, *_: Any) -> Any:
+        chain = vars(response).pop(_CHAIN, None)
+        if not chain:
+            return call()
+        result = script_result(response)
+        if result is False or (result is None and kind is not None):
+            for attempt in chain:
+                attempt.failed = True
+        scope.is_reporting = True
+        try:
+            return call()
+        finally:
+            scope.is_reporting = False
+            meta = getattr(response, "request_meta", {})
+            _note_event(chain[0], result is None and meta.get("exception") is not None)
+
+
+def _attempts_behind(response: Any, attempts: list[Attempt]) -> list[Attempt]:
+    """The attempt that got this response, then the redirects that led to it."""
+    status = response.status_code
+    for place in reversed(range(len(attempts))):
+        if not status or attempts[place].status == status:
+            return [attempts[place], *takewhile(lambda one: one.is_redirect, reversed(attempts[:place]))]
+    return []
+
+
+def _note_event(attempt: Attempt, has_failed: bool) -> None:
+    attempt.reported = True
+    # Clients fail every 4xx on their own, also one that is listed in `acknowledged=`.
+    attempt.failed |= has_failed and attempt.is_2xx
+
+
+def _locust(_: Any) -> None:
+    for owner in STOCK_CLASSES:
+        _caught_responses(owner)
+
+
+def _on_request(request_type: Any = "", name: Any = "", exception: Any = None, response: Any = None, **_: Any) -> None:
+    if not SCOPES or (scope := SCOPES.get(getcurrent())) is None or scope.is_reporting:
+        return
+    status = getattr(response, "status_code", None)
+    last = scope.attempts[-1] if scope.attempts else None
+    if last and not last.reported and (last.writes or status is not None or last.method == str(request_type).upper()):
+        _note_event(last, bool(exception))
+        return
+    attempt = scope.begin(str(request_type), str(name))
+    if isinstance(status, int) and 100 <= status <= 599:
+        attempt.status = status
+    else:
+        # `events.request.measure` reports a success when a `gevent.Timeout` or a kill passes through it.
+        is_interrupted = not isinstance(sys.exception(), Exception | None)
+        attempt.is_http, attempt.failed = False, bool(exception) or is_interrupted
+    _note_event(attempt, bool(exception))
+
+
+# Our own clients may keep counting successes without an event (`swarmproof.load.recording.requests`).
+_on_request.skips_recorded = True  # type: ignore[attr-defined]
+events.request.add_listener(_on_request)
+
+#: By module. None is imported for this: httpx is optional, and our own users add command-line options.
+_unobserved: Final[dict[str, Callable[[Any], None]]] = {
+    "http.client": _http_client,
+    "urllib3": _urllib3,
+    "geventhttpclient.client": _geventhttpclient,
+    "httpx": _httpx,
+    "locust": _locust,
+    "swarmproof.load.recording.requests": _circuit_breaker,
+    "swarmproof.users.http": _own_http,
+}
+
+
+def observe_imported_clients() -> int:
+    """Returns the number of libraries that are still not imported."""
+    for name in [name for name in _unobserved if sys.modules.get(name)]:
+        _unobserved.pop(name)(sys.modules[name])
+    return len(_unobserved)

@@ -1,0 +1,223 @@
+"""One `with ledger.write() as ref:` block: its ref, its outcome and its record in the history."""
+
+import itertools
+import logging
+import secrets
+from collections import defaultdict
+from collections.abc import Hashable
+from dataclasses import dataclass
+from typing import Any, Final
+
+from gevent import getcurrent
+
+from swarmproof.records.ledgers import LedgerLog, as_text
+from swarmproof.records.operations import FAIL, INFO, OK
+from swarmproof.records.recorder import recorder
+from swarmproof.workloads.ledger.attempts import Attempt, Statuses, describe, outcome, times_sent, writing_attempts
+from swarmproof.workloads.ledger.blocks import Block, follow_spawned_work
+from swarmproof.workloads.ledger.observers import observe_imported_clients
+
+logger = logging.getLogger(__name__)
+
+MAX_KEY_LENGTH: Final = 512
+
+
+@dataclass(slots=True)
+class Usual:
+    """What earlier blocks at one place in the script have done. A block that does less was left early."""
+
+    #: The highest `Write._evidence`.
+    evidence: int = 0
+    #: The fewest steps of a complete block.
+    steps: int = 0
+
+
+class Writer:
+    """What the writes of one ledger share in one process and one test."""
+
+    def __init__(self, name: str, statuses: Statuses, within_s: float | None) -> None:
+        self.name = name
+        self.statuses = statuses
+        self._events = recorder.events
+        # Not from `random`, which scripts seed.
+        self._prefix = f"r{secrets.token_hex(6)}"
+        self._numbers = itertools.count()
+        self._given: set[str] = set()
+        self._warnings: set[str] = set()
+        self.usual: defaultdict[Hashable, Usual] = defaultdict(Usual)
+        follow_spawned_work()
+        if log := self.log:
+            log.declare(within_s=within_s)
+        else:
+            self.warn("writes outside a running test, such as in a test_start listener, are not checked")
+
+    @property
+    def is_current(self) -> bool:
+        return self._events is recorder.events
+
+    @property
+    def log(self) -> LedgerLog | None:
+        """None once its test has ended: Locust does not stop the greenlets that tasks have spawned."""
+        return LedgerLog(self._events, self.name) if self._events and self.is_current else None
+
+    def new_ref(self, given: object) -> str:
+        if given is None:
+            return f"{self._prefix}{next(self._numbers):07x}"
+        ref = self.key_text("a ref", given)
+        if ref in self._given:
+            raise ValueError(f"Ledger({self.name!r}): a ref was passed to write() twice; retry inside one block")
+        self._given.add(ref)
+        return ref
+
+    def key_text(self, what: str, value: object) -> str:
+        has_text = isinstance(value, int | float) or type(value).__str__ is not object.__str__
+        if isinstance(value, bool) or not has_text:
+            raise TypeError(f"Ledger({self.name!r}): {what} must be a str, int or UUID, not {type(value).__name__}")
+        text = as_text(value)
+        if not 0 < len(text) <= MAX_KEY_LENGTH:
+            raise ValueError(f"Ledger({self.name!r}): {what} must have 1 to {MAX_KEY_LENGTH} characters")
+        return text
+
+    def warn(self, message: str) -> None:
+        if message not in self._warnings:
+            self._warnings.add(message)
+            logger.warning("ledger %s: %s", self.name, message)
+
+
+class Ref(str):
+    """The unique value of one write. Send it with the request, or `assign` the id that the server returns."""
+
+    _write: "Write"
+
+    def assign(self, id: object) -> None:
+        """Record the server's id for this write, in the block or after it. None means that there is none."""
+        if id is not None:
+            self._write.assign(id)
+
+    def acknowledge(self) -> None:
+        """The write must exist exactly once, whatever else happens in the block."""
+        self._write.override(OK)
+
+    def refuse(self) -> None:
+        """The write must not exist."""
+        self._write.override(FAIL)
+
+    def unknown(self) -> None:
+        """The write may exist, at most once."""
+        self._write.override(INFO)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        """Copies and pickles, such as a job's arguments, are plain strings."""
+        return str, (str(self),)
+
+
+class Write:
+    """The context manager that `Ledger.write` returns. It never suppresses an exception."""
+
+    def __init__(self, writer: Writer, given: object, place: Hashable) -> None:
+        self._writer = writer
+        self._usual = writer.usual[place]
+        self._ref = writer.new_ref(given)
+        self._id: str | None = None
+        self._override: str | None = None
+        self._block: Block | None = None
+        self._number: int | None = None
+
+    def __str__(self) -> str:
+        raise TypeError("write() does not return the ref; use `with ledger.write() as ref:`")
+
+    def __enter__(self) -> Ref:
+        if self._number is not None:
+            raise RuntimeError(f"Ledger({self._writer.name!r}): call write() again for each with-block")
+        self._unobserved = observe_imported_clients()
+        log = self._writer.log
+        self._number = log.begin_write(getattr(getcurrent(), "minimal_ident", 0), self._ref) if log else 0
+        self._block = Block(self._ref)
+        ref = Ref(self._ref)
+        ref._write = self
+        return ref
+
+    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        block, self._block = self._block, None
+        assert block is not None
+        assert self._number is not None
+        block.close()
+        writing = self._writing(block)
+        status = self._override or self._outcome(block, writing, kind)
+        parts = [describe(writing or block.attempts), f"ended by {kind.__name__}" if kind else ""]
+        request = as_text("; ".join(filter(None, parts)))
+        if log := self._writer.log:
+            attempts = times_sent(writing)
+            log.end_write(self._number, self._ref, status, server_id=self._id, attempts=attempts, request=request)
+
+    def assign(self, server_id: object) -> None:
+        text = self._writer.key_text("an id", server_id)
+        if self._block and self._id is None:
+            self._id = text
+        elif text != self._id and (log := self._writer.log):
+            log.assign(self._ref, text)
+
+    def override(self, status: str) -> None:
+        if self._block is None:
+            raise RuntimeError(f"Ledger({self._writer.name!r}): set the outcome of a write inside its with-block")
+        self._override = status
+
+    def _writing(self, block: Block) -> list[Attempt]:
+        """A write that was acknowledged on its own does not depend on the writes nested in its block."""
+        writing = writing_attempts(block.attempts, self._ref)
+        own = [one for one in writing if one.depth <= block.depth]
+        if len(own) < len(writing) and self._identifies(own) and outcome(own, self._writer.statuses) == OK:
+            return own
+        return writing
+
+    def _identifies(self, writing: list[Attempt]) -> bool:
+        return self._id is not None or any(one.refs for one in writing)
+
+    def _evidence(self, writing: list[Attempt]) -> int:
+        """0: no request; 1: a request; 2: a request with the ref, or an id."""
+        if self._identifies(writing):
+            return 2
+        return int(any(one.is_http or not one.failed for one in writing))
+
+    def _outcome(self, block: Block, writing: list[Attempt], raised: type[BaseException] | None) -> str:
+        self._usual.evidence = max(self._usual.evidence, self._evidence(writing))
+        if observe_imported_clients() != self._unobserved:  # a client was first imported in this block
+            return INFO
+        status = outcome(writing, self._writer.statuses) if block.attempts else OK
+        if status == FAIL:
+            return INFO if block.has_running_work() else FAIL
+        if status == OK:
+            return OK if self._is_complete(block, writing, raised) else INFO
+        if raised is None:
+            self._advise(block, writing)
+        return INFO
+
+    def _is_complete(self, block: Block, writing: list[Attempt], raised: type[BaseException] | None) -> bool:
+        """Whether a block without a failed step has also made all its steps and accepted their responses."""
+        usual, identified = self._usual, self._identifies(writing)
+        if self._evidence(writing) < usual.evidence:  # such as a `return` between the login and the write
+            return False
+        if block.has_failed_work() or (raised and not issubclass(raised, Exception)):
+            return False
+        steps = len({(one.method, one.path) for one in writing})
+        last = block.attempts[-1] if block.attempts else None
+        if last and last not in writing and not self._writer.statuses.acknowledges(last):
+            # The script had moved on. A confirmation page that fails because the order is lost must not excuse it.
+            return identified and steps >= usual.steps
+        if raised or (block.has_running_work() and not (identified and steps >= usual.steps)):
+            return False
+        usual.steps = min(steps, usual.steps or steps)
+        return True
+
+    def _advise(self, block: Block, writing: list[Attempt]) -> None:
+        """Warn where a healthy application would leave every write indeterminate."""
+        writer = self._writer
+        if not writing and all(map(writer.statuses.acknowledges, block.attempts)):
+            writer.warn("a block had no writing request, so it is indeterminate; call ref.acknowledge() if it wrote")
+        for attempt in writing:
+            if attempt.failed or writer.statuses.acknowledges(attempt) or writer.statuses.refuses(attempt):
+                continue
+            if attempt.status == 202:
+                writer.warn('status 202 is indeterminate unless the ledger has a deadline, such as within="30s"')
+            elif attempt.is_redirect:
+                writer.warn(f"a redirect is indeterminate; if it means success, pass acknowledged=[{attempt.status}]")
