@@ -30,6 +30,8 @@ class Usual:
     evidence: int = 0
     #: The fewest steps of a complete block.
     steps: int = 0
+    #: The script sets outcomes itself, so an interrupted block may not have got to that.
+    overrides: bool = False
 
 
 class Writer:
@@ -161,6 +163,7 @@ class Write:
         if self._block is None:
             raise RuntimeError(f"Ledger({self._writer.name!r}): set the outcome of a write inside its with-block")
         self._override = status
+        self._usual.overrides = True
 
     def _writing(self, block: Block) -> list[Attempt]:
         """A write that was acknowledged on its own does not depend on the writes nested in its block."""
@@ -197,15 +200,17 @@ class Write:
         usual, identified = self._usual, self._identifies(writing)
         if self._evidence(writing) < usual.evidence:  # such as a `return` between the login and the write
             return False
-        if block.has_failed_work() or (raised and not issubclass(raised, Exception)):
-            return False
         steps = len({(one.method, one.path) for one in writing})
-        last = block.attempts[-1] if block.attempts else None
-        if last and last not in writing and not self._writer.statuses.acknowledges(last):
-            # The script had moved on. A confirmation page that fails because the order is lost must not excuse it.
-            return identified and steps >= usual.steps
-        if raised or (block.has_running_work() and not (identified and steps >= usual.steps)):
-            return False
+        has_all_steps = identified and steps >= usual.steps
+        # A read-back that fails or never ends because the order is lost must not excuse the loss.
+        tail = block.attempts[block.attempts.index(writing[-1]) :] if writing else []
+        last_has_failed = len(tail) > 1 and not self._writer.statuses.acknowledges(tail[-1])
+        if raised or block.has_failed_work():
+            has_moved_on = any(not one.is_redirect for one in tail[:-1])
+            is_comparable = usual.steps > 0 or (last_has_failed and issubclass(raised or Exception, Exception))
+            return has_all_steps and has_moved_on and is_comparable and not usual.overrides
+        if last_has_failed or block.has_running_work():
+            return has_all_steps
         usual.steps = min(steps, usual.steps or steps)
         return True
 
