@@ -21,6 +21,7 @@ def faults() -> None:
         whom = ", ".join(["node N" if word == "node" else word for word in kind.selectors])
         on = f"on {whom} or a name" if whom else "with"
         say(f"{name:<{width}}  {kind.summary}\n{'':<{width}}  {on}{options}")
+    say("a service with instances: app (all of them), app2, random of app")
     say("toxics of `link`: " + ", ".join(kind.example for kind in TOXICS.values()))
 
 

@@ -15,6 +15,7 @@ from swarmproof.aliases import keep_released_names
 from swarmproof.faults.fault import Fault, Injection, NoEffect
 from swarmproof.faults.probe import Probe
 from swarmproof.faults.sequences import BACK_WITHIN_S, LOOK_AGAIN_S, wait_until_back
+from swarmproof.faults.sources import FROM
 from swarmproof.faults.triggers import await_commits
 from swarmproof.records.faults import FaultRecord
 from swarmproof.records.periods import show_s
@@ -55,6 +56,8 @@ class ActiveFault:
         self.done = threading.Event()
         self._fault = fault
         self._injection = injection
+        # Such a link is impaired at once, but the evidence comes only with its next request.
+        self._is_between_services = FROM.name in injection.options
         injection.figures = record.figures
         self._abandoned = threading.Event()
         injection.is_abandoned = self._abandoned.is_set
@@ -178,7 +181,7 @@ class ActiveFault:
             record.effect_ns = time.monotonic_ns() if self._fault.hits_members else record.requested_ns
             if self._fault.is_gradual:
                 record.figures["exit_s"] = round((record.effect_ns - record.requested_ns) / 1e9, 4)
-            if self._fault.is_gradual or self._fault.dates_from_injection:
+            if self._fault.is_gradual or self._fault.dates_from_injection or self._is_between_services:
                 record.effect_ns = record.requested_ns
             record.was_checked = not self._injection.memory.get("unseen_effect", False)
         else:
@@ -254,7 +257,7 @@ class ActiveFault:
         if self._fault.is_instant:
             return
         rest_s = self._injection.heal_after_s
-        if rest_s is not None and self._fault.heals_from_injection:
+        if rest_s is not None and (self._fault.heals_from_injection or self._is_between_services):
             rest_s = max(rest_s - (time.monotonic_ns() - self.record.requested_ns) / 1e9, 0.0)
         if self.record.took_effect or rest_s is not None:
             self._heal_now.wait(rest_s)

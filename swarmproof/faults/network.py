@@ -11,7 +11,8 @@ from typing import ClassVar
 from swarmproof.aliases import keep_released_names
 from swarmproof.faults.cuts import count_links, silencing, what_is_lost
 from swarmproof.faults.fault import CLIENT_LINKS, PEER_LINKS, Fault, Injection, NoEffect, implied_links, names_of
-from swarmproof.network.links import CLIENTS, OTHERS, Counters, link_name
+from swarmproof.faults.sources import FROM, client_links
+from swarmproof.network.links import OTHERS, Counters, is_client_link
 from swarmproof.network.proxy.toxics import Toxic, hits_of, is_silent, needs_frames, parse_toxic
 from swarmproof.runtime.errors import TargetError
 from swarmproof.stores import systems
@@ -22,7 +23,22 @@ SILENT_FOR_S = 0.3
 RARE_WITHIN_S = 10.0
 
 
-class _LinkFault(Fault):
+class _NetworkFault(Fault):
+    """Shared: with `from`, it acts on the client links of that service."""
+
+    accepts = (FROM,)
+
+    def takes_a_service(self, options: Mapping[str, str]) -> bool:
+        return FROM.name in options
+
+    def links_for(self, options: Mapping[str, str]) -> str | None:
+        return CLIENT_LINKS if FROM.name in options else self.needs_links
+
+    def silences_in(self, injection: Injection) -> bool:
+        return self.silences and FROM.name not in injection.options
+
+
+class _LinkFault(_NetworkFault):
     """Shared: toxics on links from `inject` to `end`, and counters as evidence."""
 
     needs_links = PEER_LINKS
@@ -48,9 +64,24 @@ class _Cut(_LinkFault):
     """Shared by the partitions: who is not heard by whom. `_silenced` says so."""
 
     requires = (systems.PEER_LINKS,)
+    #: What is dropped on the links of a service: `up` is what it sends to the target.
+    directions: ClassVar[Sequence[str]] = ("up", "down")
 
     def inject(self, injection: Injection) -> None:
-        self._apply(injection, silencing(self._silenced(injection), injection.required_links().names))
+        if source := injection.options.get(FROM.name):
+            injection.memory["words"] = f"{source} | {', '.join(member.name for member in injection.members)}"
+            drops = tuple(f"{way}:drop" for way in self.directions)
+            self._apply(injection, dict.fromkeys(_client_links(injection), drops))
+        else:
+            self._apply(injection, silencing(self._silenced(injection), injection.required_links().names))
+
+    def window_s(self, injection: Injection) -> float:
+        """Unlike nodes, services send no heartbeats."""
+        return (injection.heal_after_s or RARE_WITHIN_S) if FROM.name in injection.options else self.effect_within_s
+
+    def why_unseen(self, injection: Injection) -> str:
+        source = injection.options.get(FROM.name)
+        return f"there was no traffic on the connections of {source}" if source else ""
 
     def evidence(self, injection: Injection) -> Sequence[str | None]:
         before: Mapping[str, Counters] = injection.memory["before"]
@@ -84,6 +115,7 @@ class Partition(_Cut):
 class PartitionOut(_Cut):
     name = "partition-out"
     summary = "one-way partition: drops the node's traffic to its peers"
+    directions = ("down",)
     selectors: ClassVar[Sequence[str]] = ("leader", "follower", "node")
 
     def _silenced(self, injection: Injection) -> list[tuple[str, str]]:
@@ -95,6 +127,7 @@ class PartitionOut(_Cut):
 class PartitionIn(_Cut):
     name = "partition-in"
     summary = "one-way partition: drops the node's traffic from its peers"
+    directions = ("up",)
     selectors: ClassVar[Sequence[str]] = ("leader", "follower", "node")
 
     def _silenced(self, injection: Injection) -> list[tuple[str, str]]:
@@ -111,9 +144,8 @@ class Toxics(_LinkFault):
 
     def inject(self, injection: Injection) -> None:
         link_control, victims = injection.required_links(), {member.name for member in injection.choice.members}
-        of_clients = links_of(injection) == CLIENT_LINKS
-        names = [name for name in sorted(link_control.names) if name.startswith(f"{CLIENTS}>") == of_clients]
-        names = [name for name in names if victims & set(name.removeprefix(f"{CLIENTS}>").split(">"))]
+        peers = [name for name in link_control.names if not is_client_link(name) and victims & set(name.split(">"))]
+        names = _client_links(injection) if links_of(injection) == CLIENT_LINKS else sorted(peers)
         texts = [_with_direction(text, self._default_direction(injection)) for text in injection.toxics]
         injection.memory["asked"] = _acting(dict(zip(injection.toxics, map(parse_toxic, texts), strict=True)))
         unframed = [name for name in names if name not in link_control.framed]
@@ -201,7 +233,7 @@ class Toxics(_LinkFault):
         return f"{count_links(names)} carried nothing for {SILENT_FOR_S:g} s"
 
 
-class Disconnect(Fault):
+class Disconnect(_NetworkFault):
     name = "disconnect"
     summary = "resets all client connections of the selected nodes; clients can reconnect immediately"
     selectors: ClassVar[Sequence[str]] = ("leader", "follower", "node", "all")
@@ -210,7 +242,7 @@ class Disconnect(Fault):
     is_instant = True
 
     def inject(self, injection: Injection) -> None:
-        names = [link_name(CLIENTS, member.name) for member in injection.choice.members]
+        names = _client_links(injection) or [f"to {names_of(injection.members)}"]
         injection.memory["reset"] = injection.required_links(*names).reset_connections(names)
 
     def evidence(self, injection: Injection) -> Sequence[str | None]:
@@ -223,10 +255,17 @@ class Disconnect(Fault):
 
 def links_of(injection: Injection) -> str:
     """Peers or clients: as asked for, or what the victims have."""
+    if FROM.name in injection.options:
+        return CLIENT_LINKS
     cluster = injection.choice.cluster
     return injection.links or (
         implied_links(cluster.capabilities, len(cluster.members)) if cluster is not None else CLIENT_LINKS
     )
+
+
+def _client_links(injection: Injection) -> list[str]:
+    source = injection.options.get(FROM.name)
+    return client_links(injection.required_links().names, injection.members, source, injection.targets)
 
 
 def _sides(injection: Injection) -> tuple[list[str], list[str]]:

@@ -10,7 +10,8 @@ from swarmproof.aliases import keep_released_names
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.fault import CLIENT_LINKS, PEER_LINKS, WITH_LINKS, implied_links
 from swarmproof.faults.schedule import FaultMistake, FaultSpec
-from swarmproof.faults.selection import cluster_for, hit_by, split_target
+from swarmproof.faults.selection import candidates, cluster_for, hit_by, split_target
+from swarmproof.faults.sources import client_links
 from swarmproof.network.links import CLIENTS, Network
 from swarmproof.network.proxy.toxics import merge_toxics, needs_frames
 from swarmproof.stores import systems
@@ -35,7 +36,7 @@ class Victim(NamedTuple):
 
 def needed_links(spec: FaultSpec, victims: Sequence[Victim]) -> str | None:
     """Which links of its victims a fault acts on; None for most."""
-    if spec.kind != "link":
+    if spec.kind != "link" or spec.source:
         return CATALOGUE[spec.kind].links_for(dict(spec.options))
     found = {implied_links(victim.offers, victim.nodes) for victim in victims}
     return spec.links or (PEER_LINKS if PEER_LINKS in found else CLIENT_LINKS)
@@ -47,6 +48,7 @@ def needed_disk(spec: FaultSpec, victim: Victim) -> Names | None:
     return None if fault.simulated_by in victim.offers else fault.disk_for(victim.kind, dict(spec.options))
 
 
+_FROM_HINT = "to cut it off from another service, use a partition with from=NAME"
 # Selectors that need several nodes.
 NODES_FOR = {"follower": 2, "halves": 2, "bridge": 3}
 
@@ -57,7 +59,7 @@ def check_fit(spec: FaultSpec, victims: Sequence[Victim], cluster: Victim | None
     wanted = max(NODES_FOR.get(split_target(spec.target)[0], 1), fault.min_nodes)
     if fault.takes_a_service(dict(spec.options)) and len(victims) > 1:
         raise FaultMistake(f"{what}: name one service: {', '.join(victim.name for victim in victims)}")
-    for capability in fault.requires:
+    for capability in () if spec.source else fault.requires:
         _require(what, capability, victims)
     if (nodes := sum(victim.nodes for victim in victims)) < wanted:
         raise FaultMistake(f"{what} requires {wanted} nodes, and the target has {nodes}")
@@ -68,7 +70,7 @@ def check_fit(spec: FaultSpec, victims: Sequence[Victim], cluster: Victim | None
     between_nodes, toxics = needed_links(spec, victims) == PEER_LINKS, merge_toxics(spec.toxics)
     if between_nodes:
         if any(victim.nodes == 1 for victim in victims):
-            instead = "; use links = clients" if spec.kind == "link" else ""
+            instead = "; use links = clients" if spec.kind == "link" else f"; {_FROM_HINT}"
             raise FaultMistake(f"{what}: only a cluster of several nodes has links between them{instead}")
         _require(what, systems.PEER_LINKS, victims)
     if needs_frames(toxics):
@@ -89,6 +91,8 @@ def _require(what: str, capability: str, victims: Sequence[Victim]) -> None:
         hint = f"kinds that have it: {', '.join(kinds) or 'none'}"
         if capability == systems.DATA and victim.kind in kinds:
             hint = "name the folder as `data` in its [[target]]"
+        elif capability == systems.PEER_LINKS:
+            hint += f"; {_FROM_HINT}"
         elif capability == systems.CLOCK:
             hint = "programs that bypass the C library, such as those written in Go, cannot be given a clock skew"
         raise FaultMistake(f"{what}: {victim.name or victim.kind} lacks the capability {capability!r}; {hint}")
@@ -124,6 +128,17 @@ def check_live(spec: FaultSpec, targets: Sequence[Target], link_control: Network
             raise FaultMistake(
                 f"{spec.kind} {spec.target}: {target.name} has no proxied links to its {links}; start it {WITH_LINKS}"
             )
+    if spec.source and not client_links(names, candidates(targets, spec.selection), spec.source, targets):
+        raise FaultMistake(no_route(spec, victims[0]))
+
+
+def no_route(spec: FaultSpec, destination: Victim) -> str:
+    """Why a fault with `from` would have no effect."""
+    example = f"{{{destination.name}.{'url' if destination.nodes == 1 else 'nodes'}}}"
+    return (
+        f"{spec.what}: {spec.source} has no reference to the address of {spec.target}, so its connections cannot be "
+        f"intercepted; use one such as {example} in its command, env or files"
+    )
 
 
 def _check_disks(spec: FaultSpec, target: Target, wanted: Names | None) -> None:

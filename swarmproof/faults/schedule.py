@@ -11,9 +11,10 @@ from typing import NamedTuple
 
 from swarmproof.faults.catalogue import CATALOGUE, TARGET_FORMS
 from swarmproof.faults.commands import COMMAND
-from swarmproof.faults.fault import CLIENT_LINKS, PEER_LINKS
+from swarmproof.faults.fault import CLIENT_LINKS, MEMBER_TARGETS, PEER_LINKS
 from swarmproof.faults.options import Option
 from swarmproof.faults.selection import CLUSTER_SELECTORS, normal_target, split_target
+from swarmproof.faults.sources import FROM
 from swarmproof.network.proxy.toxics import TOXICS, ToxicMistake, merge_toxics
 from swarmproof.records.periods import parse_duration_s, parse_period_s, show_s
 from swarmproof.registry import PluginError
@@ -59,6 +60,11 @@ class FaultSpec:
     def is_conditional(self) -> bool:
         """Whether it waits for more than a time."""
         return self.after_operations is not None or self.in_flight is not None
+
+    @property
+    def source(self) -> str | None:
+        """The service to whose connections it is limited."""
+        return dict(self.options).get(FROM.name) if FROM in CATALOGUE[self.kind].accepts else None
 
     @property
     def selection(self) -> str:
@@ -223,8 +229,11 @@ def check_spec(spec: FaultSpec) -> None:
     """Whether the kind can be told these things, and can be aimed like this. Errors: FaultMistake."""
     fault = CATALOGUE[check_kind(spec.kind)]
     selector, _ = split_target(spec.target)
-    if selector in CLUSTER_SELECTORS | {"all"} and selector not in fault.selectors:
-        words = "".join(f"{word if word != 'node' else 'node N'}, or " for word in fault.selectors)
+    selectors = MEMBER_TARGETS if spec.source else fault.selectors
+    if spec.source and spec.links == PEER_LINKS:
+        raise FaultMistake(f"{spec.kind} {spec.target}: `from` selects client links, so leave out `peers`")
+    if selector in CLUSTER_SELECTORS | {"all"} and selector not in selectors:
+        words = "".join(f"{word if word != 'node' else 'node N'}, or " for word in selectors)
         raise FaultMistake(f"{spec.kind} does not support the target {spec.target!r}; it can be {words}a name")
     if spec.kind != "link" and spec.toxics:
         raise FaultMistake(f"{spec.kind} takes no toxics; the fault `link` does: link leader latency=50ms @10s")
@@ -237,6 +246,8 @@ def check_spec(spec: FaultSpec) -> None:
             raise FaultMistake(f"link {spec.target}: {error}") from error
     if spec.links is not None and (spec.kind != "link" or spec.links not in (PEER_LINKS, CLIENT_LINKS)):
         raise FaultMistake(f"links = {spec.links!r} of {spec.kind}: only the fault `link` has links, peers or clients")
+    if len(dict(spec.options)) < len(spec.options):
+        raise FaultMistake(f"{spec.what}: an option is given twice")
     for name, value in spec.options:
         option = option_of(spec.kind, name)
         try:
@@ -299,10 +310,10 @@ def _arguments(kind: str, words: Sequence[str]) -> tuple[list[str], list[str], s
     toxics: list[str] = []
     links: str | None = None
     options: list[tuple[str, str]] = []
-    for word in words:
+    for word in re.sub(r"(?i) from (?=\S)", " from=", " ".join(words)).split():
         name, equals, value = word.partition("=")
         bare = name.rpartition(":")[2].lower().replace("-", "_")
-        if kind == "link" and (equals or bare in TOXICS):
+        if kind == "link" and bare != FROM.name and (equals or bare in TOXICS):
             toxics.append(word)
         elif equals:
             options.append((name.lower(), value))
@@ -328,7 +339,7 @@ def _clauses(words: Sequence[str]) -> dict[str, list[str]]:
         elif lower == "after" and current == "heal" and not clauses["heal"]:
             continue  # `restart after 5s` reads better
         else:
-            clauses[current].append(word)
+            clauses["target" if "=" in word else current].append(word)
             continue
         if current in clauses:
             raise FaultMistake(f"{word!r} appears twice in one fault; write it like {EXAMPLE}")

@@ -1,6 +1,7 @@
 """The Network interface, and its implementation by the link proxy. Targets open links, and faults impair them.
 
 n1 reaches n2 through `n1>n2`, clients use `clients>n2`, and other processes, such as a Sentinel, use `others>n2`.
+A service that refers to n2 is one of its clients, with a link of its own: `clients:app>n2`.
 Links that share a port are distinguished by the caller. A link has one part per port; faults affect all its parts.
 """
 
@@ -20,6 +21,7 @@ from swarmproof.runtime.errors import TargetError, TargetNotStarted
 from swarmproof.runtime.guard import Guard
 from swarmproof.runtime.node import Node
 from swarmproof.runtime.own_python import own_environment, own_program
+from swarmproof.runtime.ports import free_ports
 from swarmproof.runtime.process import ChildProcess
 
 NAME = "links"
@@ -60,6 +62,15 @@ def link_name(source: str, destination: str) -> str:
     return f"{source}>{destination}"
 
 
+def service_link(source: str, destination: str) -> str:
+    """The client link that only the process `source` uses."""
+    return link_name(f"{CLIENTS}:{source}", destination)
+
+
+def is_client_link(name: str) -> bool:
+    return name.startswith((f"{CLIENTS}>", f"{CLIENTS}:"))
+
+
 class Network(Protocol):
     """The links that targets open and faults impair. Safe from several threads. Errors: TargetError."""
 
@@ -68,6 +79,9 @@ class Network(Protocol):
 
     def open(self, host: str, plans: Sequence[LinkPlan]) -> None:
         """Listen on `host` for each of `plans`; a link of the same name is replaced."""
+
+    def branch(self, name: str, new_name: str) -> Mapping[int, int]:
+        """Open another link to where `name` leads. Returns the port that replaces each of the ports of `name`."""
 
     def apply(self, owner: int, toxics: Mapping[str, Sequence[str]]) -> None:
         """Add toxics to these links, all at the same moment, until `withdraw`."""
@@ -109,6 +123,7 @@ class LinkControl:
         self._changing = threading.Lock()
         self._layers: dict[int, dict[str, list[str]]] = {}
         self._parts: dict[str, set[str]] = {}  # by the link's name, what the proxy calls its parts
+        self._plans: dict[str, LinkPlan] = {}
         self._socket: socket.socket | None = None
 
     def open(self, host: str, plans: Sequence[LinkPlan]) -> None:
@@ -130,8 +145,18 @@ class LinkControl:
         with self._changing:
             for plan in plans:
                 self._parts.setdefault(plan.name, set()).add(plan.full_name)
+                self._plans[plan.full_name] = plan._replace(
+                    host=plan.host or host, upstream_host=plan.upstream_host or host
+                )
             self.names |= {plan.name for plan in plans}
             self.framed = self.framed - {plan.name for plan in plans} | {plan.name for plan in plans if plan.framed}
+
+    def branch(self, name: str, new_name: str) -> Mapping[int, int]:
+        with self._changing:
+            plans = [self._plans[part] for part in self._parts[name]]
+        ports = {plan.port: port for plan, port in zip(plans, free_ports(len(plans)), strict=True)}
+        self.open(plans[0].host, [plan._replace(name=new_name, port=ports[plan.port]) for plan in plans])
+        return ports
 
     def apply(self, owner: int, toxics: Mapping[str, Sequence[str]]) -> None:
         with self._changing:

@@ -51,6 +51,7 @@ class Clients:
         host = load.get("host") if isinstance(load, dict) else None
         ports = _ports(host) if isinstance(host, str) else frozenset()
         self._loaded = [target for target in self._targets if target.ports & ports]
+        self._addressed = tuple(self._loaded)
         clusters = [target for target in self._targets if target.is_cluster]
         #: Of several clusters, the names of those that the users did not address. The history is not about them.
         self.other_clusters: set[str] = set()
@@ -64,6 +65,10 @@ class Clients:
     def is_elsewhere(self, fault: FaultRecord) -> bool:
         """Whether it hit only `other_clusters`."""
         return self._other_nodes.issuperset(fault.chosen.split(", "))
+
+    def is_behind_a_service(self, fault: FaultRecord) -> bool:
+        """Whether the users address another target, and so reach what it hit only through that."""
+        return bool(self._addressed) and not any(target in self._addressed for target in self._hit_by(fault))
 
     def misses(self, fault: FaultRecord) -> bool:
         """Whether it hit only clusters that neither the users nor another target use."""

@@ -3,10 +3,11 @@
 from collections.abc import Sequence
 
 from swarmproof.faults.catalogue import CATALOGUE
-from swarmproof.faults.preconditions import Victim, check_fit, needed_disk, needed_links
-from swarmproof.faults.schedule import FaultMistake
+from swarmproof.faults.preconditions import Victim, check_fit, needed_disk, needed_links, no_route
+from swarmproof.faults.schedule import FaultMistake, FaultSpec
 from swarmproof.faults.selection import Service, resolve
 from swarmproof.plan.fault_table import FaultTable
+from swarmproof.plan.routes import routes_of
 from swarmproof.runtime.errors import NoSuchTarget
 from swarmproof.stores.systems import CLOCK, LEADER
 from swarmproof.targets.cluster import node_names
@@ -47,6 +48,13 @@ class Aims:
         check_fit(fault.spec(), [_victim(table) for table in hit], _victim(clusters[0]) if len(clusters) == 1 else None)
         if node is not None and node in hit[0].companions:
             self._check_companion(fault, node)
+        if self._links_for(fault) and not any({"port", "nodes"} & set(table.reference_fields) for table in hit):
+            raise FaultMistake(
+                f"{fault.kind} {fault.target}: {_name(hit[0])} has no known port; for the connections that it makes, "
+                f"name the other service as the target and add from={_name(hit[0])}"
+            )
+        if fault.spec().source:
+            self._check_source(fault.spec(), hit[0], node)
 
     def hit_by(self, fault: FaultTable) -> Sequence[TargetTable]:
         """The targets that it selects; none if its `target` is only a label, as for a `command` fault."""
@@ -78,13 +86,25 @@ class Aims:
 
     def _service(self, table: TargetTable) -> Service:
         if not isinstance(table, ClusterTable):
-            return Service(_name(table), [_name(table)], companions=table.companions)
+            return Service(_name(table), table.member_names, companions=table.companions)
         nodes = node_names(_name(table), table.nodes, "" if len(self._clusters) > 1 else table.kind)
         return Service(_name(table), nodes, True, LEADER in table.capabilities, table.companions)
 
     def _links_for(self, fault: FaultTable) -> str | None:
         """Which links a fault acts on; None for most."""
         return needed_links(fault.spec(), [_victim(table) for table in self.hit_by(fault)])
+
+    def _check_source(self, spec: FaultSpec, table: TargetTable, node: str | None) -> None:
+        """Errors: FaultMistake unless the source gets the address of `node`, or of any node of `table`."""
+        try:
+            (place, *_), instance = resolve(self._services, f"all of {spec.source}")
+        except NoSuchTarget as error:
+            raise FaultMistake(f"{spec.what}: {error}") from error
+        if self._targets[place] is table:
+            raise FaultMistake(f"{spec.what}: `from` must name another service than {_name(table)}")
+        referred = routes_of(self._targets).get(instance or self._services[place].nodes[0], set())
+        if referred.isdisjoint([_name(table), *([node] if node else table.instance_fields)]):
+            raise FaultMistake(no_route(spec, _victim(table)))
 
     def _check_companion(self, fault: FaultTable, name: str) -> None:
         """Errors: FaultMistake. A companion process has neither the links nor the capabilities of its cluster."""
@@ -97,5 +117,5 @@ def _name(table: TargetTable) -> str:
 
 
 def _victim(table: TargetTable) -> Victim:
-    nodes = table.nodes if isinstance(table, ClusterTable) else 1
+    nodes = table.nodes if isinstance(table, ClusterTable) else len(table.member_names)
     return Victim(table.kind, nodes, name=_name(table), capabilities=table.capabilities)

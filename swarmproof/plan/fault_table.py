@@ -25,7 +25,7 @@ class FaultTable(BaseModel):
     kind: str
     """The kind of fault; `swarmproof faults` lists them with their options."""
     target: str
-    """`leader`, `follower`, `node N`, `majority`, `all` or a name; with several clusters, `leader of NAME`."""
+    """`leader`, `follower`, `node N`, `majority`, `all` or a name; also `leader of NAME` and `random of NAME`."""
     at: Duration | None = None
     """When to inject it, counted from the start of the load."""
     every: Annotated[tuple[float, float], BeforeValidator(parse_period_s)] | None = None

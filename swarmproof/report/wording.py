@@ -1,6 +1,7 @@
 """How faults, operations and verdicts are put into words, the same in the console and in the page."""
 
 import json
+import re
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any, Final
 
@@ -67,6 +68,8 @@ def what_happened(fault: FaultRecord, at_s: float) -> str:
     known = _HAPPENED.get(fault.kind)
     if known is None or not fault.took_effect or ("{how}" in known and not fault.how):
         return f"{fault.kind} of {who} at {at_s:.1f} s"
+    if "{how}" not in known and re.search(r"\b(from|signal)=", fault.how):
+        known += " ({how})"
     cut_s = fault.figures.get("cut_s")
     if cut_s is not None:
         known = known.replace("{who}", f"{{who}} partitioned for {cut_s:.2f} s, then", 1)

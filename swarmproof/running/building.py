@@ -5,10 +5,12 @@ from collections.abc import Sequence
 from pydantic import ValidationError
 
 from swarmproof.plan.errors import PlanError
+from swarmproof.plan.routes import routes_of
 from swarmproof.stores.systems import SYSTEMS
 from swarmproof.targets.base import Context, Target
 from swarmproof.targets.clocks import refuse_without_clocks
 from swarmproof.targets.disks import refuse_without_disks
+from swarmproof.targets.service_links import ServiceLinks
 from swarmproof.targets.tables import TABLES, ClusterTable, TargetTable
 
 _BY_RANK = sorted(SYSTEMS.usable(), key=lambda kind: SYSTEMS[kind].rank)
@@ -20,6 +22,8 @@ ON_REQUEST = tuple(kind for kind in SYSTEMS if kind not in (*EVERYTHING, "comman
 def build_targets(tables: Sequence[TargetTable], around: Context) -> list[Target]:
     """Targets in the order of the plan, each with its companions. Errors: TargetError."""
     around = around._replace(has_other_clusters=sum(isinstance(table, ClusterTable) for table in tables) > 1)
+    if around.link_control is not None:
+        around = around._replace(seen_by=ServiceLinks(around.link_control, routes_of(tables)).seen_by)
     targets = [_build(table, around) for table in tables]
     return [one for target in targets for one in (target, *target.companions)]
 

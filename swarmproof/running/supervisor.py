@@ -17,7 +17,7 @@ from swarmproof.faults.engine import FaultEngine
 from swarmproof.faults.probe import PROBE_KEY, Probe
 from swarmproof.faults.probe_history import SupervisorHistory
 from swarmproof.faults.schedule import parse_fault
-from swarmproof.network.links import CLIENTS, LinkControl, NetworkFactory
+from swarmproof.network.links import LinkControl, NetworkFactory, is_client_link
 from swarmproof.outages.affected import is_connection_attempt
 from swarmproof.plan.graph import Graph
 from swarmproof.records.faults import FaultRecord, append_fault
@@ -34,7 +34,9 @@ from swarmproof.targets.tables import TargetTable
 
 
 def _membership(target: Target) -> dict[str, Any]:
-    return {"cluster": target.name, "elects": target.has_leader} if isinstance(target, ClusterTarget) else {}
+    if isinstance(target, ClusterTarget):
+        return {"cluster": target.name, "elects": target.has_leader}
+    return {"service": target.name} if len(target.members) > 1 else {}
 
 
 class Supervisor(AbstractContextManager["Supervisor"]):
@@ -166,7 +168,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
     def has_peer_links(self) -> bool:
         """Whether there are links between nodes, which a partition cuts."""
         names = self.link_control.names if self.link_control is not None else set()
-        return any(not name.startswith(f"{CLIENTS}>") for name in names)
+        return any(not is_client_link(name) for name in names)
 
     def last_write(self, cluster: ClusterTarget, within_s: float) -> bool:
         """One write after everything is healed: whether the cluster still takes any. It stands in the history."""

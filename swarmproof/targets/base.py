@@ -20,6 +20,7 @@ from swarmproof.stores.advice import Advice
 from swarmproof.stores.systems import CLOCK, SYSTEMS
 from swarmproof.targets.clocks import NodeClock
 from swarmproof.targets.disks import Names, remove_disks
+from swarmproof.targets.references import Referable
 
 # From start to answering: a loaded 2-core machine imports gevent in about 1 s; the rest is room.
 READY_WITHIN_S = 30.0
@@ -166,6 +167,8 @@ class Context(NamedTuple):
     clock: bool = False  # its nodes have clocks of their own, which faults can set
     has_other_clusters: bool = False  # so its nodes have its name in theirs
     runtime: Runtime | None = None  # None: local processes
+    #: The targets as the process with this name must address them.
+    seen_by: Callable[[str, Mapping[str, Referable]], Mapping[str, Referable]] = lambda name, targets: targets
 
     def node(self, spec: NodeSpec) -> Node:
         """A node in this context's runtime, not started yet."""

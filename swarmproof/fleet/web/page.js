@@ -321,11 +321,16 @@ function targets() {
   const names = data.nodes.filter((row) => row.state !== undefined).map((row) => row.name);
   const several = new Set(data.nodes.map((row) => row.cluster).filter(Boolean)).size > 1;
   const roles = data.clusters.flatMap(({ name }) => ["leader", "follower", "majority"].map((role) => several ? `${role} of ${name}` : role));
-  const wanted = [...roles, ...names];
-  const select = $("target"), chosen = select.value;
+  const distinct = (key) => [...new Set(data.nodes.map((row) => row[key]).filter(Boolean))];
+  offer($("target"), [...roles, ...distinct("service"), ...names, ...distinct("cluster").map((name) => `all of ${name}`)]);
+  offer($("fault-from"), ["", ...distinct("service"), ...data.nodes.filter((row) => !row.cluster).map((row) => row.name)]);
+}
+
+function offer(select, wanted) {
+  const chosen = select.value;
   if (select.dataset.key === wanted.join()) return;
   select.dataset.key = wanted.join();
-  select.replaceChildren(...wanted.map((name) => element("option", { value: name }, name)));
+  select.replaceChildren(...wanted.map((name) => element("option", { value: name }, name || "anywhere")));
   if (wanted.includes(chosen)) select.value = chosen;
 }
 
@@ -356,7 +361,13 @@ function buttons() {
 const MEANS = {
   kill: "SIGKILL: the process is killed immediately, and restarted when healed.",
   pause: "SIGSTOP: the process is paused with its connections open, and resumes when healed.",
-  partition: "The target is isolated from the other nodes, in both directions, until healed.",
+  partition: "The target is isolated from the other nodes, or from the chosen service, in both directions, until healed.",
+  "rolling-restart": "Each instance is stopped and started again, once the previous one is ready.",
+  signal: "The main process gets the signal. If it exits, it is restarted when healed.",
+  term: "SIGTERM: the process shuts down, and is restarted when healed.",
+  "kill-child": "SIGKILL for one child process. If it is not replaced, the service is restarted when healed.",
+  link: "The connections to the target are impaired until healed.",
+  disconnect: "The connections to the target are reset; clients can reconnect immediately.",
   heal: "Ends all active faults: nodes are restarted, resumed and reconnected.",
 };
 
@@ -388,13 +399,14 @@ $("confirm").addEventListener("close", ({ target }) => {
   answered = null;
 });
 
-async function act(action, label) {
+async function act(action, label, options = "") {
   const target = $("target").value, after = $("heal-after");
   const who = target === "leader" && data.leader ? `the leader (now ${data.leader.name})` : target;
-  const title = action === "heal" ? "Heal all?" : `${label} ${who}?`;
+  const title = action === "heal" ? "Heal all?" : `${label} ${who}${options && ` (${options})`}?`;
+  const lasts = !["heal", "rolling-restart", "disconnect"].includes(action);
   const until = after.value ? ` Healed after ${after.selectedOptions[0].text}.` : " Until Heal is pressed.";
-  if (!(await confirmed(title, MEANS[action] + (action === "heal" ? "" : until), label))) return;
-  const body = action === "heal" ? { action } : { action, target, heal_after: after.value || null };
+  if (!(await confirmed(title, MEANS[action] + (lasts ? until : ""), label.split(" ")[0]))) return;
+  const body = action === "heal" ? { action } : { action, target, options, heal_after: (lasts && after.value) || null };
   setText($("said"), action === "heal" ? "healing …" : `${action} ${target} …`);
   try {
     const answer = await fetch("./swarmproof/act", { method: "POST", body: JSON.stringify(body), credentials: "same-origin",
@@ -409,8 +421,21 @@ async function act(action, label) {
 for (const button of document.querySelectorAll("[data-action]"))
   button.addEventListener("click", () => {
     if (isOff(button)) setText($("said"), $("why-not").textContent);
+    else if (button.dataset.action === "other") actOnOther();
     else act(button.dataset.action, button.textContent.split(" ")[0]);
   });
+
+function actOnOther() {
+  const kind = $("other-fault").value, from = $("fault-from");
+  const source = from.value && !from.disabled ? `from=${from.value}` : "";
+  act(kind, `Inject ${kind} on`, `${$("fault-options").value} ${source}`.trim());
+}
+
+$("other-fault").addEventListener("change", ({ target }) => {
+  const { options = "", from } = target.selectedOptions[0].dataset;
+  $("fault-options").value = options;
+  $("fault-from").disabled = from === undefined;
+});
 $("act").addEventListener("submit", (event) => event.preventDefault());
 
 // ---- asking -----------------------------------------------------------------------------------------------------

@@ -43,8 +43,8 @@ ASSETS: Final = {
     "page.services.js": "text/javascript",
 }
 
-#: What the buttons stand for; everything else of the catalogue is for `swarmproof fault`.
-KINDS: Final = ("kill", "pause", "partition")
+#: What the form offers; everything else of the catalogue is for `swarmproof fault`.
+KINDS: Final = ("kill", "pause", "partition", "rolling-restart", "signal", "term", "kill-child", "link", "disconnect")
 MAX_TARGET_CHARS: Final = 100
 
 #: Nothing from elsewhere, and no inline script: what a server answered may stand in the page as text only.
@@ -230,23 +230,28 @@ def carry_out(live: Live, body: dict[str, Any]) -> str:
         raise BadRequest("no test is running: start one in Locust to inject faults", 409)
     if not isinstance(target, str) or not target.strip() or len(target) > MAX_TARGET_CHARS or "@" in target:
         raise BadRequest("name a target: leader, follower, a node, or a server by its name")
+    options = body.get("options", "")
+    if not isinstance(options, str) or len(options) > MAX_TARGET_CHARS or "@" in options:
+        raise BadRequest("write the options like signal=HUP, or latency=300ms from=app")
     if heal_after is not None:
         try:
             parse_duration_s(str(heal_after))
         except ValueError as error:
             raise BadRequest(str(error)) from error
     with _one_at_a_time:
-        _refuse_if_in_vain(live, kind, target)
+        _refuse_if_in_vain(live, kind, target, options)
+        target = f"{target} {options}".strip()
         reply = live.command({"command": "fault", "kind": kind, "target": target, "heal_after": heal_after})
     if not reply.get("took_effect"):
         raise BadRequest(f"{kind} {target} did not take effect: {reply.get('problem') or reply.get('observed')}", 409)
     return f"{kind} {reply.get('chosen')}: {reply.get('observed')}"
 
 
-def _refuse_if_in_vain(live: Live, kind: str, target: str) -> None:
+def _refuse_if_in_vain(live: Live, kind: str, target: str, options: str) -> None:
     """A fault that was asked for and cannot be done would make the verdict unknown. Errors: BadRequest."""
     status = live.status(fresh=True)
-    if kind == "partition" and status.reply is not None and not status.reply.get("links"):
+    is_between_nodes = kind == "partition" and "from" not in f"{target} {options}".replace("=", " ").split()
+    if is_between_nodes and status.reply is not None and not status.reply.get("links"):
         raise BadRequest(
             "a partition requires proxies between the nodes: set `links = true` in the plan's [[target]]", 409
         )

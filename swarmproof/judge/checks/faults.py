@@ -94,6 +94,12 @@ def _hits_recorded_users(case: Case, fault: FaultRecord) -> bool:
     return any(name.partition(" ")[0] in types for name in names)
 
 
+def _is_timed_by_users_commits(case: Case, fault: FaultRecord) -> bool:
+    """The supervisor waits for a commit before it kills a cluster's node. An application's may be any write."""
+    is_indirect = case.clients.is_elsewhere(fault) or case.clients.is_behind_a_service(fault)
+    return is_on_cluster(fault) and not is_indirect and recorded_types(case) != {LEDGER}
+
+
 def _title(case: Case, fault: FaultRecord) -> str:
     at_s = case.seconds(moment_of(fault))
     return f"the fault at {at_s:.1f} s ({fault.kind} {fault.chosen or fault.target})"
@@ -118,9 +124,7 @@ def _judge(case: Case, fault: FaultRecord) -> tuple[str, dict[str, Any]]:
     if not succeeded:
         return f"was injected without load: nothing succeeded in the {LOAD_BEFORE_S} s before it", detail
     if (fault.is_deadly or fault.kind in DEADLY) and _hits_recorded_users(case, fault):
-        # Only in a cluster can the supervisor wait for a commit before it kills.
-        is_direct = is_on_cluster(fault) and not case.clients.is_elsewhere(fault) and recorded_types(case) != {LEDGER}
-        within_ms = AT_RISK_MS if is_direct else LOAD_BEFORE_S * 1000
+        within_ms = AT_RISK_MS if _is_timed_by_users_commits(case, fault) else LOAD_BEFORE_S * 1000
         at_risk, read_back = _writes_at_risk(case, fault, within_ms)
         detail["writes_at_risk"], detail["writes_at_risk_read_back"] = at_risk, read_back
         needed = case.required("writes_before_kill", MIN_WRITES_AT_RISK)

@@ -147,7 +147,7 @@ class CommandTarget(Target):
             if one.data.is_new and one.data.path is not None:
                 one.data.path.mkdir(parents=True, exist_ok=True)
             if one.files:
-                render(self._files, one.files, self._targets, self._own(one), around.guard)
+                render(self._files, one.files, around.seen_by(one.name, self._targets), self._own(one), around.guard)
             if self._link_control is not None:
                 self._link_control.open(one.host, [LinkPlan(link_name(CLIENTS, one.name), one.client_port, one.port)])
         put_on_disks(self._members, around.disk, around.guard)
@@ -193,7 +193,7 @@ class CommandTarget(Target):
         return one.placeholders(extended=self._is_extended)
 
     def _expand(self, text: str, one: Instance) -> str:
-        return expand(text, self._targets, self._own(one))
+        return expand(text, self._around.seen_by(one.name, self._targets), self._own(one))
 
     def _environment(self, one: Instance) -> dict[str, str]:
         return {"PATH": path_with_own_scripts()} | {name: self._expand(text, one) for name, text in self._env.items()}

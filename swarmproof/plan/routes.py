@@ -1,0 +1,26 @@
+"""Which processes of a plan are given the address of which others. A fault with `from` acts on such a route."""
+
+from collections.abc import Sequence
+from typing import Final
+
+from swarmproof.targets.references import references_in
+from swarmproof.targets.tables import TargetTable
+
+#: The texts that the running process never sees.
+_NOT_PASSED: Final = ("ready", "host", "before")
+#: The fields that contain no port of a node. Sentinels give out addresses that bypass the links.
+_NO_ADDRESS: Final = ("host", "user", "database", "sentinels", "master_name")
+
+
+def routes_of(tables: Sequence[TargetTable]) -> dict[str, set[str]]:
+    """For each process with references, the targets and instances to whose address it refers."""
+    names = [{table.name or table.kind, *table.instance_fields} for table in tables]
+    known = {name for own in names for name in own}
+    routes: dict[str, set[str]] = {}
+    for table, own in zip(tables, names, strict=True):
+        texts = [text for key, text in table.templates() if key not in _NOT_PASSED]
+        texts += [text for _, text in table.file_templates()]
+        found = {one.target for text in texts for one in references_in(text, known) if one.field not in _NO_ADDRESS}
+        if found - own:
+            routes |= dict.fromkeys(table.member_names, found - own)
+    return routes
