@@ -15,9 +15,10 @@ TARGETS = {"db": SimpleNamespace(references=lambda: {"port": "5", "url": "x://{p
 
 def plan(first: str = "", second: str = "", load: str = "") -> Plan:
     """The arguments are on lines 5, 10 and 15."""
-    command = '[[target]]\nkind = "command"\nname = "{}"\ncommand = "serve {{port}}"\n{}\n'
+    command = '[[target]]\nkind = "command"\nname = "{}"\ncommand = "{}"\n{}\n'
     rest = f'[[target]]\nkind = "raft"\n[load]\nlocustfile = "x.py"\n{load}\n'
-    return parse_plan(command.format("a", first) + command.format("b", second) + rest, "p")
+    line = "work" if "log:" in first else "serve {port}"
+    return parse_plan(command.format("a", line, first) + command.format("b", "serve {port}", second) + rest, "p")
 
 
 @pytest.mark.parametrize(
