@@ -34,7 +34,7 @@ class _Target(NamedTuple):
     members: frozenset[str]
     ports: frozenset[int]
     is_cluster: bool
-    #: Whether another target may use it: one depends on it, or the plan fixes its ports.
+    #: Whether it may be in use: a target depends on it, `[load] env` refers to it, or the plan fixes its ports.
     is_shared: bool
     has_dependencies: bool
     #: The first word of its clients' operation names; "" if unknown, as for a command.
@@ -131,7 +131,7 @@ def _targets_in(facts: Mapping[str, Any]) -> list[_Target]:
             _ports(str(target.get("address"))) | _ports(ready.get(str(target.get("name")), "")),
             protocol=_protocol(target),
             is_cluster=bool(target.get("cluster")),
-            is_shared=target.get("name") in shared,
+            is_shared=target.get("name") in shared or bool(target.get("in_load_env")),
             has_dependencies=bool(target.get("depends_on")),
         )
         for target in targets

@@ -8,7 +8,8 @@ from swarmproof.targets.references import Fields, expand
 
 def early_environment(plan: Plan) -> dict[str, str]:
     """References get well-formed addresses with port 0, where nothing can listen."""
-    node, targets = f"{LOOPBACK}:0", {}
+    node = f"{LOOPBACK}:0"
+    targets: dict[str, Fields] = {}
     for table in plan.target:
         values = {"host": LOOPBACK, "port": "0", "nodes": node}
         values |= dict.fromkeys(("url", "urls", "address"), f"{SYSTEMS[table.kind].protocol or 'http'}://{node}")

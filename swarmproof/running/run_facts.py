@@ -29,7 +29,9 @@ def facts_at_start(
     name: str, plan: Plan, text: str, schedule: Sequence[ScheduledFault], targets: Sequence[Target]
 ) -> dict[str, Any]:
     """The part of run.json that is known before the load begins."""
-    dependencies = Graph(plan.target).dependencies
+    graph = Graph(plan.target)
+    dependencies = graph.dependencies
+    in_load_env = {graph.owner(one) for text in plan.load.env.values() for one in graph.references(text, ("load",))}
     facts = {
         "name": name,
         "title": plan.title,
@@ -54,6 +56,7 @@ def facts_at_start(
                 "protocol": SYSTEMS[target.kind].protocol if target.kind in SYSTEMS else "",
                 "cluster": isinstance(target, ClusterTarget),
                 "depends_on": list(dependencies.get(target.name, ())),
+                "in_load_env": target.name in in_load_env,
                 "members": [
                     {"name": member.name, "command": member.process.command, "pid": member.process.pid}
                     for member in target.members

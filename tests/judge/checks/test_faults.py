@@ -66,3 +66,5 @@ def test_a_fault_on_an_unused_cluster_proves_nothing(
     reads = {"a": {"keys": 1, "nodes": {"a-n1": 1}}}
     run.update_json("run.json", {"targets": [{**a, "depends_on": needs}, b], "final_reads": reads})
     assert judge(run).check("faults").verdict == verdict
+    run.update_json("run.json", {"targets": [a, {**b, "in_load_env": True}]})
+    assert judge(run).check("faults").verdict == VALID
