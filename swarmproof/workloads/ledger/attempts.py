@@ -1,5 +1,6 @@
 """The requests made in a `write()` block, and the outcome that follows from them."""
 
+import re
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
 from itertools import groupby
@@ -9,6 +10,7 @@ from swarmproof.records.operations import FAIL, INFO, OK
 from swarmproof.redaction import redact
 
 _READING: Final = frozenset({"GET", "HEAD", "OPTIONS", "TRACE", "QUERY", "PROPFIND", "SELECT"})
+_SUCCESS: Final = re.compile(r"(?:->|,) 2\d\d(?:[,;]|$)")
 _MAX_SHOWN_PATH: Final = 80
 _MAX_SHOWN_ATTEMPTS: Final = 6
 
@@ -110,3 +112,8 @@ def describe(attempts: Sequence[Attempt]) -> str:
     if len(attempts) > _MAX_SHOWN_ATTEMPTS:
         parts.insert(0, f"{len(attempts) - _MAX_SHOWN_ATTEMPTS} earlier")
     return "; ".join(parts)
+
+
+def had_success(description: str) -> bool:
+    """Whether a text of `describe` has a 2xx that the script did not fail."""
+    return _SUCCESS.search(description) is not None

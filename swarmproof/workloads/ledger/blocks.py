@@ -1,6 +1,7 @@
 """Which `write()` blocks each greenlet works for. Greenlets and executor jobs inherit the blocks that start them."""
 
 import functools
+import json
 import re
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
@@ -12,7 +13,7 @@ from gevent import Greenlet, GreenletExit, getcurrent
 from swarmproof.workloads.ledger.attempts import Attempt
 
 #: A shorter ref could occur in an unrelated request by chance.
-_MIN_SEARCHED_LENGTH: Final = 6
+MIN_SEARCHED_LENGTH: Final = 6
 _PATH: Final = re.compile(r"(?:\w+://[^/?#]*)?([^?#;]*)")
 
 
@@ -52,8 +53,8 @@ class Block:
 
     def __init__(self, ref: str) -> None:
         self.ref = ref
-        forms = {ref} if ref.isascii() and ref.isalnum() else {ref, quote(ref), quote_plus(ref)}
-        self.forms = [form.encode() for form in forms] if len(ref) >= _MIN_SEARCHED_LENGTH else []
+        forms = {ref} if ref.isascii() and ref.isalnum() else {ref, quote(ref), quote_plus(ref), json.dumps(ref)[1:-1]}
+        self.forms = [form.encode() for form in forms] if len(ref) >= MIN_SEARCHED_LENGTH else []
         self.attempts: list[Attempt] = []
         self.greenlets: list[Any] = []
         self.jobs: list[Future[Any]] = []

@@ -14,8 +14,9 @@ from swarmproof.judge.run_events import RunEvents
 from swarmproof.judge.transactions.columns import without_gc
 from swarmproof.judge.verdict import INVALID, UNKNOWN, Check, grouped, plural, share
 from swarmproof.records.ledgers import DECLARE, LEDGER, PROOF, Reading
+from swarmproof.workloads.ledger.attempts import had_success
 from swarmproof.workloads.ledger.evidence import OUTCOME_NAMES, at_risk, violations
-from swarmproof.workloads.ledger.history import ACKNOWLEDGED, LedgerHistory, Writes, ledgers_in
+from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, LedgerHistory, Writes, ledgers_in
 from swarmproof.workloads.ledger.tally import Tally, tally
 
 
@@ -185,6 +186,10 @@ class _Audit:
         if unseen := int((~counted.visible & (counted.copies == 0) & (self.outcomes != ACKNOWLEDGED)).sum()):
             reuse = ", and whether one reused the id of a lost write" if by_own_id and not read.stored else ""
             yield f"{plural(unseen, 'unacknowledged write')} of {name} without an id{reuse}"
+        absent = np.flatnonzero(counted.visible & (counted.copies == 0) & (self.outcomes == INDETERMINATE)).tolist()
+        requests = () if self.ledger.follows else (self.writes.requests[row] or "" for row in absent)
+        if partial := list(filter(had_success, requests)):
+            yield f"{plural(len(partial), 'missing write')} of {name}, indeterminate despite a 2xx: {partial[0]}"
         if facts["at_risk"] and not facts["retries"] and not facts["duplicated"]:
             yield f"duplicates in {name} from client retries: no write was retried"
         idle = [

@@ -7,6 +7,7 @@ from datetime import timedelta
 from typing import Any, Final
 
 from swarmproof.fleet import extension  # noqa: F401  (attaches itself, so plain `locust` records and judges)
+from swarmproof.locust_adapter.frames import is_rerun
 from swarmproof.records.durations import parse_duration_s
 from swarmproof.workloads.ledger.attempts import Statuses
 from swarmproof.workloads.ledger.reading import register
@@ -46,6 +47,7 @@ class Ledger:
         self.read, self.lookup, self.login = read, lookup, login
         self.host = host
         self.follows = follows
+        self._module = sys._getframe(1).f_globals
         self._writer: Writer | None = None
         try:
             self.within_s = _seconds(within)
@@ -78,7 +80,7 @@ class Ledger:
             raise TypeError('the first argument is a name, such as "orders"')
         if not self.name.strip() or not self.name.isprintable() or len(self.name) > MAX_NAME_LENGTH:
             raise ValueError(f"the name must have 1 to {MAX_NAME_LENGTH} printable characters")
-        if self.name in LEDGERS:
+        if self.name in LEDGERS and not is_rerun(LEDGERS[self.name]._module, self._module):
             raise ValueError("this name is already in use; declare each ledger once, at the top level of a module")
         if self.read is None and self.lookup is None:
             raise TypeError("pass read=, which lists the refs that exist, or lookup=, which looks for one")

@@ -14,6 +14,7 @@ from gevent import getcurrent
 from locust import events
 
 from swarmproof.locust_adapter.caught_responses import STOCK_CLASSES, script_result
+from swarmproof.locust_adapter.frames import caught_by_locust
 from swarmproof.workloads.ledger.attempts import Attempt
 from swarmproof.workloads.ledger.blocks import SCOPES, Scope
 
@@ -232,7 +233,8 @@ def _on_request(request_type: Any = "", name: Any = "", exception: Any = None, r
         attempt.status = status
     else:
         # `events.request.measure` reports a success when a `gevent.Timeout` or a kill passes through it.
-        is_interrupted = not isinstance(sys.exception(), Exception | None)
+        handled = sys.exception()
+        is_interrupted = not isinstance(handled, Exception | None) and not caught_by_locust(handled)  # not in on_stop
         attempt.is_http, attempt.failed = False, bool(exception) or is_interrupted
     _note_event(attempt, bool(exception))
 

@@ -14,7 +14,7 @@ from swarmproof.records.ledgers import LedgerLog, as_text
 from swarmproof.records.operations import FAIL, INFO, OK
 from swarmproof.records.recorder import recorder
 from swarmproof.workloads.ledger.attempts import Attempt, Statuses, describe, outcome, times_sent, writing_attempts
-from swarmproof.workloads.ledger.blocks import Block, follow_spawned_work
+from swarmproof.workloads.ledger.blocks import MIN_SEARCHED_LENGTH, Block, follow_spawned_work
 from swarmproof.workloads.ledger.observers import observe_imported_clients
 
 logger = logging.getLogger(__name__)
@@ -118,8 +118,8 @@ class Write:
 
     def __init__(self, writer: Writer, given: object, place: Hashable) -> None:
         self._writer = writer
-        self._usual = writer.usual[place]
         self._ref = writer.new_ref(given)
+        self._usual = writer.usual[place, len(self._ref) >= MIN_SEARCHED_LENGTH]
         self._id: str | None = None
         self._override: str | None = None
         self._block: Block | None = None

@@ -8,6 +8,7 @@ import sys
 
 import pytest
 
+from swarmproof.workloads.ledger.attempts import had_success
 from tests.workloads.ledger import write_cases
 from tests.workloads.ledger.write_cases import ALL, CASES
 
@@ -43,6 +44,11 @@ def test_refs_are_unique_and_examples_have_no_query(results):
     writes = [results[f"created {kind}"]["writes"][0] for kind in ALL]
     assert {write["error"] for write in writes} == {"POST /orders -> 201"}
     assert len({write["value"] for write in writes if re.fullmatch("[a-z][a-z0-9]{19}", write["value"])}) == len(ALL)
+
+
+def test_partial_success_shows_in_the_example(results):
+    names = ("checkout http", "accepted http", "login http", "unexpected own")
+    assert [had_success(results[name]["writes"][0]["error"]) for name in names] == [True, True, False, False]
 
 
 def test_own_refs_and_ids_are_recorded_as_text(results):

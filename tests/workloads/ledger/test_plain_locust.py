@@ -1,0 +1,56 @@
+"""Importing Ledger is all that a locustfile needs under plain `locust`."""
+
+import json
+import subprocess
+import sys
+
+import pytest
+
+from swarmproof.records.run_directory import VERDICT_JSON
+from swarmproof.runtime.ports import free_ports
+
+SHOP = """
+from swarmproof import Ledger
+from pathlib import Path
+import random
+from locust import User, constant, task
+
+random.seed(1)
+orders = Ledger("orders", read=lambda client: Path("stored").read_text().split())
+
+class Customer(User):
+    abstract = True
+    wait_time = constant(0.1)
+
+    @task
+    def order(self, file="stored"):
+        with orders.write() as ref, self.environment.events.request.measure("FILE", "order"), open(file, "a") as out:
+            out.write(ref + " ")
+
+    def on_start(self):
+        self.order()
+        self.order("dropped")
+
+    def on_stop(self):
+        self.order()
+"""
+USERS = "import shop\nclass Buyer(shop.Customer): pass\n"
+
+
+@pytest.mark.parametrize("options", [[], pytest.param(["--processes", "2"], marks=pytest.mark.extended)])
+def test_counts_equal_the_files(tmp_path, options):
+    (tmp_path / "shop.py").write_text(SHOP)
+    (tmp_path / "buyers.py").write_text(USERS)
+    (tmp_path / "stored").touch()
+    # Locust runs shop.py again after buyers.py has imported it.
+    command = [sys.executable, "-m", "locust", "-f", "buyers.py,shop.py", "--headless", "-u2", "-r9", "-t3"]
+    if options:
+        port = str(free_ports(1)[0])
+        options = [*options, "--master-bind-host", "127.0.0.1", "--master-bind-port", port, "--master-port", port]
+    command += ["--run-dir", "run", *options]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=120, check=False)
+    assert (tmp_path / "run" / VERDICT_JSON).exists(), done.stderr
+    checks = json.loads((tmp_path / "run" / VERDICT_JSON).read_text())["checks"]
+    (counts,) = [check["evidence"] for check in checks if check["name"] == "ledger orders"]
+    stored, dropped = (len((tmp_path / name).read_text().split()) for name in ("stored", "dropped"))
+    assert (counts["acknowledged"], counts["lost"], done.returncode) == (stored + dropped, dropped, 1), done.stdout
