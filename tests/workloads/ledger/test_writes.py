@@ -8,9 +8,9 @@ import sys
 
 import pytest
 
-from swarmproof.workloads.ledger.attempts import had_success
 from tests.workloads.ledger import write_cases
 from tests.workloads.ledger.write_cases import ALL, CASES
+from tests.workloads.test_ledger_checker import Shop
 
 
 @pytest.fixture(scope="module")
@@ -46,9 +46,14 @@ def test_refs_are_unique_and_examples_have_no_query(results):
     assert len({write["value"] for write in writes if re.fullmatch("[a-z][a-z0-9]{19}", write["value"])}) == len(ALL)
 
 
-def test_partial_success_shows_in_the_example(results):
-    names = ("checkout http", "accepted http", "login http", "unexpected own")
-    assert [had_success(results[name]["writes"][0]["error"]) for name in names] == [True, True, False, False]
+@pytest.mark.parametrize(("name", "listed"), [("checkout http", 1), ("login http", 0), ("unexpected own", 0)])
+def test_a_missing_write_with_a_2xx_is_listed_as_not_checked(results, tmp_path, name, listed):
+    request = results[name]["writes"][0]["error"]
+    shop = Shop(tmp_path)
+    shop.write("a")
+    shop.write("b", "info", request=request)
+    shop.read("a")
+    assert sum(request in line for check in shop.judge().checks for line in check.not_checked) == listed
 
 
 def test_own_refs_and_ids_are_recorded_as_text(results):
