@@ -65,6 +65,7 @@ class Stream:
             self._pipeline = None
             if held:
                 self._send(held)
+            self._finish_if_empty()  # a close may have been waiting behind that data
         if self.flow.toxics:
             rest = self._tracker.rest_bytes if self._tracker is not None else None
             self._pipeline = Pipeline(
