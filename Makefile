@@ -13,10 +13,11 @@ JOBS ?= 3
 # Offline tests of the codecs, records, plans and checkers.
 QUICK := $(addprefix tests/,judge/checks outages plan protocols records)
 
-.PHONY: setup demo quick test test-extended zoo lint format soak soak-truth soak-judge soak-disk soak-power soak-fleet clean help
+.PHONY: setup demo shop quick test test-extended zoo lint format soak soak-truth soak-judge soak-disk soak-power soak-fleet soak-shop clean help
 
 help:
 	@echo "make demo   run the main job: all protocols under load, the Raft leader killed twice, percentiles and a verdict"
+	@echo "make shop   run the example shop with a common setting that fails, then with its fix; PAIR=lost-orders selects the plans"
 	@echo "make quick  run the fast offline tests"
 	@echo "make test   run all tests except those marked extended, stores or soak, in JOBS=3 processes; TESTS=tests/judge selects some"
 	@echo "make test-extended   run the tests marked extended: further end-to-end cases"
@@ -28,6 +29,7 @@ help:
 	@echo "make soak-disk   play EXAMPLES=20000 random examples on disks that lose their power, and compare them with a model"
 	@echo "make soak-power   cut the power of our Raft nodes a hundred times under load: nothing acknowledged may be lost"
 	@echo "make soak-fleet   run master and workers for DURATION=1h and see whether memory, files, threads and greenlets stay flat"
+	@echo "make soak-shop   run each plan of the example shop RUNS=10 times and compare the counts with its tables; PLANS selects some"
 	@echo "make setup  create .venv from requirements.lock (done by all the others when needed)"
 
 setup: $(STAMP)
@@ -48,6 +50,16 @@ $(STAMP): requirements.lock pyproject.toml
 demo: setup
 	@$(BIN)/swarmproof run demo
 
+# The plans find gunicorn, Celery and nginx through PATH. The first must be invalid (1) or miss a threshold (4).
+PAIR ?= lost-orders
+RUN_SHOP = PATH="$(abspath $(BIN)):$$PATH:/usr/sbin" $(BIN)/swarmproof run examples/shop/plans/$(PAIR)
+
+shop: setup
+	@$(RUN_SHOP).toml; code=$$?; case $$code in 1|4) ;; 0) echo "$(PAIR) was expected to fail" >&2; exit 1;; *) exit $$code;; esac
+	@printf '\nThat failure was expected. The same fault again, with this fix:\n\n'
+	@diff examples/shop/plans/$(PAIR).toml examples/shop/plans/$(PAIR)-fixed.toml | grep '^[<>]' | grep -v '^. title'; echo
+	@$(RUN_SHOP)-fixed.toml
+
 quick: setup
 	@$(BIN)/python -m pytest -q -n 2 -m 'not slow and not extended and not stores and not soak' --hypothesis-profile=quick $(QUICK)
 
@@ -64,6 +76,7 @@ lint: setup
 	@$(BIN)/ruff check .
 	@$(BIN)/ruff format --check .
 	@$(BIN)/mypy
+	@$(BIN)/mypy --ignore-missing-imports examples/shop
 	@PATH=$(BIN):$$PATH $(BIN)/lint-imports
 
 soak: setup
@@ -85,6 +98,10 @@ soak-power: setup
 
 soak-fleet: setup
 	@$(BIN)/python -m benchmarks.soak_fleet --duration $(or $(DURATION),1h)
+
+soak-shop: JOBS = 2
+soak-shop: setup
+	@set -f; $(BIN)/python -m tests.examples.soak_shop --runs $(or $(RUNS),10) --jobs $(JOBS) $(PLANS)
 
 format: setup
 	@$(BIN)/ruff check --fix .
