@@ -331,6 +331,8 @@ class ActiveFault:
         record = self.record
         if not self._fault.hits_members:
             return f"{record.how} against {record.chosen}"
+        if self._is_between_services:
+            return f"{record.kind} {record.target} from {self._injection.options[FROM.name]}"
         led = record.before.get("leader")
         if led is not None and led == record.chosen:
             return f"{record.kind} leader {led} (term {record.before['term']})"

@@ -46,7 +46,7 @@ def what_is_lost(toxics: Toxics, before: Mapping[str, Counters], link_control: N
     tried = sum(now[name]["accepted"] - before[name]["accepted"] for name in toxics)
     if _since("bytes", toxics, before, now) or not (swallowed or tried):
         return None
-    return f"{count_links(toxics)} are cut", f"{swallowed} bytes dropped"
+    return f"{count_links(toxics)} {'is' if len(toxics) == 1 else 'are'} cut", f"{swallowed} bytes dropped"
 
 
 def count_links(names: Collection[str]) -> str:

@@ -65,11 +65,13 @@ def what_happened(fault: FaultRecord, at_s: float) -> str:
     chosen = node(fault.chosen) or fault.target or "target"
     leader = fault.target == "leader" or (bool(fault.chosen) and node(fault.before.get("leader")) == chosen)
     who = f"leader {chosen}" if leader and chosen != "leader" else chosen
+    if "from=" in fault.how and fault.kind != "command" and fault.target != chosen:
+        who = f"{fault.target} ({chosen})"
     known = _HAPPENED.get(fault.kind)
     if known is None or not fault.took_effect or ("{how}" in known and not fault.how):
         return f"{fault.kind} of {who} at {at_s:.1f} s"
     if "{how}" not in known and re.search(r"\b(from|signal)=", fault.how):
-        known += " ({how})"
+        known += " with {how}"
     cut_s = fault.figures.get("cut_s")
     if cut_s is not None:
         known = known.replace("{who}", f"{{who}} partitioned for {cut_s:.2f} s, then", 1)
