@@ -8,7 +8,9 @@ import psutil
 
 from swarmproof.runtime.node import Child, Delivery
 
-_IGNORED_BY_DEFAULT = (Signals.SIGCHLD, Signals.SIGCONT, Signals.SIGURG, Signals.SIGWINCH)
+# The terminal stop signals too: the kernel discards them for the leader of a session without a terminal.
+_TERMINAL_STOPS = (Signals.SIGTSTP, Signals.SIGTTIN, Signals.SIGTTOU)
+_IGNORED_BY_DEFAULT = (*_TERMINAL_STOPS, Signals.SIGCHLD, Signals.SIGCONT, Signals.SIGURG, Signals.SIGWINCH)
 
 
 def delivery_of(pid: int, number: Signals) -> Delivery:

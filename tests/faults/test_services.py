@@ -20,6 +20,7 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.running.supervisor import Supervisor
 from swarmproof.runtime.node import Child
 from swarmproof.targets.base import member_named
+from tests.components import require
 
 LOAD = 'load = {locustfile = "raft_kv", run_time = "9s"}\n'
 SHOP = """target = [
@@ -121,6 +122,7 @@ def test_a_rolling_restart_of_a_cluster_takes_the_leader_last(start: Start) -> N
 def test_signals_reach_only_the_main_process(start: Start, tmp_path: Path) -> None:
     supervisor = start(prefork(tmp_path))
     assert not completed(supervisor, "signal app1 signal=USR2").took_effect
+    assert not completed(supervisor, "signal app1 signal=TSTP").took_effect
     assert completed(supervisor, "signal node 1 of app signal=HUP exit_within=0.1s").took_effect
     assert "exit_s" in completed(supervisor, "signal app1 signal=TERM restart 0s").figures
     assert completed(supervisor, "term app2 main_only=yes restart 0s").took_effect
@@ -177,6 +179,7 @@ def ping(supervisor: Supervisor, name: str, timeout_s: float) -> bool:
     ],
 )
 def test_a_fault_between_two_services_spares_other_clients(start: Start, text: str, affected: set[str]) -> None:
+    require("redis-server")
     supervisor, clients = start(SHOP, text), {"app1", "app2", "worker", "load"}
     with pytest.raises(FaultMistake):
         supervisor.engine.inject_spec(parse_fault("partition redis from=cron @0s"))

@@ -68,3 +68,22 @@ def test_a_fault_on_an_unused_cluster_proves_nothing(
     assert judge(run).check("faults").verdict == verdict
     run.update_json("run.json", {"targets": [a, {**b, "in_load_env": True}]})
     assert judge(run).check("faults").verdict == VALID
+
+
+@pytest.mark.parametrize(("port", "quiet_ms", "verdict"), [(1, 500, UNKNOWN), (2, 500, VALID), (2, 2500, UNKNOWN)])
+def test_a_store_behind_an_application_needs_only_recent_writes(
+    port: int, quiet_ms: int, verdict: str, tmp_path: Path
+) -> None:
+    kill = fault(1, KILL_S, START_NS)
+    history = [
+        op
+        for op in simulate(3, start_ns=START_NS, seconds=8.0)
+        if op.op == "get" or op.return_ns is None or abs(op.return_ns - kill.requested_ns) > quiet_ms * MS
+    ]
+    targets = [
+        {"name": "db", "kind": "raft", "address": "kv://127.0.0.1:1", "members": [{"name": kill.chosen}]},
+        {"name": "app", "kind": "command", "address": "http://127.0.0.1:2", "members": [{"name": "app"}]},
+    ]
+    facts = {"targets": targets, "load": {"host": f"http://127.0.0.1:{port}"}}
+    run = write_run(tmp_path, history, faults=[kill], start_ns=START_NS, facts=facts)
+    assert judge(run).check("faults").verdict == verdict
