@@ -201,7 +201,8 @@ class Live:
             if sum(second.count + second.cancelled for second in self._seconds.values()) == sum(store.outcomes()):
                 break
             for at_s, histogram, (ok, failed, unknown, cancelled) in store.by_second(start_s=start_s):
-                times_us = (*histogram.percentiles_us((50, 99)), float(histogram.max_us))
+                p50_us, p99_us = histogram.percentiles_us((50, 99))
+                times_us = (p50_us, p99_us, float(histogram.max_us))
                 self._seconds[at_s] = Second(at_s, ok, failed, unknown, cancelled, *times_us, histogram.total > 0)
         return [self._seconds[at_s] for at_s in sorted(self._seconds)]
 

@@ -24,6 +24,8 @@ AFTER_HEAL_NS: Final = 5_000_000_000
 #: Excerpts of active faults are refreshed for the live page, with at most this share of a core.
 EXCERPT_CPU_SHARE: Final = 0.01
 MAX_FAULTS_WITH_LOGS: Final = 500
+#: Reading the memory of a process that hangs in the kernel can block. That must not prevent the cleanup.
+STOP_WITHIN_S: Final = 10.0
 
 
 class _Service:
@@ -77,7 +79,7 @@ class Sampler:
         self.stop()
         self._services = {node.name: self._services.get(node.name) or _Service(node) for node in nodes}
         self._changed_faults.clear()
-        self._stopping.clear()
+        self._stopping = threading.Event()
         if nodes:
             thread = threading.Thread(target=self._record, args=(run, self._sample(0)), name="sampler", daemon=True)
             thread.start()
@@ -91,7 +93,7 @@ class Sampler:
         """Complete the records. Idempotent."""
         self._stopping.set()
         if self._thread is not None:
-            self._thread.join()
+            self._thread.join(STOP_WITHIN_S)
 
     def _sample(self, from_ns: int) -> Sample:
         return Sample(from_ns, time.monotonic_ns(), {name: one.read() for name, one in self._services.items()})
@@ -100,8 +102,9 @@ class Sampler:
         held: deque[Sample] = deque(maxlen=HELD_SAMPLES)
         faults: dict[int, FaultRecord] = {}
         idle_ns, excerpts_due, is_last = sample.to_ns, 0.0, False
+        stopping = self._stopping
         while not is_last:
-            is_last = self._stopping.wait(TICK_S)
+            is_last = stopping.wait(TICK_S)
             for service in self._services.values():
                 service.look()
             interval_ns = max(SAMPLE_S * 1e9, (sample.to_ns - idle_ns) * INTERVAL_SHARE)

@@ -57,6 +57,7 @@ async function loadLogs(box) {
     if (one.isSilent !== log.is_silent) one.open = !log.is_silent;
     one.isSilent = log.is_silent;
     setText(one.querySelector("small"), `${log.is_silent ? "no new lines in " : ""}${log.path}`);
+    while (one.children.length > 2 * log.parts.length + 1) one.lastChild.remove();
     log.parts.flat().forEach((text, place) =>
       setText(one.children[place + 1] ?? one.appendChild(place % 2 ? element("pre", { tabindex: "0" }) : element("h4")), text));
   }
