@@ -12,6 +12,8 @@ simulation.py  clients on a simulated clock, and the run directory that they wou
 cases.py       the end-to-end cases, pairwise
 users.py       their locustfile
 live.py        runs one of them
+harness.py     the processes and files of a real run
+ledgers/       the same comparison for ledgers and invariants, with an application as the server
 
 `make test` runs a sample of the offline matrix, the properties and the real runs. `make soak-truth` runs everything.
 """

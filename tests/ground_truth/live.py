@@ -1,27 +1,20 @@
 """Runs one end-to-end case with real processes, as a user would, and collects both accounts of it."""
 
-import contextlib
-import json
-import os
-import secrets
 import signal
 import sys
 import time
 import urllib.parse
-import urllib.request
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any, NamedTuple
-
-import psutil
 
 from swarmproof.runtime.ports import free_ports
 from tests.ground_truth import cases, store
 from tests.ground_truth.cases import Case
 from tests.ground_truth.entries import COMMAND, SERVER, TARGET_KINDS
+from tests.ground_truth.harness import DEADLINE_S, Harness, json_lines, table
 from tests.ground_truth.truth import Truth
-from tests.leftovers import MARK, await_nothing_left
-from tests.processes import ROOT, Process, wait_until
+from tests.leftovers import await_nothing_left
+from tests.processes import ROOT, wait_until
 
 USERS = 4
 RECOVERY_WITHIN_S = 3
@@ -29,7 +22,6 @@ RECOVERY_WITHIN_S = 3
 WATCHED_S = RECOVERY_WITHIN_S + 2
 RUN_TIME_S = WATCHED_S + 6
 NEVER_S = 200
-DEADLINE_S = 120.0
 #: As on a busy machine, the workers go on for a while after the master has noted the end of the load.
 SLOW_STOP = """
 import locust, time
@@ -49,21 +41,10 @@ class Outcome(NamedTuple):
     saw_deadline: bool | None
 
 
-def _lines(path: Path) -> list[dict[str, Any]]:
-    return [json.loads(line) for line in path.read_text().split("\n")[:-1]] if path.exists() else []
-
-
-def _table(header: str, **keys: Any) -> str:
-    return "\n".join(
-        [header, *(f"{key.rstrip('_')} = {json.dumps(value)}" for key, value in keys.items() if value), ""]
-    )
-
-
-class LiveRun(contextlib.ExitStack):
+class LiveRun(Harness):
     def __init__(self, case: Case, folder: Path) -> None:
-        super().__init__()
-        self._case, self._folder = case, folder
-        self._mark = secrets.token_hex(8)
+        super().__init__(folder)
+        self._case = case
         self._port, replica_port, self._backend_port, self._master_port = free_ports(4)
         self._server = ["tests.ground_truth.server", case.behaviour, str(folder), str(self._port), str(replica_port)]
         scheme = {"Framed": "tcp", "WebSocket": "ws", cases.STORE_USER: "tcp"}.get(case.user, "http")
@@ -76,7 +57,6 @@ class LiveRun(contextlib.ExitStack):
             self._options = {"workload": case.workload, "keys": 4, "catch-up": catch_up_s}
         self._run_time_s = RUN_TIME_S if case.ending == cases.TIME else NEVER_S
         self._within_s = NEVER_S if case.ending == cases.EARLY else RECOVERY_WITHIN_S
-        self._run = folder / "runs" / "latest"
         (folder / "scenario.py").write_text(
             f"from tests.ground_truth import users\n\nclass Client(users.{case.user}):\n    pass\n"
             + (SLOW_STOP if case.way == cases.MASTER else "")
@@ -108,7 +88,7 @@ class LiveRun(contextlib.ExitStack):
             claims = ["--claims", case.claim] if case.claim else []
             code = self._start("check", "swarmproof", "check", str(self._run), *claims).wait(DEADLINE_S)
         spare_s = (end_ns - healed_ns) / 1e9 - self._within_s
-        truth = Truth(_lines(self._folder / "log.jsonl"), end_ns)
+        truth = Truth(json_lines(self._folder / "log.jsonl"), end_ns)
         return Outcome(truth, self._json("verdict.json"), code, self._run, None if 0 < spare_s < 1 else spare_s > 0)
 
     def _with_plan(self) -> int:
@@ -123,7 +103,7 @@ class LiveRun(contextlib.ExitStack):
             self._web = self._wait(lambda: self._output("main").partition("web UI at ")[2].split(";")[0], "the web UI")
             form = {"user_count": USERS, "spawn_rate": USERS, "host": self._host, "run_time": self._run_time_s}
             self._wait(lambda: self._press("swarm", urllib.parse.urlencode(form).encode()), "the Start button")
-        return self._wait(lambda: [{}, *_lines(self._run / "faults.jsonl")][-1].get("healed_ns"), "the heal")
+        return self._wait(lambda: [{}, *json_lines(self._run / "faults.jsonl")][-1].get("healed_ns"), "the heal")
 
     def _with_locust(self) -> int:
         arguments = ["--headless", f"-u{USERS}", f"-r{USERS}", f"-t{self._run_time_s}", "--host", self._host]
@@ -138,29 +118,29 @@ class LiveRun(contextlib.ExitStack):
 
     def _wait_for_requests(self, count: int) -> None:
         log = self._folder / "log.jsonl"
-        wanted = len(_lines(log)) + count
-        self._wait(lambda: len(_lines(log)) > wanted, "some load")
+        wanted = len(json_lines(log)) + count
+        self._wait(lambda: len(json_lines(log)) > wanted, "some load")
 
     def _plan(self) -> str:
         case = self._case
-        text = _table("", claims=case.claim) + _table("[evidence]", recovery_within_s=self._within_s)
+        text = table("", claims=case.claim) + table("[evidence]", recovery_within_s=self._within_s)
         text += "writes_before_kill = 0\n"  # at this rate there may be none in the last 100 ms
-        text += _table("[load]", locustfile="scenario.py", users=USERS, run_time=self._run_time_s, host=self._host)
-        text += _table("[load.options]", **self._options)
+        text += table("[load]", locustfile="scenario.py", users=USERS, run_time=self._run_time_s, host=self._host)
+        text += table("[load.options]", **self._options)
         command = [sys.executable, "-m", *self._server]
         if case.target == cases.EXTERNAL:
             fault = {"kind": "command", "command": "kill -USR1 $(cat pid)", "heal": "kill -CONT $(cat pid)"}
-            return text + _table("[[fault]]", **fault, at=2, for_=1)
+            return text + table("[[fault]]", **fault, at=2, for_=1)
         if case.target == COMMAND:
-            text += _table("[[fault]]", kind="pause", target="app", at=2, for_=1)
+            text += table("[[fault]]", kind="pause", target="app", at=2, for_=1)
         else:
             port, is_server = self._backend_port, TARGET_KINDS[case.target] == SERVER
             command.append(str(port))
-            text += _table(
+            text += table(
                 "[[target]]", kind=case.target, **{"port": port} if is_server else {"nodes": 1, "ports": [port]}
             )
-            text += _table("[[fault]]", kind="kill", target=case.target if is_server else "node 1", at=2, for_=1)
-        return text + _table("[[target]]", kind=COMMAND, name="app", command=command, port=self._port, cwd=str(ROOT))
+            text += table("[[fault]]", kind="kill", target=case.target if is_server else "node 1", at=2, for_=1)
+        return text + table("[[target]]", kind=COMMAND, name="app", command=command, port=self._port, cwd=str(ROOT))
 
     def _end(self) -> None:
         if self._case.ending != cases.STOP:
@@ -169,46 +149,3 @@ class LiveRun(contextlib.ExitStack):
             assert self._press("stop")
         else:
             self._start("down", "swarmproof", "down")
-
-    def _as_master(self) -> list[str]:
-        return ["--expect-workers=1", "--master-bind-host=127.0.0.1", f"--master-bind-port={self._master_port}"]
-
-    def _start_worker(self) -> None:
-        self._start("worker", "locust", "-f", "scenario.py", "--worker", f"--master-port={self._master_port}")
-
-    def _start(self, name: str, *module: str, mark: str | None = None) -> Process:
-        shell = ["sh", "-c", f'cd "$0" && exec "$@" >{name}.out 2>&1', str(self._folder)]
-        process = Process([*shell, sys.executable, "-m", *module], env={MARK: self._mark if mark is None else mark})
-        self.callback(lambda: print(f"--- {name}\n{self._output(name)}"))  # pytest shows it with a failure
-        self.callback(process.close)
-        return process
-
-    def _output(self, name: str) -> str:
-        path = self._folder / f"{name}.out"
-        return path.read_text() if path.exists() else ""
-
-    def _json(self, name: str) -> dict[str, Any]:
-        return json.loads((self._run / name).read_text()) if (self._run / name).exists() else {}
-
-    def _press(self, button: str, form: bytes = b"") -> bool:
-        port = urllib.parse.urlsplit(self._web).port
-        try:
-            ours = psutil.Process(self._main.pid).children(recursive=True)
-            if not any(one.laddr.port == port for child in ours for one in child.net_connections("tcp")):
-                return False  # not yet, or another run took the default port
-            with urllib.request.urlopen(f"{self._web.rstrip('/')}/{button}", form, timeout=DEADLINE_S) as response:
-                return json.load(response)["success"]
-        except (OSError, psutil.NoSuchProcess):
-            return False
-
-    def _signal_server(self, number: int) -> None:
-        with contextlib.suppress(ProcessLookupError):
-            os.kill(int((self._folder / "pid").read_text()), number)
-
-    def _wait(self, condition: Callable[[], Any], what: str) -> Any:
-        def unless_ended() -> Any:
-            was_running, value = self._main.running, condition()
-            assert value or was_running, f"ended before {what}: {self._output('main')[-300:]!r}"
-            return value
-
-        return wait_until(unless_ended, what, DEADLINE_S)

@@ -14,6 +14,7 @@ from tests.ground_truth import cases, entries, store, truth
 from tests.ground_truth.simulation import Simulation
 
 INDEPENDENT = ("store", "server", "truth", "entries", "expected")
+INDEPENDENT += ("ledgers.cases", "ledgers.application", "ledgers.truth")
 
 
 def test_every_workload_has_an_entry_and_a_real_run() -> None:
@@ -35,7 +36,8 @@ def test_real_runs_cover_every_possible_pair() -> None:
 
 @pytest.mark.parametrize("module", INDEPENDENT)
 def test_the_truth_shares_no_code_with_the_product(module: str) -> None:
-    nodes = list(ast.walk(ast.parse(Path(__file__).with_name(f"{module}.py").read_text())))
+    source = Path(__file__).parent.joinpath(*module.split(".")).with_suffix(".py")
+    nodes = list(ast.walk(ast.parse(source.read_text())))
     imported = {alias.name for node in nodes if isinstance(node, ast.Import) for alias in node.names}
     imported |= {str(node.module) for node in nodes if isinstance(node, ast.ImportFrom)}
     imported -= {f"tests.ground_truth.{name}" for name in INDEPENDENT}

@@ -1,0 +1,116 @@
+"""Real runs with many ledgers: every verdict and count against the application's log."""
+
+import json
+import subprocess
+import sys
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.ground_truth.expected import EXIT_CODES, check_named
+from tests.ground_truth.harness import DEADLINE_S
+from tests.ground_truth.ledgers import live
+from tests.ground_truth.ledgers.cases import CASES, INVALID, INVARIANTS, UNKNOWN, VALID, WITHIN_S, chosen
+from tests.ground_truth.ledgers.live import LedgerRun, Outcome
+from tests.ground_truth.ledgers.truth import Truth
+
+#: The cases of a run, by their verdicts. The last is the verdict of the run.
+HEALTHY, FAILING, UNREADABLE = (VALID,), (VALID, INVALID), (VALID, UNKNOWN)
+SAMPLE = [(live.PLAN, FAILING), (live.HEADLESS, HEALTHY)]
+EXTENDED = [
+    (live.PLAN, UNREADABLE),
+    (live.HEADLESS, UNREADABLE),
+    (live.WORKERS, HEALTHY),
+    *((way, FAILING) for way in (live.WORKERS, live.WEB, live.MASTER, live.PROCESSES, live.LOCUST_WEB)),
+]
+
+
+@pytest.mark.parametrize(
+    ("way", "verdicts"),
+    [*SAMPLE, *(pytest.param(*run, marks=pytest.mark.extended) for run in EXTENDED)],
+    ids=lambda value: value if isinstance(value, str) else value[-1],
+)
+def test_ledgers_agree_with_the_log(tmp_path: Path, way: str, verdicts: tuple[str, ...]) -> None:
+    with LedgerRun(way, verdicts, tmp_path) as run:
+        outcome = run.outcome()
+    verdict = outcome.verdict
+    wrong = [line for name in chosen(verdicts) for line in differences(outcome, name)]
+    for name, (expected, _) in INVARIANTS.items():
+        if expected in verdicts and (check := check_named(verdict, f"invariant {name}"))["verdict"] != expected:
+            wrong.append(check["reason"])
+    assert not wrong, "\n".join(wrong)
+
+    undecided = [check["name"] for check in verdict["checks"] if check["verdict"] == UNKNOWN]
+    is_overloaded = verdicts == HEALTHY and undecided == ["generator"]
+    assert verdict["verdict"] == (UNKNOWN if is_overloaded else verdicts[-1]), verdict["summary"]
+    if way in live.WITH_PLAN:
+        assert outcome.exit_code == EXIT_CODES[verdict["verdict"]]
+        assert_limits_are_stated(verdict)
+    if (way, verdicts) in EXTENDED:
+        assert_check_repeats(outcome)
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("verdicts", [HEALTHY, FAILING], ids=lambda verdicts: verdicts[-1])
+def test_a_killed_worker_neither_invents_nor_hides_violations(tmp_path: Path, verdicts: tuple[str, ...]) -> None:
+    with LedgerRun(live.KILLED_WORKER, verdicts, tmp_path) as run:
+        outcome = run.outcome()
+    for name in chosen(verdicts):
+        truth, check = Truth(outcome.log, name), check_named(outcome.verdict, f"ledger {name}")
+        assert check["verdict"] in (truth.verdict, UNKNOWN), check["reason"]
+        assert {*check["evidence"].get("lost_refs", ())} <= truth.lost, name
+        assert {*check["evidence"].get("duplicated_refs", ())} <= truth.duplicated, name
+    assert outcome.verdict["verdict"] == (INVALID if verdicts == FAILING else UNKNOWN)
+
+
+def differences(outcome: Outcome, name: str) -> list[str]:
+    case, truth = CASES[name], Truth(outcome.log, name)
+    assert truth.verdict == (VALID if case.verdict == UNKNOWN else case.verdict), f"{name} did not behave as specified"
+    expected: dict[str, Any] = {"verdict": case.verdict, "lost": None, "duplicated": None}
+    if not case.follows:
+        expected |= {kind: len(getattr(truth, kind)) for kind in ("acknowledged", "refused", "indeterminate")}
+        expected["retries"] = len(truth.retried)
+    if case.verdict != UNKNOWN:
+        expected |= {
+            # A write without a reply has no id to be found by.
+            "found": len(truth.found & truth.acknowledged if case.writer == "assign" else truth.found),
+            "lost": len(truth.lost),
+            "lost_refs": truth.lost,
+            "duplicated": len(truth.duplicated),
+            "duplicated_refs": truth.duplicated,
+            "refused_present_refs": truth.refused & truth.found,
+        }
+    if case.client == "socket":  # its attempts cannot be observed
+        del expected["retries"]
+    check = check_named(outcome.verdict, f"ledger {name}")
+    reported = {key: {*value} if key.endswith("_refs") else value for key, value in check["evidence"].items()}
+    reported["verdict"] = check["verdict"]
+    wrong = [f"{key} is {reported.get(key)}, not {true}" for key, true in expected.items() if reported.get(key) != true]
+    return [f"{check['reason']} ({'; '.join(wrong)})"] if wrong else []
+
+
+def assert_limits_are_stated(verdict: dict[str, Any]) -> None:
+    def omissions(name: str) -> int:
+        return sum(f"duplicates in {name}" in line for line in verdict["not_checked"])
+
+    assert omissions("http-retry-idempotent") == 0
+    assert omissions("http-healthy") == 1  # nothing was retried
+    for name in ("set-healthy", "exists-healthy", "ids-healthy", "job-late"):
+        assert omissions(name) == 2, name
+    evidence = check_named(verdict, "ledger job-late")["evidence"]
+    assert evidence["watched_s"] >= WITHIN_S
+    assert len(evidence["at_risk"]) == 1
+
+
+def assert_check_repeats(outcome: Outcome) -> None:
+    """The application has stopped by now."""
+    (outcome.run / "verdict.json").unlink()
+    command = [sys.executable, "-m", "swarmproof", "check", str(outcome.run)]
+    code = subprocess.run(command, capture_output=True, timeout=DEADLINE_S, check=False).returncode
+    assert code == EXIT_CODES[outcome.verdict["verdict"]]
+    again = json.loads((outcome.run / "verdict.json").read_text())
+    for check in outcome.verdict["checks"]:
+        if check["name"].startswith(("ledger ", "invariant ")):
+            repeated = check_named(again, check["name"])
+            assert (repeated["verdict"], repeated["evidence"]) == (check["verdict"], check["evidence"])
