@@ -27,6 +27,7 @@ class Application:
         self.lock = threading.Lock()
         self.signalled = self._faulted = False
         self._folder = folder
+        self._ends_read_only = (folder / "read-only").exists()
         self._log = (folder / "log.jsonl").open("a", buffering=1)
         self._sql = sqlite3.connect(folder / "rows.db", isolation_level=None, check_same_thread=False).execute
         self._sql("PRAGMA synchronous = OFF")
@@ -45,6 +46,9 @@ class Application:
         if self.signalled and not self._faulted and (self._folder / "armed").exists():
             self._fault()
         name, *rest = path.strip("/").split("/")
+        if method == "POST" and self._faulted and self._ends_read_only:
+            self._note("reply", name=name, ref=body.get("ref"), reply=503)
+            return 503, {}
         if name in ("state", "login", "beacon", "form"):
             return 200, {"faulted": self._faulted, "closed_port": self._closed.getsockname()[1], "token": "letmein"}
         if name not in CASES:

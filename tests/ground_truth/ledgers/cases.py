@@ -131,5 +131,10 @@ INVARIANTS = {
 }
 
 
-def chosen(verdicts: tuple[str, ...]) -> dict[str, Case]:
-    return {name: case for name, case in CASES.items() if case.verdict in verdicts}
+def with_verdicts(*verdicts: str) -> tuple[str, ...]:
+    """The names of those ledgers and invariants."""
+    return tuple(name for name, (verdict, *_) in (CASES | INVARIANTS).items() if verdict in verdicts)
+
+
+def chosen(names: tuple[str, ...]) -> dict[str, Case]:
+    return {name: case for name, case in CASES.items() if name in names}

@@ -3,6 +3,7 @@
 import os
 import signal
 import sys
+import time
 import urllib.parse
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -19,7 +20,10 @@ from tests.processes import ROOT, wait_until
 
 PLAN, WORKERS, KILLED_WORKER, WEB = "plan", "workers", "killed-worker", "web"
 HEADLESS, MASTER, PROCESSES, LOCUST_WEB = "headless", "master", "processes", "locust-web"
-WITH_PLAN = (PLAN, WORKERS, KILLED_WORKER, WEB)
+#: The load ends during a fault whose heal does the damage; all POSTs fail from the fault on.
+ENDS_UNHEALED, ENDS_READ_ONLY = "ends-unhealed", "ends-read-only"
+WITH_PLAN = (PLAN, WORKERS, KILLED_WORKER, WEB, ENDS_UNHEALED, ENDS_READ_ONLY)
+RECOVERY_WITHIN_S = 3
 USERS = len(CLIENTS)
 NEVER_S = 300
 SCENARIO = """
@@ -37,15 +41,18 @@ class Outcome(NamedTuple):
 
 
 class LedgerRun(Harness):
-    def __init__(self, way: str, verdicts: tuple[str, ...], folder: Path) -> None:
+    def __init__(self, way: str, names: tuple[str, ...], folder: Path) -> None:
         super().__init__(folder)
         self._way = way
         #: Their readers must be proved before the damage. A plan's wait for that is bounded, and Locust has none.
-        self._fragile = {name for name, case in chosen(verdicts).items() if case.damage or case.read_status}
+        self._fragile = {name for name, case in chosen(names).items() if case.damage or case.read_status}
         self._port, self._master_port, self._web_port = free_ports(3)
         self._host = f"http://127.0.0.1:{self._port}"
         self._application = ["tests.ground_truth.ledgers.application", str(folder), str(self._port)]
-        (folder / "scenario.py").write_text(SCENARIO.format(verdicts))
+        (folder / "scenario.py").write_text(SCENARIO.format(names))
+        if way == ENDS_READ_ONLY:
+            (folder / "read-only").touch()
+            (folder / "armed").touch()
 
     def outcome(self) -> Outcome:
         # A shell's background jobs ignore SIGINT, and Locust would inherit that.
@@ -59,8 +66,12 @@ class LedgerRun(Harness):
         (self._folder / "armed").touch()
         if self._way == KILLED_WORKER:
             self._kill_a_worker()
+        elif self._way == ENDS_UNHEALED:
+            self._wait(lambda: any(one.get("effect_ns") for one in json_lines(self._run / "faults.jsonl")), "the fault")
         else:
             self._wait(lambda: len(self._reached("idle")) == USERS, "the last write")
+        if self._way == ENDS_READ_ONLY:
+            time.sleep(RECOVERY_WITHIN_S + 2)  # the length of the load, not a wait
         (self._folder / "ending").touch()
         if self._way in (WEB, LOCUST_WEB):
             assert self._press("stop")
@@ -72,13 +83,16 @@ class LedgerRun(Harness):
 
     def _with_plan(self) -> None:
         command = [sys.executable, "-m", *self._application]
+        fault = {"kind": "pause", "target": "app", "for_": 0.5}
+        if self._way == ENDS_UNHEALED:
+            fault = {"kind": "command", "command": "true", "heal": "sleep 3; kill -CONT $(cat pid)", "for_": 200}
         (self._folder / "plan.toml").write_text(
             table("[[target]]", kind="command", name="app", command=command, port=self._port, cwd=str(ROOT))
             + table("[load]", locustfile="scenario.py", users=USERS, run_time=NEVER_S, host=self._host)
-            + table("[evidence]", recovery_within_s=NEVER_S)
-            + table("[[fault]]", kind="pause", target="app", at=2, for_=0.5)
+            + table("[evidence]", recovery_within_s=RECOVERY_WITHIN_S if self._way == ENDS_READ_ONLY else NEVER_S)
+            + table("[[fault]]", at=1, **fault)
         )
-        arguments = {PLAN: [], WEB: ["--web"]}.get(self._way, ["--workers", "2"])
+        arguments = {WORKERS: ["--workers=2"], KILLED_WORKER: ["--workers=2"], WEB: ["--web"]}.get(self._way, [])
         self._main = self._start("main", "swarmproof", "run", "plan.toml", *arguments)
         if self._way == WEB:
             self._web = self._wait(lambda: self._output("main").partition("web UI at ")[2].split(";")[0], "the web UI")

@@ -11,57 +11,77 @@ import pytest
 from tests.ground_truth.expected import EXIT_CODES, check_named
 from tests.ground_truth.harness import DEADLINE_S
 from tests.ground_truth.ledgers import live
-from tests.ground_truth.ledgers.cases import CASES, INVALID, INVARIANTS, UNKNOWN, VALID, WITHIN_S, chosen
+from tests.ground_truth.ledgers.cases import CASES, CLIENTS, INVALID, INVARIANTS, UNKNOWN, VALID, chosen, with_verdicts
 from tests.ground_truth.ledgers.live import LedgerRun, Outcome
 from tests.ground_truth.ledgers.truth import Truth
 
-#: The cases of a run, by their verdicts. The last is the verdict of the run.
-HEALTHY, FAILING, UNREADABLE = (VALID,), (VALID, INVALID), (VALID, UNKNOWN)
-SAMPLE = [(live.PLAN, FAILING), (live.HEADLESS, HEALTHY)]
+#: No request fails in these, so Locust's own exit code would be 0.
+FEW = (*(f"{client}-healthy" for client in CLIENTS), "rows match receipts")
+#: The ledgers and invariants of a run, and its verdict.
+SELECTIONS = {
+    "few": (FEW, VALID),
+    "one-loss": ((*FEW, "fast-loses"), INVALID),
+    "rolled-back": ((*FEW, "rolled-back"), INVALID),
+    "unreadable": ((*FEW, *with_verdicts(UNKNOWN)), UNKNOWN),
+    "healthy": (with_verdicts(VALID), VALID),
+    "all": (with_verdicts(VALID, INVALID), INVALID),
+}
+SAMPLE = [(live.PLAN, "all"), (live.HEADLESS, "few")]
 EXTENDED = [
-    (live.PLAN, UNREADABLE),
-    (live.HEADLESS, UNREADABLE),
-    (live.WORKERS, HEALTHY),
-    *((way, FAILING) for way in (live.WORKERS, live.WEB, live.MASTER, live.PROCESSES, live.LOCUST_WEB)),
+    (live.PLAN, "unreadable"),
+    (live.ENDS_UNHEALED, "rolled-back"),
+    (live.WORKERS, "healthy"),
+    *((way, "one-loss") for way in (live.HEADLESS, live.PROCESSES, live.LOCUST_WEB)),
+    *((way, "all") for way in (live.WEB, live.MASTER)),
 ]
 
 
 @pytest.mark.parametrize(
-    ("way", "verdicts"),
-    [*SAMPLE, *(pytest.param(*run, marks=pytest.mark.extended) for run in EXTENDED)],
-    ids=lambda value: value if isinstance(value, str) else value[-1],
+    ("way", "selection"), [*SAMPLE, *(pytest.param(*run, marks=pytest.mark.extended) for run in EXTENDED)]
 )
-def test_ledgers_agree_with_the_log(tmp_path: Path, way: str, verdicts: tuple[str, ...]) -> None:
-    with LedgerRun(way, verdicts, tmp_path) as run:
+def test_ledgers_agree_with_the_log(tmp_path: Path, way: str, selection: str) -> None:
+    names, overall = SELECTIONS[selection]
+    with LedgerRun(way, names, tmp_path) as run:
         outcome = run.outcome()
     verdict = outcome.verdict
-    wrong = [line for name in chosen(verdicts) for line in differences(outcome, name)]
+    wrong = [line for name in chosen(names) for line in differences(outcome, name)]
     for name, (expected, _) in INVARIANTS.items():
-        if expected in verdicts and (check := check_named(verdict, f"invariant {name}"))["verdict"] != expected:
+        if name in names and (check := check_named(verdict, f"invariant {name}"))["verdict"] != expected:
             wrong.append(check["reason"])
     assert not wrong, "\n".join(wrong)
 
     undecided = [check["name"] for check in verdict["checks"] if check["verdict"] == UNKNOWN]
-    is_overloaded = verdicts == HEALTHY and undecided == ["generator"]
-    assert verdict["verdict"] == (UNKNOWN if is_overloaded else verdicts[-1]), verdict["summary"]
-    if way in live.WITH_PLAN:
-        assert outcome.exit_code == EXIT_CODES[verdict["verdict"]]
+    is_overloaded = overall == VALID and undecided == ["generator"]
+    assert verdict["verdict"] == (UNKNOWN if is_overloaded else overall), verdict["summary"]
+    assert outcome.exit_code == EXIT_CODES[verdict["verdict"]]
+    if way in live.WITH_PLAN and selection == "all":
         assert_limits_are_stated(verdict)
-    if (way, verdicts) in EXTENDED:
+    if (way, selection) in EXTENDED:
         assert_check_repeats(outcome)
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("verdicts", [HEALTHY, FAILING], ids=lambda verdicts: verdicts[-1])
-def test_a_killed_worker_neither_invents_nor_hides_violations(tmp_path: Path, verdicts: tuple[str, ...]) -> None:
-    with LedgerRun(live.KILLED_WORKER, verdicts, tmp_path) as run:
+def test_intact_ledgers_and_good_reads_do_not_hide_failing_writes(tmp_path: Path) -> None:
+    with LedgerRun(live.ENDS_READ_ONLY, FEW, tmp_path) as run:
         outcome = run.outcome()
-    for name in chosen(verdicts):
+    assert [line for name in chosen(FEW) for line in differences(outcome, name)] == []
+    requests = check_named(outcome.verdict, "liveness")["evidence"]["requests"]
+    recovered = {one["name"]: one["recovered"] for one in requests}
+    assert (recovered["GET shop"], recovered["POST shop"], outcome.verdict["verdict"]) == (True, False, INVALID)
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(("selection", "overall"), [("few", UNKNOWN), ("all", INVALID)])
+def test_a_killed_worker_neither_invents_nor_hides_violations(tmp_path: Path, selection: str, overall: str) -> None:
+    names, _ = SELECTIONS[selection]
+    with LedgerRun(live.KILLED_WORKER, names, tmp_path) as run:
+        outcome = run.outcome()
+    for name in chosen(names):
         truth, check = Truth(outcome.log, name), check_named(outcome.verdict, f"ledger {name}")
         assert check["verdict"] in (truth.verdict, UNKNOWN), check["reason"]
         assert {*check["evidence"].get("lost_refs", ())} <= truth.lost, name
         assert {*check["evidence"].get("duplicated_refs", ())} <= truth.duplicated, name
-    assert outcome.verdict["verdict"] == (INVALID if verdicts == FAILING else UNKNOWN)
+    assert outcome.verdict["verdict"] == overall
 
 
 def differences(outcome: Outcome, name: str) -> list[str]:
@@ -99,7 +119,7 @@ def assert_limits_are_stated(verdict: dict[str, Any]) -> None:
     for name in ("set-healthy", "exists-healthy", "ids-healthy", "job-late"):
         assert omissions(name) == 2, name
     evidence = check_named(verdict, "ledger job-late")["evidence"]
-    assert evidence["watched_s"] >= WITHIN_S
+    assert evidence["watched_s"] >= CASES["job-late"].within
     assert len(evidence["at_risk"]) == 1
 
 

@@ -75,12 +75,12 @@ def reader_of(name: str) -> dict[str, Callable[..., Any]]:
     }[CASES[name].reader]
 
 
-def declare(verdicts: tuple[str, ...]) -> None:
-    for name, case in chosen(verdicts).items():
+def declare(names: tuple[str, ...]) -> None:
+    for name, case in chosen(names).items():
         follows = LEDGERS[case.follows] if case.follows else None
         LEDGERS[name] = Ledger(name, within=case.within, follows=follows, refused=case.refused, **reader_of(name))
-    for name, (verdict, table) in INVARIANTS.items():
-        if verdict in verdicts:
+    for name, (_, table) in INVARIANTS.items():
+        if name in names:
             invariant(name)(rows_match_receipts(table))
 
 
