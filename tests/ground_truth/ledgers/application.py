@@ -139,7 +139,8 @@ class Handler(BaseHTTPRequestHandler):
     def handle(self) -> None:
         with contextlib.suppress(ConnectionError):
             if self.connection.recv(1, socket.MSG_PEEK) != b"{":
-                return super().handle()
+                super().handle()
+                return
             body = json.loads(self.rfile.readline())
             status, _ = self._serve("POST", body.pop("path"), body)
             self.wfile.write(b"" if status == RESET else b"stored\n" if status == 201 else b"failed\n")

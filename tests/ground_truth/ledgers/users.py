@@ -51,11 +51,13 @@ def reader_of(name: str) -> dict[str, Callable[..., Any]]:
     def exists(client: Any, key: str) -> bool:
         return client.get(f"/{name}/ref/{key}").status_code == 200
 
+    paged = {"read": pages}
+    newest = {"read": lambda client: get(client, "refs")[::-1][:PAGE]}
     listed = {"read": lambda client: get(client, "refs")}
     return {
         **dict.fromkeys(("list", "flaky", "cached"), listed),
-        **dict.fromkeys(("pages", "page-twice"), {"read": pages}),
-        **dict.fromkeys(("newest-page", "crowded-page"), {"read": lambda client: get(client, "refs")[::-1][:PAGE]}),
+        **dict.fromkeys(("pages", "page-twice"), paged),
+        **dict.fromkeys(("newest-page", "crowded-page"), newest),
         "swallows": {"read": swallow},
         "exists": {"lookup": exists},
         "lenient": {"read": lambda client: get(client, "wrapped").get("refs", [])},
