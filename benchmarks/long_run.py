@@ -68,11 +68,11 @@ def generate(path: Path, seconds: int, rate: int, workers: int = 1, *, with_faul
     return len(down) * each * len(NAMES) * workers
 
 
-def measure(arguments: list[str]) -> tuple[float, float]:
+def measure(arguments: list[str], exit_code: int = 0) -> tuple[float, float]:
     """CPU seconds and peak megabytes of a Python process."""
     with subprocess.Popen([sys.executable, *arguments], stdout=subprocess.DEVNULL) as process:
         _, status, usage = os.wait4(process.pid, 0)
-    if status:
+    if os.waitstatus_to_exitcode(status) != exit_code:
         sys.exit(f"{arguments} ended with exit code {os.waitstatus_to_exitcode(status)}")
     return usage.ru_utime + usage.ru_stime, usage.ru_maxrss * 1024 / 1e6
 

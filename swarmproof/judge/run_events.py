@@ -13,8 +13,9 @@ from numpy.typing import NDArray
 from swarmproof.aliases import keep_released_names
 from swarmproof.judge.foreign.events import LARGEST, Event, made_event
 from swarmproof.judge.transactions.columns import without_gc
-from swarmproof.records.events import LIST_APPEND, RecordedEvent
+from swarmproof.records.events import LIST_APPEND, TRANSACTION, RecordedEvent
 from swarmproof.records.history import consumes, history_of, is_write
+from swarmproof.records.ledgers import LEDGER
 from swarmproof.records.operations import OK
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.workloads import installed
@@ -42,6 +43,13 @@ class RunEvents:
     packed: Any = None
     others: dict[str, list[Event]] = field(default_factory=dict)
     packed_workload: str = LIST_APPEND  # the released constructor implied it
+    #: Which rows of `activity` belong to ledgers.
+    in_ledger: Bools | np.bool_ = np.False_
+
+    @property
+    def ledger_acknowledgements(self) -> Ints:
+        """Their times. They are the only trace of a client that reports no requests to Locust."""
+        return self.activity.ret[self.in_ledger & self.activity.changes & self.activity.is_ok]
 
     @property
     def workloads(self) -> list[str]:
@@ -62,7 +70,8 @@ def run_events(run: RunDirectory, errors_ns: Mapping[str, int]) -> RunEvents:
 @without_gc()
 def gathered(events: Iterable[tuple[str, Event]]) -> RunEvents:
     """`events`: each with its model."""
-    call, ret, is_ok, changes, reads = array("q"), array("q"), array("b"), array("b"), array("b")
+    call, ret, flags = array("q"), array("q"), bytearray()
+    known: dict[tuple[str, str, str], bytes] = {}
     others: dict[str, list[Event]] = {}
     packers = {name: spec.pack for name, spec in installed().items() if spec.pack}
     chosen = ""
@@ -73,9 +82,11 @@ def gathered(events: Iterable[tuple[str, Event]]) -> RunEvents:
         for model, event in events:
             call.append(event.call_ns)
             ret.append(LARGEST if event.return_ns is None else event.return_ns)
-            is_ok.append(event.status == OK)
-            changes.append(_changes(model, event))
-            reads.append(not changes[-1] or consumes(model, event.what))
+            kind = model, event.what, event.status
+            row = known.get(kind)
+            if row is None or event.what == TRANSACTION:
+                row = known[kind] = _flags(model, event)
+            flags.extend(row)
             if model == chosen or (not chosen and model in packers):
                 chosen = model
                 yield event
@@ -85,9 +96,14 @@ def gathered(events: Iterable[tuple[str, Event]]) -> RunEvents:
     stream = to_pack()
     first = next(stream, None)
     packed = None if first is None else resolve_name(packers[chosen])(chain([first], stream))
-    flags = [np.asarray(column, np.bool_) for column in (is_ok, changes, reads)]
-    activity = Activity(np.asarray(call), np.asarray(ret), *flags)
-    return RunEvents(activity, packed, others, chosen)
+    is_ok, changes, reads, in_ledger = np.frombuffer(flags, np.bool_).reshape(-1, 4).T.copy()
+    activity = Activity(np.asarray(call), np.asarray(ret), is_ok, changes, reads)
+    return RunEvents(activity, packed, others, chosen, in_ledger)
+
+
+def _flags(model: str, event: Event) -> bytes:
+    changes = _changes(model, event)
+    return bytes((event.status == OK, changes, not changes or consumes(model, event.what), model == LEDGER))
 
 
 def as_judged(run: RunDirectory, errors_ns: Mapping[str, int]) -> Iterator[tuple[RecordedEvent, Event]]:
@@ -119,8 +135,8 @@ def no_events() -> RunEvents:
 def _as_judged(event: RecordedEvent, client: int, wrong_ns: int) -> Event:
     _, _, _, what, key, value, call_ns, return_ns, status, told, node, final, _, error = event
     return_ns = None if return_ns is None else return_ns + wrong_ns
-    more = told, key, error or None, final, node
-    return made_event((client, what, value, call_ns - wrong_ns, return_ns, status, *more))
+    call_ns -= wrong_ns
+    return made_event((client, what, value, call_ns, return_ns, status, told, key, error or None, final, node))
 
 
 def _changes(model: str, event: Event) -> bool:

@@ -23,6 +23,7 @@ from swarmproof.records.events import read_events
 from swarmproof.records.faults import FaultRecord, append_fault, read_faults
 from swarmproof.records.history import is_write
 from swarmproof.records.latency import LatencyStore
+from swarmproof.records.ledgers import LEDGER
 from swarmproof.records.operations import CONDITION_FAILED, FAIL, INFO, OK, Operation, read_operations
 from swarmproof.records.plain_text import write_csv
 from swarmproof.records.run_directory import OUTAGES_CSV, RUN_JSON, RunDirectory, RunDirectoryError
@@ -95,17 +96,21 @@ def write_outages(run: RunDirectory) -> dict[str, dict[str, float]]:
 def _exact(run: RunDirectory, operations: Sequence[Operation]) -> Exact:
     types = {WITH_HISTORY} if operations else set()
 
-    def rows() -> Iterator[tuple[int, int, bool, bool]]:
+    def rows() -> Iterator[tuple[int, int, bool, bool, bool]]:
         for o in operations:
             if o.op != "cas" or not (o.status == FAIL or o.error == CONDITION_FAILED):
-                yield o.call_ns, o.return_ns or 0, o.status == OK, o.op != "get" and not (o.op == "cas" and not o.ok)
+                writes = o.op != "get" and not (o.op == "cas" and not o.ok)
+                yield o.call_ns, o.return_ns or 0, o.status == OK, writes, False
         for event in read_events(run):
             if not event.final:
                 types.add(event.model)
                 writes = is_write(event.model, event.what, event.value)
-                yield event.call_ns, event.return_ns or 0, event.status == OK, writes
+                yield event.call_ns, event.return_ns or 0, event.status == OK, writes, event.model == LEDGER
 
-    call, ret, is_ok, writes = np.fromiter(rows(), np.dtype((np.int64, 4))).T
+    table = np.fromiter(rows(), np.dtype((np.int64, 5)))
+    if types != {LEDGER}:  # writes to an application must not shorten the outage of a store's own clients
+        table = table[table[:, -1] == 0]
+    call, ret, is_ok, writes, _ = table.T
     return Exact(types, call, ret, is_ok > 0, writes > 0)
 
 

@@ -7,8 +7,10 @@ from typing import Any, Final
 from swarmproof.aliases import keep_released_names
 from swarmproof.outages.recovery import WORDS
 from swarmproof.records.latency import LatencyStore
+from swarmproof.records.ledgers import LEDGER
 from swarmproof.report.contents import Contents
 from swarmproof.report.json_values import is_number, mapping
+from swarmproof.report.ledgers import compared_ledgers
 from swarmproof.report.variation import difference
 
 #: Percentiles that are compared, and the share of 100 that each is.
@@ -68,9 +70,11 @@ class Comparison:
     recovery: list[dict[str, Any]]
     checks: list[dict[str, str]]
     notes: list[str]
+    #: Rows of a count's name and its value in each run.
+    ledgers: list[list[str]] = field(default_factory=list)
 
     def to_json(self) -> dict[str, Any]:
-        return asdict(self) | {"about": HONESTY}
+        return {name: value for name, value in asdict(self).items() if value or name != "ledgers"} | {"about": HONESTY}
 
 
 def compare(a: Contents, b: Contents) -> Comparison:
@@ -93,6 +97,7 @@ def compare(a: Contents, b: Contents) -> Comparison:
         _recovery(a, b),
         _checks(a, b),
         notes,
+        compared_ledgers(a.verdict, b.verdict),
     )
 
 
@@ -199,7 +204,8 @@ def _checks(a: Contents, b: Contents) -> list[dict[str, str]]:
         pair = [side.get(name, {}) for side in (ours, theirs)]
         first, second = (str(check.get("verdict", "–")) for check in pair)
         row = {"check": name, "a": first, "b": second}
-        if first != second:
+        has_counts = name.startswith(f"{LEDGER} ")
+        if first != second or has_counts:
             row |= {"reason_a": str(pair[0].get("reason", "")), "reason_b": str(pair[1].get("reason", ""))}
         found.append(row)
     return found

@@ -52,6 +52,15 @@ def losses_by_ledger(verdict: Mapping[str, Any]) -> list[str]:
     ]
 
 
+def compared_ledgers(a: Mapping[str, Any], b: Mapping[str, Any]) -> list[list[str]]:
+    sides = ledgers_of(a), ledgers_of(b)
+    return [
+        [f"{name} {column}", *(_count(side[name].get(column)) if name in side else "–" for side in sides)]
+        for name in sides[0] | sides[1]
+        for column in ("acknowledged", "lost", "duplicated")
+    ]
+
+
 def ledger_section(verdict: Mapping[str, Any]) -> dict[str, Any]:
     """The tables of ledgers.html."""
     ledgers = ledgers_of(verdict).items()

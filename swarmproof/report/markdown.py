@@ -64,6 +64,7 @@ def comparison_markdown(found: Comparison, outcomes: Sequence[Outcome]) -> str:
         "  \n".join(runs),
         table(("operation", "metric", "A", "B", "B / A", "B is"), rows),
         _left_out(len(pairs)),
+        table(("ledger", "A", "B"), found.ledgers),
         fenced(found.notes),
         HONESTY if rows else "",
     ]

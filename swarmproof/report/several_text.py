@@ -18,6 +18,8 @@ def comparison_lines(found: Comparison) -> list[str]:
     if found.recovery:
         rows = [[entry["words"], *(spread_of(entry[run], entry["figure"]) for run in "ab")] for entry in found.recovery]
         lines += ["", *_table(["recovery (min / median / max)", "A", "B"], rows, left=(0,))]
+    if found.ledgers:
+        lines += ["", *_table(["ledger", "A", "B"], found.ledgers, left=(0,))]
     changed = [check for check in found.checks if check["a"] != check["b"]]
     if changed:
         rows = [[check["check"], check["a"], check["b"]] for check in changed]

@@ -10,13 +10,17 @@ from hypothesis import strategies as st
 
 from swarmproof.api.execution import _result
 from swarmproof.judge import judge
+from swarmproof.judge.case import Case
 from swarmproof.judge.files import judge_file
+from swarmproof.judge.judging import verdict_of
 from swarmproof.records.events import EventLog
 from swarmproof.records.faults import FaultRecord, append_fault
+from swarmproof.records.leadership import Leader
 from swarmproof.records.ledgers import LedgerLog, Reading
 from swarmproof.records.operations import FAIL, INFO, OK
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.records.writers import written_in
+from swarmproof.report.comparing import compare
 from swarmproof.report.contents import read_contents
 from swarmproof.report.html import render_html
 from swarmproof.report.junit import render_junit
@@ -117,6 +121,30 @@ def test_a_reused_id_does_not_hide_a_loss(shop, stored, lost):
     assert shop.ledgers()["orders"].lost_refs == lost
 
 
+@pytest.mark.parametrize(("found", "counts"), [("", (1, 0)), ("1", (0, 0)), ("2", (0, 0)), ("12", (0, 1))])
+def test_a_retried_write_with_two_ids_must_exist_under_one(shop, found, counts):
+    shop.write("a", server_id="1", attempts=2)
+    shop.orders.assign("a", "2")
+    shop.read(found)
+    orders = shop.ledgers()["orders"]
+    assert (orders.lost, orders.duplicated) == counts
+
+
+@pytest.mark.parametrize(("found", "page"), [("", "https://db.example"), ("aa", None)])
+def test_a_loss_gets_the_advice_of_the_cluster_that_failed_over(shop, found, page):
+    shop.write("a")
+    shop.read(found)
+    shop.log.close()
+    targets = [
+        {"name": name, "cluster": True, "advice": {"lost write": {"setting": "x", "page": f"https://{name}.example"}}}
+        for name in ("cache", "db")
+    ]
+    shop.run.write_json(RUN_JSON, {"targets": targets})
+    case = Case.of_run(shop.run)
+    case.all_leaders = [Leader(at_ns=case.start_ns + n, cluster="db", leader=f"n{n}", term=n) for n in (1, 2)]
+    assert (verdict_of(case).check("ledger orders").explanation or {}).get("page") == page
+
+
 def test_refs_that_look_like_ids_do_not_hide_a_loss(shop):
     for number in range(1, 6):
         shop.write(str(number), server_id=str(number + 1))
@@ -177,6 +205,7 @@ def test_risks_and_examples_reach_the_export_and_the_reports(shop):
     contents = read_contents(shop.run)
     assert "POST /&lt;b&gt;orders" in render_html(contents)
     assert "| <code>orders</code> | 4 | 2 | 0 | 2 | 4 | 1 | 1 | 0 |" in run_markdown(contents)
+    assert ["orders lost", "1", "1"] in compare(contents, contents).ledgers
     failure = ElementTree.fromstring(render_junit(contents)).find(".//testcase[@name='ledger orders']/failure")
     assert "POST /<b>orders" in failure.text
 

@@ -66,12 +66,14 @@ def impacts_in(case: Case) -> list[Impact]:
     history, events = case.history, case.events.activity
     # A cas that fails may only have found another value.
     own = ~history.final & ~((history.kind == CAS) & (history.status == STATUS_FAIL))
+    # Writes to an application must not shorten the outage of a store's own clients.
+    direct = ~np.broadcast_to(case.events.in_ledger, events.call.shape)
     exact = Exact(
         recorded_types(case),
-        np.concatenate([history.call[own], events.call]),
-        np.concatenate([history.ret[own], events.ret]),
-        np.concatenate([history.status[own] == STATUS_OK, events.is_ok]),
-        np.concatenate([history.is_write[own], events.changes]),
+        np.concatenate([history.call[own], events.call[direct]]),
+        np.concatenate([history.ret[own], events.ret[direct]]),
+        np.concatenate([history.status[own] == STATUS_OK, events.is_ok[direct]]),
+        np.concatenate([history.is_write[own], events.changes[direct]]),
     )
     return impacts_of(case.faults, case.latency or LatencyStore(), case.facts, exact)
 

@@ -8,7 +8,7 @@ import numpy as np
 
 from swarmproof.judge.case import Case
 from swarmproof.judge.history import STATUS_OK
-from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined, grouped, plural
+from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, grouped, plural
 from swarmproof.records.violations import INFORMATIONAL, MISSING, PAYLOAD, Violation
 
 NAME = "protocol"
@@ -67,6 +67,8 @@ def check(case: Case) -> Check | None:
         shown = _counterexample(case, examples, chosen, others) if examples else None
         return answer(INVALID, f"{named}{more}, in {grouped(came)} replies{crossed}", evidence, shown)
     if not checked and not accepted:
+        if len(case.events.ledger_acknowledgements):
+            return answer(NOT_APPLICABLE, "the client that wrote to the ledgers reported no requests", evidence)
         return answer(UNKNOWN, f"no request got a valid reply: there is no data{waited}", evidence)
     late = f" ({', '.join(f'{count} × {kind}' for kind, count in told.items())})" if told else ""
     besides = f", {plural(failed, 'request')} failed" if failed else ""

@@ -25,9 +25,11 @@ class Writes:
     call_ns: "array[int]" = field(default_factory=lambda: array("q"))
     #: `LARGEST` for an indeterminate write.
     return_ns: "array[int]" = field(default_factory=lambda: array("q"))
+    #: Row and id, for retried writes that were assigned several ids.
+    further_ids: list[tuple[int, str]] = field(default_factory=list)
     #: By ref, for writes with more than one attempt.
     attempts: dict[str, int] = field(default_factory=dict)
-    #: By ref, for how long the client waited for an indeterminate write.
+    #: By ref, until when the client waited for an indeterminate write.
     waited_until_ns: dict[str, int] = field(default_factory=dict)
 
 
@@ -110,16 +112,19 @@ def _complete(ledger: LedgerHistory, events: list[Event]) -> None:
 
 
 def _add_details(writes: Writes, details: list[Event]) -> None:
-    ids = {}
+    ids: dict[str, list[str]] = defaultdict(list)
     for event in details:
         ref, server_id, attempts = event.value
         writes.waited_until_ns.setdefault(ref, event.call_ns)
         if server_id is not None:
-            ids[ref] = as_text(server_id)
+            ids[ref].append(as_text(server_id))
         if attempts > 1:
             writes.attempts[ref] = attempts
-    if ids:
-        writes.ids = [ids.get(ref, known) for ref, known in zip(writes.refs, writes.ids, strict=True)]
+    for row, ref in enumerate(writes.refs if ids else ()):
+        if ref in ids:
+            first, *further = dict.fromkeys(one for one in (writes.ids[row], *ids[ref]) if one is not None)
+            writes.ids[row] = first
+            writes.further_ids += [(row, one) for one in further]
 
 
 def _final_read(event: Event, chunks: list[Event]) -> FinalRead | None:

@@ -1,6 +1,6 @@
 """Matches a ledger's writes with its final read: how many copies of each write exist."""
 
-from collections import Counter, defaultdict
+from collections import Counter
 from dataclasses import dataclass
 from itertools import repeat
 
@@ -54,7 +54,7 @@ def tally(writes: Writes, outcomes: Ints, read: FinalRead) -> Tally:
     by_ref = Tally(outcomes, _copies(writes.refs, read), np.ones(len(outcomes), np.bool_))
     if read.stored:
         _apply_stored(by_ref, writes, read)
-    if not has_id.any() or read.counts.keys().isdisjoint(writes.ids):
+    if not has_id.any() or (not writes.further_ids and read.counts.keys().isdisjoint(writes.ids)):
         return by_ref
     # A list holds either refs or ids. They can be confused only if the user's refs look like ids.
     by_id = _by_id(writes, outcomes, read, has_id)
@@ -69,26 +69,33 @@ def _copies(keys: list[str] | list[str | None], read: FinalRead) -> Ints:
 
 
 def _by_id(writes: Writes, outcomes: Ints, read: FinalRead, has_id: Bools) -> Tally:
-    result = Tally(outcomes, _copies(writes.ids, read), has_id.copy(), by_id=True)
-    uses = Counter(writes.ids)
+    ids = [*writes.ids, *(one for _, one in writes.further_ids)]
+    rows = np.append(np.arange(len(outcomes)), np.array([row for row, _ in writes.further_ids], np.int64))
+    copies, distinct = _copies(ids, read), set(ids)
+    distinct.discard(None)
     for row in np.flatnonzero(~has_id).tolist():
-        if writes.refs[row] not in uses:
-            result.copies[row] = read.counts[writes.refs[row]]
-    del uses[None]
-    sharing: dict[str, list[int]] = defaultdict(list)
-    if len(uses) < has_id.sum():
-        for row, server_id in enumerate(writes.ids):
-            if server_id is not None and uses[server_id] > 1:
-                sharing[server_id].append(row)
-    for server_id, rows in sharing.items():
-        # A server reuses an id after it has lost the earlier write, so the latest is the one that exists.
-        rows.sort(key=lambda row: (outcomes[row], -writes.call_ns[row]))
-        count = read.counts[server_id]
-        result.copies[rows] = np.arange(len(rows)) < count
-        result.copies[rows[0]] += max(0, count - len(rows))
+        if writes.refs[row] not in distinct:
+            copies[row] = read.counts[writes.refs[row]]
+    if len(distinct) < has_id.sum() + len(writes.further_ids):
+        for server_id, places in _repeated(ids).items():
+            # A server reuses an id after it has lost the earlier write, so the latest is the one that exists.
+            places.sort(key=lambda place: (outcomes[rows[place]], -writes.call_ns[rows[place]]))
+            count = read.counts[server_id]
+            copies[places] = np.arange(len(places)) < count
+            copies[places[0]] += max(0, count - len(places))
+    result = Tally(outcomes, np.bincount(rows, copies).astype(np.int64), has_id.copy(), by_id=True)
     if read.stored:
         _apply_stored(result, writes, read)
     return result
+
+
+def _repeated(ids: list[str | None]) -> dict[str, list[int]]:
+    """The positions of each id that occurs more than once."""
+    places: dict[str, list[int]] = {one: [] for one, uses in Counter(ids).items() if uses > 1 and one is not None}
+    for place, one in enumerate(ids):
+        if one in places:
+            places[one].append(place)
+    return places
 
 
 def _apply_stored(result: Tally, writes: Writes, read: FinalRead) -> None:
