@@ -72,32 +72,32 @@ class Proof:
                 if time.monotonic() < baseline_until:
                     reader.read_baseline(baseline_until)
         self._has_baseline.set()
-        self._prove_all()
+        pending = list(self._readers)
+        pause_s = 0.2
+        while pending and time.monotonic() < self._hold_until and self._pause(pause_s):
+            pending = self._prove_all(pending)
+            pause_s = min(pause_s * _BACKOFF, 1.0)
+        self._audit.hold_faults("")
+        for reader in pending:
+            if problem := self._problems.get(reader):
+                self._audit.say(f"ledger {reader.ledger.name}: the reader is not proved yet: {problem}")
         pause_s = 1.0
-        while lists and self._pause(pause_s):
-            lists = [reader for reader in lists if reader.is_proved and self._sample(reader)]
+        while (pending or lists) and self._pause(pause_s):
+            lists = [reader for reader in lists if reader in pending or (reader.is_proved and self._sample(reader))]
+            pending = self._prove_all(pending)
             pause_s *= _BACKOFF
 
     def _pause(self, seconds: float) -> bool:
         """Whether the load still runs afterwards."""
         return not (self._stopped.wait(seconds) or self._audit.load_has_ended)
 
-    def _prove_all(self) -> None:
-        pending, pause_s, has_warned = list(self._readers), 0.2, False
-        while pending and self._pause(pause_s):
-            try:
-                writes = writes_of(self._audit.run, {one.origin for one in pending}, max_acknowledged=_CANDIDATES)
-            except HistoryError:  # the final read reports it
-                break
-            pending = [reader for reader in pending if not self._prove(reader, writes[reader.origin])]
-            pause_s *= _BACKOFF
-            if time.monotonic() < self._hold_until:
-                pause_s = min(pause_s, 1.0)
-            elif not has_warned:
-                has_warned = True
-                for reader in pending:
-                    self._audit.say(f"ledger {reader.ledger.name}: reader not proved yet: {self._problems[reader]}")
-        self._audit.hold_faults("")
+    def _prove_all(self, readers: list[Reader]) -> list[Reader]:
+        """Returns those that need another attempt."""
+        try:
+            writes = writes_of(self._audit.run, {one.origin for one in readers}, max_acknowledged=_CANDIDATES)
+        except HistoryError:  # the final read reports it
+            return []
+        return [reader for reader in readers if not self._prove(reader, writes[reader.origin])]
 
     def _prove(self, reader: Reader, writes: list[Write]) -> bool:
         """Whether no further attempt is needed."""

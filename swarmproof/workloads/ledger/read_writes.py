@@ -7,7 +7,7 @@ import gevent
 
 from swarmproof.records.events import read_events
 from swarmproof.records.ledgers import DETAIL, LEDGER, WRITE, ref_and_id
-from swarmproof.records.operations import OK
+from swarmproof.records.operations import INFO, OK
 from swarmproof.records.run_directory import RunDirectory
 
 T = TypeVar("T")
@@ -41,7 +41,7 @@ def cooperatively(items: Iterable[T]) -> Iterator[T]:
 def writes_of(run: RunDirectory, ledgers: Set[str], *, max_acknowledged: int | None = None) -> dict[str, list[Write]]:
     """By ledger. Errors: HistoryError."""
     writes: dict[str, list[Write]] = {name: [] for name in ledgers}
-    ids: dict[str, dict[str, str]] = {name: {} for name in ledgers}
+    ids: dict[str, dict[str, list[str]]] = {name: {} for name in ledgers}
     acknowledged = dict.fromkeys(ledgers, 0)  # of the ledgers that need more
     for event in cooperatively(read_events(run)):
         if not acknowledged:
@@ -51,13 +51,21 @@ def writes_of(run: RunDirectory, ledgers: Set[str], *, max_acknowledged: int | N
         if event.what == DETAIL:
             ref, server_id = ref_and_id(event)
             if server_id is not None:
-                ids[name][ref] = server_id
+                ids[name].setdefault(ref, []).append(server_id)
         elif event.what == WRITE and name in acknowledged:
             writes[name].append(Write(*ref_and_id(event), event.status, event.return_ns or event.call_ns))
             acknowledged[name] += event.status == OK
             if acknowledged[name] == max_acknowledged:
                 del acknowledged[name]
-    return {
-        name: [one._replace(server_id=ids[name][one.ref]) if one.ref in ids[name] else one for one in some]
-        for name, some in writes.items()
-    }
+    return {name: list(_with_ids(some, ids[name])) for name, some in writes.items()}
+
+
+def _with_ids(writes: list[Write], ids: dict[str, list[str]]) -> Iterator[Write]:
+    """A retried write may have got several ids. The further ones are read too, but need not exist."""
+    for write in writes:
+        if write.ref not in ids:
+            yield write
+            continue
+        first, *further = dict.fromkeys(one for one in (write.server_id, *ids[write.ref]) if one is not None)
+        yield write._replace(server_id=first)
+        yield from (write._replace(server_id=one, status=INFO) for one in further)

@@ -126,8 +126,7 @@ class Reader:
             self._client = None
             last = client.last_response
             if isinstance(error, ValueError | LookupError | TypeError) and last is not None:
-                request = f"{last.request.method} {last.request.path_url.partition('?')[0]}"
-                raise ReadError(f"{describe(error)}, after {request} returned {last.status_code}") from error
+                raise ReadError(f"{describe(error)}, after {_exchange(last)}") from error
             raise
         finally:
             client.close()  # an idle connection would occupy a server thread; cookies and headers remain
@@ -137,8 +136,7 @@ class Reader:
         result: Any = self.ledger.read(client)
         is_response = hasattr(result, "status_code")
         if is_response or isinstance(result, str | bytes | Mapping) or not isinstance(result, Iterable):
-            if (last := client.last_response) is not None and not last.ok:
-                raise ReadError(f"{last.request.path_url.partition('?')[0]} returned {last.status_code}")
+            _require_success(client)
             raise BrokenReader(f"read= returned {_kind(result)}; {_EXAMPLE}")
         snapshot.shows_duplicates = not isinstance(result, Set | KeysView)
         for value in cooperatively(result):
@@ -150,6 +148,8 @@ class Reader:
                     f"read= returned {_kind(value)} as an item; {advice if isinstance(value, Sequence) else _EXAMPLE}"
                 )
             yield "" if value is None else as_text(value)
+        if not snapshot.rows:
+            _require_success(client)
 
     def _look_up(self, client: ReadClient, writes: Sequence[Write]) -> Snapshot:
         writes = [write for write in writes if write.server_id is not None] or writes
@@ -232,7 +232,7 @@ def _interpret(answers: Mapping[str, Answer], writes: Sequence[Write]) -> Snapsh
     # An integer is a count, unless the function evidently returns the row's numeric id or ref.
     numbers = [write for write in writes if type(answers[write.key]) is int and answers[write.key] not in (0, 1)]
     echoes = sum(str(answers[write.key]) in (write.ref, write.key) for write in numbers)
-    are_counts = 2 * echoes <= sum(bool(answers[write.key]) for write in writes) - 1 or not echoes
+    are_counts = echoes < 2 or 2 * echoes < len(numbers)
     snapshot = Snapshot()
     for write in writes:
         if not (answer := answers[write.key]):
@@ -250,6 +250,16 @@ def _interpret(answers: Mapping[str, Answer], writes: Sequence[Write]) -> Snapsh
         else:
             snapshot.stored[write.key] = str(answer)
     return snapshot
+
+
+def _exchange(response: Any) -> str:
+    return f"{response.request.method} {response.request.path_url.partition('?')[0]} returned {response.status_code}"
+
+
+def _require_success(client: ReadClient) -> None:
+    """A 404 may follow the last page, but cannot stand for the whole list."""
+    if client.last_response is not None and not client.last_response.ok:
+        raise ReadError(_exchange(client.last_response))
 
 
 def _is_scalar(value: object) -> bool:

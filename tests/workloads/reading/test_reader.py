@@ -1,0 +1,128 @@
+"""What readers may return, when polling ends, and how one page is told from a loss."""
+
+import itertools
+import uuid
+from contextlib import suppress
+from types import SimpleNamespace
+
+import gevent
+import pytest
+
+from swarmproof.records.events import EventLog, read_events
+from swarmproof.records.ledgers import LedgerLog
+from swarmproof.records.run_directory import RunDirectory
+from swarmproof.workloads.ledger import reader as reader_module
+from swarmproof.workloads.ledger import reading
+from swarmproof.workloads.ledger.read_client import BrokenReader, ReadError
+from swarmproof.workloads.ledger.read_pages import Sample, why_truncated
+from swarmproof.workloads.ledger.read_writes import Write
+from swarmproof.workloads.ledger.reader import Reader, unwritten_key
+
+SECOND = 10**9
+WRITES = [Write(f"r{number:03}", None, "ok", number * SECOND) for number in range(120)]
+REFS = [write.ref for write in WRITES]
+
+
+def reader_with(url=None, **given):
+    fields = dict.fromkeys(("read", "lookup", "login", "host", "within_s", "follows")) | given
+    return Reader(SimpleNamespace(name="orders", **fields), SimpleNamespace(host=url, user_classes=[]))
+
+
+def test_list_keeps_repetitions_and_ignores_foreign_rows():
+    snapshot = reader_with(read=lambda _: ["r001", b"r001", None, 7, uuid.uuid4(), "r002"]).read(WRITES)
+    assert (snapshot.found, snapshot.shows_duplicates) == ({"r001": 2, "r002": 1}, True)
+    assert not reader_with(read=lambda _: set(REFS)).read(WRITES).shows_duplicates
+
+
+@pytest.mark.parametrize("result", [None, 3, "r001", {"all": REFS}, [{"ref": "r"}], [("r",)], itertools.cycle(REFS[:2])])
+def test_unusable_list(result):
+    with pytest.raises(BrokenReader):
+        reader_with(read=lambda _: result).read(WRITES)
+
+
+@pytest.mark.parametrize("result", [True, 404, "not found", {}, []])
+def test_unusable_lookup(result):
+    with pytest.raises(BrokenReader):
+        reader_with(lookup=lambda *_: result).read(WRITES)
+
+
+def test_returned_id_is_no_count():
+    writes = [write._replace(server_id=str(number)) for number, write in enumerate(WRITES[:3], 1)]
+    for answers, copies in [({"1": 1, "2": 2, "3": 3}, 1), ({"1": 1, "2": 2, "3": 1}, 2)]:
+        assert reader_with(lookup=lambda _, key, known=answers: known.get(key)).read(writes).found["2"] == copies
+
+
+def test_unwritten_key_keeps_the_form():
+    assert uuid.UUID(unwritten_key(str(uuid.uuid4())))
+    assert 10**9 < int(unwritten_key("7")) < 2**31
+    assert unwritten_key("ann@example.org").endswith("@example.org")
+
+
+@pytest.mark.parametrize("status", [401, 404, 429, 503])
+def test_swallowed_error_is_no_empty_list(host, status):
+    def read(client):
+        with suppress(Exception):
+            client.get(f"/status/{status}")
+        return []
+
+    with pytest.raises(ReadError):
+        reader_with(host, read=read).read(WRITES)
+
+
+def test_hanging_reader_is_interrupted(monkeypatch):
+    monkeypatch.setattr(reader_module, "STALL_S", 0.01)
+    with pytest.raises(ReadError):
+        reader_with(read=lambda _: gevent.sleep(60)).read(WRITES)
+
+
+@pytest.mark.parametrize(
+    ("at", "within_s", "faults_ns", "copies"),
+    [
+        (lambda now: REFS[: 100 + 10 * now], None, [], 120),
+        (lambda now: REFS if now > 10 else 1 / 0, None, [], 120),
+        (lambda now: REFS[:now], 40, [], 41),
+        (lambda now: REFS + REFS[: now // 30], 40, [0], 121),
+    ],
+    ids=["queued", "recovering", "too late", "late duplicate"],
+)
+def test_polling(monkeypatch, at, within_s, faults_ns, copies):
+    now = 0
+    monkeypatch.setattr(reading, "time", SimpleNamespace(monotonic=lambda: now))
+    reader = reader_with(read=lambda _: at(now), within_s=within_s)
+    reader.is_proved = True
+    read = reading.FinalRead(reader, WRITES, None, faults_ns)
+    while not read.is_settled and (now := now + 1) < 100:
+        read.poll()
+    assert (read.is_settled, read.error, read.snapshot.found.total()) == (True, "", copies)
+
+
+@pytest.mark.parametrize(("old", "status"), [("other", "ok"), (REFS[0], "fail")])
+def test_old_row_cannot_stand_for_a_write(tmp_path, old, status):
+    rows, run = [old], RunDirectory(tmp_path)
+    reader = reader_with(read=lambda _: rows)
+    reader.read_baseline(float("inf"))
+    rows += REFS
+    read = reading.FinalRead(reader, WRITES, None, [])
+    read.poll()
+    log = LedgerLog(EventLog(run.events_dir / "reads.msgpack", "reads"), "orders")
+    read.record(log, log.begin_read())
+    log.log.close()
+    assert [event.status for event in read_events(run) if event.what == "read"] == [status]
+
+
+@pytest.mark.parametrize(
+    ("found", "evidence", "is_page"),
+    [
+        (REFS[:50], {}, True),
+        (REFS[-100:], {}, True),
+        (REFS[:37], {"next_page": "a link"}, True),
+        (REFS[-37:], {"samples": [Sample(60 * SECOND, 37, REFS[23:60])]}, True),
+        (REFS[:40] + REFS[60:], {}, False),
+        (REFS[-37:], {}, False),
+        (REFS[-100:], {"samples": [Sample(30 * SECOND, 10, REFS[20:30])]}, False),
+        ([], {}, False),
+    ],
+    ids=["first", "newest", "announced", "constant size", "gap", "wiped", "wiped, round by chance", "all gone"],
+)
+def test_page_or_loss(found, evidence, is_page):
+    assert bool(why_truncated(WRITES, found, len(found), **evidence)) == is_page
