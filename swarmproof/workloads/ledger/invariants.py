@@ -88,7 +88,7 @@ def evaluate(one: Invariant, environment: Any) -> tuple[str, str]:
             with time_limit(lambda: overdue if time.monotonic() > deadline else ""):
                 if login and one.takes_client:
                     login(client)
-                has_started = True
+                has_started, client.error = True, None
                 result = one.function(client) if one.takes_client else one.function()
         except Exception as error:
             if not (has_started and isinstance(error, AssertionError)):
@@ -99,7 +99,7 @@ def evaluate(one: Invariant, environment: Any) -> tuple[str, str]:
                 return UNDECIDED, "Python runs with -O, which removes assertions"
             if result is not None and type(result).__name__ not in ("bool", "bool_"):  # numpy has its own
                 return UNDECIDED, f"it returned a value of type {type(result).__name__}; assert, or return a bool"
-            if result is None or result:
+            if (result is None or result) and not client.error:
                 return HELD, ""
             message = "it returned False"
         return (UNDECIDED, describe(client.error)) if client.error else (VIOLATED, message)

@@ -115,7 +115,7 @@ class Proof:
             self._problems[reader] = describe(error)
             return False
         if write := next(filter(snapshot.has, writes), None):
-            reader.is_proved = True
+            reader.is_proved, reader.usual_redirects = True, reader.trace.redirects
             LedgerLog(self._log, name).proof(write.ref)
             self._audit.say(f"ledger {name}: the reader found an acknowledged write")
         else:

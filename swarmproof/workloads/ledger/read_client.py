@@ -14,6 +14,7 @@ import locust  # noqa: F401  (it must patch ssl before requests imports it)
 import requests
 
 from swarmproof.redaction import redact
+from swarmproof.workloads.ledger.read_trace import Trace
 
 #: For one request, and for a reader that neither gets a response nor yields a value.
 STALL_S: Final = 30.0
@@ -69,10 +70,11 @@ class ReadClient(requests.Session):
         #: The last error, even if the user's code caught it.
         self.error: ReadError | None = None
         self.last_response: requests.Response | None = None
+        self.trace = Trace()
         self.active_at = time.monotonic()
         #: For lookups: 404 and 410 are the only error statuses that mean absence.
         self.is_strict = False
-        #: For invariants, which run only once: until then GET and HEAD are retried, and 401 and 403 do not raise.
+        #: For invariants, which run only once: until then GET and HEAD are retried.
         self.retry_until = 0.0
 
     def request(self, method: Any, url: Any, *arguments: Any, **options: Any) -> requests.Response:
@@ -93,14 +95,12 @@ class ReadClient(requests.Session):
             else:
                 response.__class__ = _Response
                 self.last_response, self.active_at, status = response, time.monotonic(), response.status_code
+                self.trace.add(response, is_streamed=bool(options.get("stream")))
                 if not self._is_error(status):
                     return response
                 hint = "; log in with login=" if status in _DENIED else ""
                 error = ReadError(f"{label} returned {status}{hint}", status)
-                if self.retry_until and status in _DENIED:
-                    self.error = error
-                    return response
-            if method not in ("GET", "HEAD") or time.monotonic() >= self.retry_until:
+            if method not in ("GET", "HEAD") or error.status in _DENIED or time.monotonic() >= self.retry_until:
                 self.error = error
                 raise error
             gevent.sleep(RETRY_S)

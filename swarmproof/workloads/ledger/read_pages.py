@@ -56,6 +56,7 @@ def why_truncated(
     faults_ns: Sequence[int] = (),
     next_page: str = "",
     within_ns: int = 0,
+    old_rows: int = 0,
 ) -> str:
     """Why the writes missing from a list of `rows` values may exist nevertheless; "" if nothing suggests that."""
     missing = [write for write in expected if not write.is_in(found)]
@@ -73,8 +74,8 @@ def why_truncated(
     is_round = rows in _PAGE_SIZES or rows % 100 == 0
     if next_page and (is_slice or is_round):
         return f"the reader stopped after {rows} values at a response with {next_page}; {_ADVICE}"
-    if not any(present):
-        return ""
+    if not any(present) and (rows == old_rows or not is_round):
+        return ""  # the application is back at an earlier state
     if is_slice and is_round:
         return f"the reader returned exactly {rows} consecutive values, which looks like one page; {_ADVICE}"
     first_missing_ns = min(write.at_ns for write in missing)

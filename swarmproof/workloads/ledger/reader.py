@@ -16,6 +16,7 @@ import gevent
 from swarmproof.records.ledgers import as_text
 from swarmproof.workloads.ledger.read_client import STALL_S, BrokenReader, ReadClient, ReadError, describe, time_limit
 from swarmproof.workloads.ledger.read_pages import MAX_SAMPLED_ROWS, Sample, next_page_hint
+from swarmproof.workloads.ledger.read_trace import Trace
 from swarmproof.workloads.ledger.read_writes import Write, cooperatively
 
 if TYPE_CHECKING:
@@ -66,6 +67,9 @@ class Reader:
         self.samples: list[Sample] = []
         #: By key, the results of lookups. They outlast a failed read, so that the next one continues from there.
         self.answers: dict[str, Answer] = {}
+        #: Of the latest read, and the redirects of the read that proved the reader.
+        self.trace = Trace()
+        self.usual_redirects: set[str] = set()
         self._environment = environment
         self._client: ReadClient | None = None
 
@@ -89,9 +93,12 @@ class Reader:
             with self._session(READ_S + PER_LOOKUP_S * len(writes)) as client:
                 return self._look_up(client, writes)
         wanted = {value for write in writes for value in (write.ref, write.key)}
-        snapshot = Snapshot()
+        snapshot, previous = Snapshot(), ""
         with self._session(READ_S + PER_LISTED_S * len(writes)) as client:
             for value in self._values(client, snapshot):
+                if value and value == previous and len(self.trace.repeats) <= self.trace.responses:
+                    self.trace.repeats.append(snapshot.rows - 1)
+                previous = value
                 if value in wanted:
                     snapshot.found[value] += 1
                 if snapshot.found.get(value, 0) > MAX_REPETITIONS or snapshot.rows > MAX_FOREIGN_ROWS + len(wanted):
@@ -120,6 +127,7 @@ class Reader:
                 if is_new and self.ledger.login is not None:
                     self.ledger.login(client)
                 client.error = client.last_response = None
+                client.trace = self.trace = Trace()
                 yield client
                 client.raise_caught_error()
         except BaseException as error:
@@ -154,7 +162,7 @@ class Reader:
     def _look_up(self, client: ReadClient, writes: Sequence[Write]) -> Snapshot:
         writes = [write for write in writes if write.server_id is not None] or writes
         if not writes:
-            return Snapshot()
+            return Snapshot(shows_duplicates=False)
         client.is_strict = True
         self._check_absent(client, writes[0].key)
         pending = iter({write.key: None for write in writes if write.key not in self.answers})

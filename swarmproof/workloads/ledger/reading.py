@@ -91,7 +91,7 @@ class FinalRead:
         self._missing = sum(not snapshot.has(write) for write in expected)
         if began >= self._deadline:
             self.is_settled, self.is_closed = True, bool(self._missing)
-        elif self._within_s and (self._missing or (self._faults_ns and snapshot.shows_duplicates)):
+        elif self._within_s and (self._missing or (expected and self._faults_ns and snapshot.shows_duplicates)):
             self.is_settled = False  # after a fault, a job may be delivered again long after all are done
         else:
             quiet_s = CONFIRM_S if self._missing else DRAIN_S if self._may_be_queued else 0.0
@@ -128,8 +128,15 @@ class FinalRead:
         log.end_read(number, snapshot.found.elements(), how, stored=snapshot.stored)
 
     def _doubt(self) -> str:
+        reader = self.reader
+        is_list = reader.ledger.read is not None
+        duplicates = [value for value, copies in self.snapshot.found.items() if copies > 1]
+        if is_list and (why := reader.trace.why_repeated(duplicates)):
+            return why
         if not self._missing:
             return ""
+        if why := reader.trace.why_incomplete(reader.usual_redirects, is_list=is_list):
+            return why
         is_changing = self._first_at < self._changed_at > self._last_at - CONFIRM_S
         if is_changing and not self._within_s:
             return f"the result was still changing after {SETTLE_S:g} s; set within= if the work is asynchronous"
@@ -142,6 +149,7 @@ class FinalRead:
             samples=self.reader.samples,
             faults_ns=self._faults_ns,
             next_page=self.snapshot.next_page,
+            old_rows=sum(value in reader.baseline for value in self.snapshot.first_rows),
             within_ns=int(self._within_s * 1e9),
         )
 

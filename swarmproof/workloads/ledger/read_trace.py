@@ -1,0 +1,46 @@
+"""Signs, in the responses of one read, that an apparent loss or duplicate comes from the reader."""
+
+from collections.abc import Sequence, Set
+from dataclasses import dataclass, field
+from typing import Any
+from urllib.parse import urlsplit
+
+
+@dataclass
+class Trace:
+    responses: int = 0
+    last_status: int = 0
+    #: The paths that redirects led to.
+    redirects: set[str] = field(default_factory=set)
+    #: The positions in the list whose value equals the one before.
+    repeats: list[int] = field(default_factory=list)
+    _body: bytes = b""
+    _repeated_body: bytes = b""
+
+    def add(self, response: Any, *, is_streamed: bool) -> None:
+        self.responses += 1
+        self.last_status = response.status_code
+        if response.history:
+            asked, reached = (urlsplit(one.url).path.rstrip("/") for one in (response.history[0], response))
+            if asked.rpartition("/")[2] not in reached:  # not merely the canonical address
+                self.redirects.add(reached or "/")
+        body = b"" if is_streamed else response.content
+        if body == self._body:
+            self._repeated_body = max(self._repeated_body, body, key=len)
+        self._body = body
+
+    def why_incomplete(self, usual_redirects: Set[str], *, is_list: bool) -> str:
+        if unusual := self.redirects - usual_redirects:
+            return f"the reader was redirected to {min(unusual)}, unlike in its proof; has its session ended?"
+        if is_list and self.last_status >= 400 and self.last_status not in (404, 416):
+            return f"the reader stopped at a response with status {self.last_status}, so its list may be incomplete"
+        return ""
+
+    def why_repeated(self, duplicates: Sequence[str]) -> str:
+        if any(value.encode() in self._repeated_body for value in duplicates):
+            return "the reader fetched the same page twice; does the API number its pages from 1?"
+        size = self.repeats[0] if self.repeats else 0
+        is_regular = all(at == size * page for page, at in enumerate(self.repeats[:-1], 1))
+        if duplicates and size > 2 and is_regular and max(2, self.responses - 2) <= len(self.repeats) < self.responses:
+            return "each page began with the last value of the page before; the reader must skip it"
+        return ""
