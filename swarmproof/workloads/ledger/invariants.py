@@ -1,17 +1,21 @@
 """`@invariant`: a function of the locustfile that checks the application's state once, after recovery."""
 
 import inspect
+import sys
 import time
 from collections.abc import Callable
 from typing import Any, Final, NamedTuple, TypeVar, overload
 
+import gevent
+
 from swarmproof.fleet import extension  # noqa: F401  (attaches itself, so plain `locust` records and judges)
 from swarmproof.fleet.audit import AUDITORS, Audit, Auditor
+from swarmproof.locust_adapter.frames import is_rerun
 from swarmproof.records.audit import HELD, INVARIANTS, UNDECIDED, VIOLATED
 from swarmproof.records.durations import parse_duration_s
 from swarmproof.records.run_directory import RUN_JSON
 from swarmproof.workloads.ledger.read_client import RECOVERY_S, ReadClient, describe, time_limit
-from swarmproof.workloads.ledger.reading import LedgerAuditor
+from swarmproof.workloads.ledger.reading import DRAIN_S, LedgerAuditor
 
 F = TypeVar("F", bound=Callable[..., Any])
 Login = Callable[[Any], Any]
@@ -25,6 +29,7 @@ class Invariant(NamedTuple):
     login: Login | None
     host: str | None
     timeout_s: float
+    module: dict[str, Any]
 
 
 _DECLARED: Final[dict[str, Invariant]] = {}
@@ -44,6 +49,7 @@ def invariant(
     A failed assertion, or returning False, makes the verdict INVALID. Any other exception makes it UNKNOWN.
     `login` defaults to that of the first ledger on the same host. Errors: TypeError, ValueError.
     """
+    module = sys._getframe(1).f_globals
     timeout_s = parse_duration_s(timeout)
     if not timeout_s:
         raise ValueError("@invariant: timeout= must be more than 0")
@@ -54,9 +60,9 @@ def invariant(
         title = getattr(function, "__name__", "") if name is None or name is function else name
         if not isinstance(title, str) or not title.strip() or not title.isprintable():
             raise ValueError('@invariant takes a name of one line, such as @invariant("stock is constant")')
-        if title in _DECLARED:
+        if title in _DECLARED and not is_rerun(_DECLARED[title].module, module):
             raise ValueError(f"there is already an invariant named {title!r}")
-        _DECLARED[title] = Invariant(function, _takes_client(title, function), login, host, timeout_s)
+        _DECLARED[title] = Invariant(function, _takes_client(title, function), login, host, timeout_s, module)
         AUDITORS.add(InvariantAuditor)
         return function
 
@@ -116,6 +122,8 @@ class InvariantAuditor(Auditor):
         self._record()
 
     def read(self) -> None:
+        if not LedgerAuditor.ledgers:
+            gevent.sleep(DRAIN_S)  # the application may still be serving the last requests
         for name, one in list(_DECLARED.items()):
             self.audit.say(f"checking the invariant {name!r}")
             self._outcomes[name] = evaluate(one, self.audit.environment)

@@ -34,7 +34,9 @@ def test_list_keeps_repetitions_and_ignores_foreign_rows():
     assert not reader_with(read=lambda _: set(REFS)).read(WRITES).shows_duplicates
 
 
-@pytest.mark.parametrize("result", [None, 3, "r001", {"all": REFS}, [{"ref": "r"}], [("r",)], itertools.cycle(REFS[:2])])
+@pytest.mark.parametrize(
+    "result", [None, 3, "r001", {"all": REFS}, [{"ref": "r"}], [("r",)], itertools.cycle(REFS[:2])]
+)
 def test_unusable_list(result):
     with pytest.raises(BrokenReader):
         reader_with(read=lambda _: result).read(WRITES)
