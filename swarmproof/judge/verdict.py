@@ -201,6 +201,8 @@ class Verdict:
     def losses(self) -> dict[str, Any] | None:
         """The totals of the checks that looked for lost writes; None when none did."""
         looking = [check for check in self.checks if "acknowledged_writes" in check.evidence]
+        # What a following ledger lacks was never acknowledged to a client.
+        looking = [check for check in looking if not check.evidence.get("follows")]
         if not looking:
             return None
         decided = [check for check in looking if check.verdict != UNKNOWN and "lost_writes" in check.evidence]

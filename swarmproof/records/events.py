@@ -108,9 +108,12 @@ def read_events(run: RunDirectory) -> Iterator[RecordedEvent]:
     clocks = read_clocks(run)
     for path in sorted(run.events_dir.glob("*.msgpack")):
         offset_ns = clocks[path.stem].offset_ns if path.stem in clocks else 0
+        if not offset_ns:
+            yield from _read_file(path)
+            continue
         for event in _read_file(path):
             return_ns = None if event.return_ns is None else event.return_ns - offset_ns
-            yield event._replace(call_ns=event.call_ns - offset_ns, return_ns=return_ns) if offset_ns else event
+            yield event._replace(call_ns=event.call_ns - offset_ns, return_ns=return_ns)
 
 
 def names_in(events: Iterable[RecordedEvent]) -> dict[str, list[str]]:
@@ -153,8 +156,24 @@ def _completed(process: str, call: list[Any], outcome: list[Any]) -> RecordedEve
     back_ns = None if status == INFO else return_ns
     done = value if told else asked
     node = node if by is None else by
-    start = process, client, model, what, key, done, call_ns
-    return _made((*start, back_ns, status, told, node, bool(final), attempts, str(error)))
+    return _made(
+        (
+            process,
+            client,
+            model,
+            what,
+            key,
+            done,
+            call_ns,
+            back_ns,
+            status,
+            told,
+            node,
+            bool(final),
+            attempts,
+            str(error),
+        )
+    )
 
 
 def _is_time(value: Any) -> bool:

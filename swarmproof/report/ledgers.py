@@ -39,16 +39,20 @@ def ledger_lines(verdict: Mapping[str, Any]) -> list[str]:
         read = [f"{_count(ledger[one])} {one}" for one in ("found", "lost", "duplicated") if is_number(ledger.get(one))]
         parts.append(", ".join(read) or "not verified")
         if risks := objects(ledger.get("at_risk")):
-            in_flight = sum(risk["in_flight"] for risk in risks if is_number(risk.get("in_flight")))
-            parts.append(f"in flight at faults: {_count(in_flight)}, retries: {_count(ledger.get('retries'))}")
+            in_flight = sum(risk[one] for risk in risks for one in _AT_RISK[1:] if is_number(risk.get(one)))
+            parts.append(f"in flight during faults: {_count(in_flight)}, retries: {_count(ledger.get('retries'))}")
         lines.append(f"{_title(name, ledger)}: {'; '.join(parts)}")
     return lines
 
 
-def losses_by_ledger(verdict: Mapping[str, Any]) -> list[str]:
+def follower_losses(verdict: Mapping[str, Any]) -> list[str]:
+    """For the `lost` line, whose total has only acknowledged writes."""
     return [
-        f"{name}: {_count(ledger.get('lost'))} of {_count(ledger.get('acknowledged'))}"
+        f"{name}: not verified"
+        if ledger.get("lost") is None
+        else f"{name}: {_count(ledger['lost'])} of {_count(ledger.get('acknowledged'))} missing"
         for name, ledger in ledgers_of(verdict).items()
+        if ledger.get("follows")
     ]
 
 

@@ -109,7 +109,7 @@ def check_lines(verdict: Mapping[str, Any], *, label: bool = True) -> list[Line]
     apart = []
     checks = objects(verdict.get("checks"))
     width = 13 if any(check.get("verdict") == "not claimed" for check in checks) else 9
-    name_width = min(32, max([15, *(len(str(check.get("name"))) for check in checks)]))
+    name_width = min(60, max([15, *(len(str(check.get("name"))) for check in checks)]))
     for check in checks:
         name, answer = str(check.get("name", "?")), str(check.get("verdict", ""))
         if answer == "not applicable":

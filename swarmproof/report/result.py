@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from swarmproof.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.report.json_values import objects, texts
-from swarmproof.report.ledgers import losses_by_ledger
+from swarmproof.report.ledgers import follower_losses
 from swarmproof.report.numbers import count
 
 #: By exit code: the headline, and the verdict whose colour it has.
@@ -75,6 +75,5 @@ def _lost(verdict: Mapping[str, Any]) -> str:
         text = f"{count(lost)} {total}"
     else:
         text = f"at least {count(lost)} {total}" if lost else f"unknown: no loss proven {total}"
-    if len(by_ledger := losses_by_ledger(verdict)) > 1:
-        text += f" ({', '.join(by_ledger)})"
+    text = "; ".join([text, *follower_losses(verdict)])
     return f"{text}; {count(duplicated)} applied more than once" if duplicated else text

@@ -174,6 +174,16 @@ def test_a_ledger_establishes_only_its_claim(shop, claim, verdict):
     assert written_in(shop.run) == []
 
 
+def test_missing_follow_ups_are_not_counted_as_acknowledged_writes(shop):
+    shop.write("a")
+    shop.write("b", INFO)
+    shop.read("ab")
+    shop.read("a", "jobs", follows="orders")
+    verdict = shop.judge()
+    assert (verdict.verdict, verdict.losses["acknowledged"], verdict.losses["lost"]) == ("invalid", 1, 0)
+    assert "jobs: 1 of 2" in read_contents(shop.run).result.lost
+
+
 def test_other_workloads_keep_their_own_checks(shop):
     shop.write("ab")
     shop.read("ab")

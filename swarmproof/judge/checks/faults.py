@@ -147,9 +147,11 @@ def _successes_before(case: Case, at_ns: int) -> int:
     history = case.history
     since = at_ns - LOAD_BEFORE_S * NS_PER_S
     kv = int(np.count_nonzero((history.status == 0) & (history.ret >= since) & (history.ret <= at_ns)))
+    written = case.events.ledger_acknowledgements
+    recorded = kv + int(np.count_nonzero((written >= since) & (written <= at_ns)))
     if case.latency is None:
-        return kv
-    return max(kv, case.latency.outcomes(None, since // NS_PER_S, at_ns // NS_PER_S + 1)[0])
+        return recorded
+    return max(recorded, case.latency.outcomes(None, since // NS_PER_S, at_ns // NS_PER_S + 1)[0])
 
 
 def _writes_at_risk(case: Case, fault: FaultRecord, within_ms: int) -> tuple[int, int]:

@@ -54,6 +54,8 @@ def check(case: Case) -> Check:
         not_checked.append(f"recovery of {_listed(names[State.UNTRIED])}: not requested again after the fault")
     if by_name and impacts[-1].healed_s >= end_s:
         not_checked.append("requests after the last heal: the load ended first")
+    elif len(written := case.events.ledger_acknowledgements) and written.max() / 1e9 < impacts[-1].healed_s:
+        not_checked.append("ledger writes after the last heal: none was acknowledged")
     from_s = round(case.seconds(impacts[0].fault.requested_ns), 3)
     period = Examined(examined, "requests", (), from_s, max(from_s, round(case.seconds(int(end_s * 1e9)), 3)))
     return Check(NAME, verdict, reason, evidence, brief=brief, examined=period, not_checked=tuple(not_checked))

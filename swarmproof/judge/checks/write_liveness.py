@@ -71,6 +71,8 @@ def _writes(case: Case) -> Activity:
     writes, more = history.is_write, activity.changes
     if case.latency is not None and case.latency.end_ns is not None and case.latency.operations():
         more = more & (activity.call <= case.latency.end_ns)  # draining a queue after the load is no user's write
+    if case.latency is not None and case.latency.operations():
+        more = more & ~case.events.in_ledger  # a ledger's write spans retries, so its requests are checked instead
     return Activity(
         np.concatenate([history.call[writes], activity.call[more]]),
         np.concatenate([history.ret[writes], activity.ret[more]]),

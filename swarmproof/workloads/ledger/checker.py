@@ -157,7 +157,7 @@ class _Audit:
 
     def _counterexample(self, example: Mapping[str, Any]) -> dict[str, Any]:
         kind, fate = {
-            "lost": ("lost write", self._missing),
+            "lost": ("lost write", "missing"),
             "duplicated": ("applied twice", f"present {example['copies']} times"),
             "refused_present": ("refused write", "present"),
         }[example["kind"]]
@@ -166,7 +166,8 @@ class _Audit:
         leader = self.ledger.follows
         state = f"is in {leader}" if leader and example["kind"] == "lost" else f"was {example['outcome']}"
         request = f": {example['request']}" if example["request"] else ""
-        sentence = f"the write {write}, {sent}, {state} but is {fate} in {self.name}{request}"
+        waited = f" after {self.ledger.within_s:g} s" if self.ledger.within_s and example["kind"] == "lost" else ""
+        sentence = f"the write {write}, {sent}, {state} but is {fate} in {self.name}{waited}{request}"
         return {"kind": kind, LEDGER: self.name, "sentence": sentence, "operations": []}
 
     def _not_checked(self, facts: Mapping[str, Any]) -> Iterator[str]:

@@ -23,7 +23,7 @@ class Tally:
 
     @property
     def missing(self) -> Bools:
-        return np.logical_and(self.outcomes == ACKNOWLEDGED, self.copies == 0)
+        return np.asarray((self.outcomes == ACKNOWLEDGED) & (self.copies == 0))
 
     @property
     def lost(self) -> Bools:
@@ -35,7 +35,7 @@ class Tally:
 
     @property
     def refused_present(self) -> Bools:
-        return np.logical_and(self.outcomes == REFUSED, self.copies > 0)
+        return np.asarray((self.outcomes == REFUSED) & (self.copies > 0))
 
     @property
     def found(self) -> int:
