@@ -76,7 +76,7 @@ lint: setup
 	@$(BIN)/ruff check .
 	@$(BIN)/ruff format --check .
 	@$(BIN)/mypy
-	@$(BIN)/mypy --ignore-missing-imports examples/shop
+	@$(BIN)/mypy examples/shop
 	@PATH=$(BIN):$$PATH $(BIN)/lint-imports
 
 soak: setup
