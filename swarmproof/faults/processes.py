@@ -21,7 +21,7 @@ def read_signal(text: str) -> signal.Signals:
     try:
         number = signal.Signals(int(text)) if text.isdecimal() else signal.Signals[name]
     except (KeyError, ValueError):
-        raise ValueError("it is not a signal such as HUP, INT, QUIT, TERM or USR1") from None
+        raise ValueError(f"{text!r} is not a signal such as HUP, INT, QUIT, TERM or USR1") from None
     if number in (signal.SIGSTOP, signal.SIGCONT):
         raise ValueError("use the fault `pause` to stop and continue a process")
     return number

@@ -10,7 +10,7 @@ from swarmproof.targets.base import Member, Target
 
 def _read_name(text: str) -> str:
     if text.split() != [text] or text == "all":
-        raise ValueError("it must be the name of one service or instance")
+        raise ValueError(f"{text!r} is not the name of one service or instance")
     return text
 
 

@@ -55,7 +55,7 @@ def test_a_fault_takes_toxics_options_and_moments(text: str, spec: FaultSpec) ->
         ("link leader poison=3 @1s", "there is no toxic 'poison'"),
         ("kill halves @1s", "kill .* 'halves'; it can be leader"),
         ("partition majority @1s", "partition .* 'majority'"),
-        ("term leader delay=3s @1s", "term has no option 'delay'; its options are: none"),
+        ("pause leader delay=3s @1s", "pause has no option 'delay'; its options are: none"),
         ("slow-fsync leader speed=3 @1s", "slow-fsync has no option 'speed'; its options are: delay=200ms"),
         ("mode f00d @1s", "mode needs mode, such as mode=TIMEOUT"),
         ("kill leader every 5s after 10 operations", "`every`"),
@@ -165,7 +165,7 @@ def test_a_plan_that_asks_for_the_impossible_is_a_sentence(fault: str, target: s
 
 def with_toxic(kind: str, toxic: str, links: str = "clients") -> Plan:
     text = f'kind = "link"\ntarget = "all"\nlinks = "{links}"\ntoxics = ["{toxic}"]\nat = "1s"'
-    more = 'command = "true"\n' if kind == "command" else ""
+    more = 'command = "serve {port}"\n' if kind == "command" else ""
     return plan(text, target=f'[[target]]\nkind = "{kind}"\n{more}')
 
 
@@ -210,7 +210,7 @@ def test_every_option_has_an_example_that_is_taken_and_a_reader_that_refuses() -
         assert set(fault.readers) == set(fault.options)
         for name, example in fault.options.items():
             fault.readers[name](example)
-            bad, words = (" ", "it is empty") if fault.name == "command" else ("no such value", "no such value")
+            bad, words = (" ", "it is empty") if fault.name == "command" else ("no such value(", "no such value")
             with pytest.raises(ValueError, match=words):
                 fault.readers[name](bad)
 
@@ -221,6 +221,9 @@ KINDS_LEFT_OUT = {
     "command": "it is for clusters that run already",
     "mode": "a cluster has no F00D server",
     "rpc-errors": "a cluster has no WebSocket server",
+    "kill-child": "its nodes have no child processes",
+    "signal": "for a node without children it is `term`",
+    "rolling-restart": "it combines `term` and `rolling-kill`; test_services.py runs it on this cluster",
 }
 TOXICS_LEFT_OUT = {
     "swap": "it takes two connections, so it is for links of clients, and there makes a server look like a liar",
