@@ -104,7 +104,7 @@ def test_two_tests_in_the_web_ui(tmp_path: Path, host: str, program: str) -> Non
     with started(tmp_path, program, *words, "--host", host, "--web-port", str(port)) as process:
         wait_until(start_test, "the web UI", WITHIN_S)
         first = wait_for_writes(tmp_path)
-        requests.get(f"http://127.0.0.1:{port}/stop", timeout=WITHIN_S)
+        requests.post(f"http://127.0.0.1:{port}/stop", timeout=WITHIN_S).raise_for_status()
         assert_verdict(first)
         wait_until(start_test, "the second test", WITHIN_S)
         second = wait_for_writes(tmp_path)
