@@ -63,7 +63,8 @@ class Harness(contextlib.ExitStack):
     def _press(self, button: str, form: bytes = b"") -> bool:
         port = urllib.parse.urlsplit(self._web).port
         try:
-            ours = psutil.Process(self._main.pid).children(recursive=True)
+            main = psutil.Process(self._main.pid)
+            ours = [main, *main.children(recursive=True)]
             if not any(one.laddr.port == port for child in ours for one in child.net_connections("tcp")):
                 return False  # not yet, or another run took the default port
             with urllib.request.urlopen(f"{self._web.rstrip('/')}/{button}", form, timeout=DEADLINE_S) as response:
