@@ -2,10 +2,12 @@
 
 import pkgutil
 import sys
+import tomllib
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from functools import cache, cached_property
 from importlib.metadata import EntryPoint, EntryPoints, entry_points
+from pathlib import Path
 from typing import Any, TypeVar
 
 T = TypeVar("T")
@@ -19,7 +21,22 @@ class PluginError(Exception):
 def _scan(search_path: tuple[str, ...]) -> EntryPoints:
     """A scan reads the metadata of every installed package, so all registries share one for each `sys.path`."""
     found = entry_points()
-    return EntryPoints(point for group in found.groups for point in found.select(group=group))  # a dict in 3.11
+    groups = [group for group in found.groups if group.startswith("swarmproof.")]
+    points = [point for group in groups for point in found.select(group=group)]
+    if own := _declared_in_checkout():
+        plugins = {dist for dist in {point.dist for point in points} if dist and dist.name != "swarmproof"}
+        points = own + [point for point in points if point.dist in plugins]
+    return EntryPoints(points)
+
+
+def _declared_in_checkout() -> list[EntryPoint]:
+    """After `git pull`, the metadata of an editable install is stale, and a missing workload would change verdicts."""
+    try:
+        project = tomllib.loads((Path(__file__).parents[1] / "pyproject.toml").read_text("utf-8"))["project"]
+    except (OSError, ValueError, KeyError):
+        return []
+    groups = project.get("entry-points", {}) if project.get("name") == "swarmproof" else {}
+    return [EntryPoint(name, value, group) for group, names in groups.items() for name, value in names.items()]
 
 
 class Registry(Mapping[str, T]):
