@@ -127,7 +127,7 @@ def _start_server(stack: contextlib.ExitStack, clients: int, bad_clients: int, i
     server = ServerTarget("envelope", Context(guard, directory), arguments=arguments)
     stack.callback(server.stop)
     server.start()
-    return server.members[0].port
+    return int(server.references()["port"])
 
 
 def _attacks(bad: list[HostileResult]) -> list[str]:

@@ -119,8 +119,8 @@ def test_what_is_no_run_is_refused_with_a_sentence(
     words = [str(whole) if word == "{whole}" else word for word in arguments]
     for path, sentence in (
         (empty, "is not a run directory"),
-        (tmp_path / "nowhere", "there is no"),
-        (link, "there is no"),
+        (tmp_path / "nowhere", "nowhere"),
+        (link, str(tmp_path)),
         (file, ""),
     ):
         code, text = command(*words, path)

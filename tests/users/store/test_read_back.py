@@ -265,7 +265,8 @@ def test_each_store_is_read_by_the_class_that_wrote_it(same_host: bool, run: Run
 
 
 @pytest.mark.parametrize("keyspace", ["", "shop"])
-def test_a_reader_at_another_host_needs_the_writers_keyspace(keyspace: str, run: RunDirectory) -> None:
+def test_a_reader_at_another_host_needs_the_writers_keyspace(keyspace, run, monkeypatch):
+    monkeypatch.setattr(final_reads, "CAUGHT_UP_WITHIN_S", 0.1)  # the two nodes never agree
     with serving(Node()) as first, serving(Node()) as second:
         classes = [type(n, (Everything,), {"host": h, "keyspace": keyspace}) for n, h in (("W", first), ("R", second))]
         environment = environment_of(*classes, keys=2)
