@@ -41,7 +41,15 @@ if TYPE_CHECKING:
     from typing import Any
 
     from swarmproof.api.errors import OverrideError, RunError, RunTimeout
-    from swarmproof.api.result import CheckResult, LedgerResult, Outage, Percentiles, RequestStats, RunResult
+    from swarmproof.api.result import (
+        CheckResult,
+        LedgerResult,
+        Outage,
+        Percentiles,
+        RequestStats,
+        RunResult,
+        ServiceStats,
+    )
     from swarmproof.api.runner import run_plan
     from swarmproof.judge import check_history
     from swarmproof.load.feeds.errors import FeedUsedUp
@@ -89,6 +97,7 @@ __all__ = [
     "RunError",
     "RunResult",
     "RunTimeout",
+    "ServiceStats",
     "StoreUser",
     "WebSocketClientUser",
     "WebSocketEchoUser",
@@ -106,6 +115,7 @@ _HOMES = {
     "CheckResult": "api.result",
     "LedgerResult": "api.result",
     "Outage": "api.result",
+    "ServiceStats": "api.result",
     "Percentiles": "api.result",
     "RequestStats": "api.result",
     "RunResult": "api.result",

@@ -39,7 +39,7 @@ def append_samples(run: RunDirectory, samples: Iterable[Sample]) -> None:
 
 
 class Point(NamedTuple):
-    """`at_s` counts from the start of the load. 100 percent is one core."""
+    """`at_s` is the end of the sample, from the start of the load. 100 percent is one core."""
 
     at_s: float
     cpu_percent: float
@@ -47,7 +47,7 @@ class Point(NamedTuple):
 
     def merged(self, later: "Point") -> "Point":
         """Keeps the peaks."""
-        return Point(self.at_s, max(self.cpu_percent, later.cpu_percent), max(self.memory_bytes, later.memory_bytes))
+        return Point(later.at_s, max(self.cpu_percent, later.cpu_percent), max(self.memory_bytes, later.memory_bytes))
 
 
 @dataclass(slots=True)
@@ -122,7 +122,7 @@ class ResourceReader:
             usage = self._services.setdefault(name, ServiceUsage())
             usage.restarts_s += [(at - self.start_ns) / 1e9 for at in reading.starts_ns if at >= self.start_ns]
             if self.start_ns <= middle_ns <= (end_ns or middle_ns):
-                usage.add((middle_ns - self.start_ns) / 1e9, (sample.to_ns - sample.from_ns) / 1e9, reading)
+                usage.add((sample.to_ns - self.start_ns) / 1e9, (sample.to_ns - sample.from_ns) / 1e9, reading)
 
 
 def _parse(line: bytes) -> Sample:

@@ -94,6 +94,7 @@ def test_a_long_run_keeps_mean_and_peaks_in_few_points(tmp_path: Path) -> None:
     reader = ResourceReader(run, SECOND)
     app, remote = reader.read(2001 * SECOND).values()
     assert (app.mean_cpu_percent, app.peak_cpu_percent, app.peak_memory_mib) == (pytest.approx(25.1), 225, 80)
+    assert app.points[-1].at_s == 2000
     assert app.restarts_s == [776]
     assert len(app.points) <= MAX_POINTS
     assert math.isnan(remote.peak_memory_mib)

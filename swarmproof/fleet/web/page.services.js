@@ -15,7 +15,7 @@ function drawUsage(id, unit) {
   }
   bands(parts, f, top, bottom);
   data.services.forEach((service, place) => {
-    const points = service.t.map((at, index) => `${index ? "L" : "M"}${f.x(at).toFixed(1)} ${y(service[id][index]).toFixed(1)}`);
+    const points = service.t.map((at, index) => `${index ? "H" : "M"}${f.x(at).toFixed(1)}${index ? "V" : " "}${y(service[id][index]).toFixed(1)}`);
     parts.push(serviceLine(place, points.join("")));
     for (const at of service.restarts)
       parts.push(shape("path", { class: `restart hue${place % HUES}`, d: `M${f.x(at)} ${bottom - 11}l6 11h-12z` },

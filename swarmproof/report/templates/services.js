@@ -8,7 +8,7 @@ function drawServices() {
       const color = hues[place % hues.length], dash = dashes[Math.floor(place / hues.length) % dashes.length];
       const shared = {name: plain(service.name), legendgroup: String(place)};
       return [{...shared, x: service.t, y: service[id], mode: service.t.length > 1 ? "lines" : "markers",
-        line: {color, dash, width: 1.6}, hovertemplate: "%{y:,.1f}"},
+        line: {color, dash, width: 1.6, shape: "hv"}, hovertemplate: "%{y:,.1f}"},
       {...shared, x: service.restarts, y: service.restarts.map(() => 0), mode: "markers", showlegend: false,
         marker: {color, symbol: "triangle-up", size: 11}, cliponaxis: false, hovertemplate: "restarted"}];
     });
