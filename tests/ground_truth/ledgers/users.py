@@ -129,7 +129,8 @@ class Customer(locust.User):
 
     def idle(self) -> None:
         for method in ("GET", "POST", "PUT"):
-            self.send(method, "/beacon")
+            with contextlib.suppress(OSError):  # urllib raises for a 503
+                self.send(method, "/beacon")
         time.sleep(0.2)
 
     def send(self, method: str, path: str, body: Any = None) -> int:
