@@ -27,6 +27,7 @@ from swarmproof.judge.history import read_history
 from swarmproof.judge.order.linearizability import Limits
 from swarmproof.judge.verdict import NOT_APPLICABLE, Check, Verdict
 from swarmproof.records.jsonl import JsonLines
+from swarmproof.records.ledgers import LEDGER
 from swarmproof.records.operations import HistoryError, Operation
 from swarmproof.records.run_directory import COUNTEREXAMPLE_JSON, VERDICT_JSON, RunDirectory
 
@@ -129,6 +130,8 @@ def verdict_of(case: Case, of_run: list[Check] | None = None, *, needs_final_rea
         case.stated,
     )
     answered = {check.name for check in verdict.checks}
+    if LEDGER in by_workload:  # it covers both, so "not applicable" would mislead
+        answered |= {durability.NAME, duplicates.NAME}
     checks = [*verdict.checks, *(check for check in of_keys if check.name not in answered)]
     checks += checks_of_run(case) if of_run is None else of_run
     if case.protocol is None:  # a history: most questions are not asked at all

@@ -110,8 +110,11 @@ def as_judged(run: RunDirectory, errors_ns: Mapping[str, int]) -> Iterator[tuple
     """Each event with the interval in which it surely took place, and each client with a number of its own."""
     clients: dict[tuple[str, int], int] = {}
     for recorded in history_of(run, with_keys=False):
-        client = clients.setdefault((recorded.process, recorded.client), len(clients) + 1)
-        yield recorded, _as_judged(recorded, client, errors_ns.get(recorded.process, 0))
+        process, client, _, what, key, value, call, ret, status, told, node, final, _, error = recorded
+        client = clients.setdefault((process, client), len(clients) + 1)
+        if process in errors_ns:
+            call, ret = call - errors_ns[process], None if ret is None else ret + errors_ns[process]
+        yield recorded, made_event((client, what, value, call, ret, status, told, key, error or None, final, node))
 
 
 def as_line(event: Event, model: str) -> dict[str, Any]:
@@ -130,13 +133,6 @@ def no_events() -> RunEvents:
     """Of a bare history."""
     none = np.zeros(0, np.int64)
     return RunEvents(Activity(none, none, *[none.astype(np.bool_)] * 3))
-
-
-def _as_judged(event: RecordedEvent, client: int, wrong_ns: int) -> Event:
-    _, _, _, what, key, value, call_ns, return_ns, status, told, node, final, _, error = event
-    return_ns = None if return_ns is None else return_ns + wrong_ns
-    call_ns -= wrong_ns
-    return made_event((client, what, value, call_ns, return_ns, status, told, key, error or None, final, node))
 
 
 def _changes(model: str, event: Event) -> bool:

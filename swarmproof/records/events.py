@@ -144,13 +144,13 @@ def _read_file(path: Path) -> Iterator[RecordedEvent]:
 
 
 def _is_call(record: list[Any]) -> bool:
-    return len(record) == 10 and isinstance(record[3], str) and _is_time(record[9])
+    return len(record) == 10 and isinstance(record[3], str) and type(record[9]) is int and 0 <= record[9] < 1 << 63
 
 
 def _completed(process: str, call: list[Any], outcome: list[Any]) -> RecordedEvent:
     _, _, client, model, what, key, asked, node, final, call_ns = call
     _, _, status, return_ns, value, by, attempts, error = outcome
-    if status not in STATUSES or not _is_time(return_ns) or return_ns < call_ns:
+    if status not in STATUSES or type(return_ns) is not int or not call_ns <= return_ns < 1 << 63:
         raise ValueError("invalid completion record")
     told = status == OK and value is not None
     back_ns = None if status == INFO else return_ns
@@ -174,10 +174,6 @@ def _completed(process: str, call: list[Any], outcome: list[Any]) -> RecordedEve
             str(error),
         )
     )
-
-
-def _is_time(value: Any) -> bool:
-    return type(value) is int and 0 <= value < 1 << 63
 
 
 keep_released_names(__name__)

@@ -97,11 +97,12 @@ class _Audit:
             check.evidence["lost"] = facts["lost"] or None
         call = np.asarray(self.writes.call_ns)
         period = (int(call.min()), int(call.max())) if len(call) else None
+        what = f"writes found in {self.ledger.follows}" if self.ledger.follows else "acknowledged writes"
         return replace(
             check,
             name=f"{LEDGER} {self.name}",
             reason=f"{self.name}: {reason}",
-            examined=examined_of(facts["acknowledged"], "acknowledged writes", (), period, self.asked),
+            examined=examined_of(facts["acknowledged"], what, (), period, self.asked),
             not_checked=tuple(self._not_checked(facts)),
         )
 
