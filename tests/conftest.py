@@ -33,6 +33,7 @@ settings.register_profile("quick", settings.get_profile("repeatable"), max_examp
 #: Workers take these first, so that no long file is left running alone at the end.
 LONGEST_FIRST = (
     "running/test_run.py",
+    "examples/",
     "fleet/",
     "load/timing/",
     "documents/",
