@@ -1,0 +1,61 @@
+"""The interface of networks that impair IP packets, as opposed to the byte streams of the link proxy.
+
+An endpoint is the name of a member, or `links.CLIENTS` for the load and every process that is no endpoint itself.
+"""
+
+from collections.abc import Iterable, Mapping, Set
+from typing import NamedTuple, Protocol
+
+
+class Route(NamedTuple):
+    """One direction between two endpoints, whichever of them opened the connection."""
+
+    source: str
+    destination: str
+
+
+class Impairment(NamedTuple):
+    """What happens to the packets of a route.
+
+    `loss`: the share that is dropped silently; 1 cuts the route. `reject`: the sender gets a TCP reset or an ICMP
+    port unreachable. The delay varies uniformly by `jitter_s` either way, without reordering packets.
+    """
+
+    loss: float = 0.0
+    reject: bool = False
+    delay_s: float = 0.0
+    jitter_s: float = 0.0
+
+
+class PacketCounts(NamedTuple):
+    """What one impairment has done. `overflowed`: lost unintentionally, because a queue was full."""
+
+    dropped: int = 0
+    rejected: int = 0
+    delayed: int = 0
+    passed: int = 0
+    overflowed: int = 0
+
+
+def total(counts: Iterable[PacketCounts]) -> PacketCounts:
+    return PacketCounts(*map(sum, zip(*counts, strict=True)))
+
+
+class PacketNetwork(Protocol):
+    """Impairments outlast restarts of the endpoints. Safe from several threads. Errors: TargetError.
+
+    Several owners may impair one route. Delays add up, and a packet counts for each owner that drops or rejects it.
+    """
+
+    @property
+    def endpoints(self) -> Set[str]:
+        """The names that routes may use."""
+
+    def apply(self, owner: int, impairments: Mapping[Route, Impairment], seed: int = 0) -> None:
+        """Impair these routes until `withdraw`. Called once per owner."""
+
+    def counts(self, owner: int) -> Mapping[Route, PacketCounts]:
+        """The packets on each of the owner's routes since `apply`."""
+
+    def withdraw(self, owner: int) -> Mapping[Route, PacketCounts]:
+        """Remove this owner's impairments and return their final counts; empty if there are none."""
