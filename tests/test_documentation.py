@@ -26,10 +26,12 @@ def test_every_link_leads_somewhere(path: Path) -> None:
 
 
 @pytest.mark.parametrize("path", DOCUMENTS, ids=lambda path: path.name)
-def test_every_plan_is_valid(path: Path) -> None:
+def test_every_plan_is_valid(path: Path, tmp_path: Path) -> None:
+    for text in _blocks(path, "nginx"):
+        (tmp_path / "nginx.conf").write_text(text)
     for text in _blocks(path, "toml"):
         if "[load]" in text:
-            assert parse_plan(text, path.name).load.locustfile
+            assert parse_plan(text, path.name, tmp_path).load.locustfile
 
 
 def test_nothing_speaks_of_a_machine_it_was_made_on() -> None:
