@@ -1,4 +1,4 @@
-"""`swarmproof new protocol`, `swarmproof new store` and `swarmproof new plan`."""
+"""`swarmproof new protocol`, `new store`, `new cluster` and `new plan`."""
 
 import shlex
 from collections.abc import Sequence
@@ -7,17 +7,18 @@ from typing import Annotated
 
 import typer
 
-from swarmproof.new.protocol import write_protocol, write_store
+from swarmproof.new.protocol import write_cluster, write_protocol, write_store
 
 app = typer.Typer(name="new", no_args_is_help=True)
 
 _Name = Annotated[str, typer.Argument(metavar="NAME", help="Lower-case letters, digits and _, such as device_link.")]
 _Directory = Annotated[Path | None, typer.Option("--directory", "-d", metavar="DIR", help="By default ./NAME.")]
+_RUN_TESTS = "the tests: pip install pytest && pytest"
 
 
 @app.callback()
 def new() -> None:
-    """Generate starter files for a custom protocol, a custom store, or a plan."""
+    """Generate starter files for a custom protocol, a custom store, a cluster, or a plan."""
 
 
 @app.command()
@@ -40,12 +41,20 @@ def store(name: _Name, directory: _Directory = None) -> None:
     _list_files(name, folder, write_store(name, folder))
 
 
-def _list_files(name: str, folder: Path, written: Sequence[tuple[Path, str]]) -> None:
+@app.command()
+def cluster(name: _Name = "cluster", directory: _Directory = None) -> None:
+    """Generate a plan that starts three nodes of a program, and kills, pauses and partitions the leader.
+
+    Example: `swarmproof new cluster my_raft`
+    """
+    folder = directory or Path(name)
+    _list_files(name, folder, write_cluster(name, folder), "a quick check: swarmproof election-test plan.toml")
+
+
+def _list_files(name: str, folder: Path, written: Sequence[tuple[Path, str]], hint: str = _RUN_TESTS) -> None:
     for path, what in written:
         typer.echo(f"{path!s:<{len(str(folder)) + len(name) + 20}}  {what}")
-    typer.echo(
-        f"\nnow: cd {shlex.quote(str(folder))} && swarmproof run plan.toml\nthe tests: pip install pytest && pytest"
-    )
+    typer.echo(f"\nnow: cd {shlex.quote(str(folder))} && swarmproof run plan.toml\n{hint}")
 
 
 @app.command()

@@ -1,15 +1,19 @@
-"""A protocol or a store of one's own, to begin with: small files that work at once and are there to be changed.
+"""Starter files for a protocol, a store or a cluster. They work as written.
 
 They are filled-in templates (package data, `templates/`): `$name` and `$Name` stand for the name of the protocol.
 """
 
 import keyword
 import re
+import secrets
+import shlex
 import string
 import sys
 from collections.abc import Mapping
 from importlib import resources
 from pathlib import Path
+
+from swarmproof.plan.for_locustfile import toml_text
 
 #: As long as names in reports and tables stay readable.
 MAX_NAME_CHARS = 40
@@ -44,6 +48,11 @@ STORE_CONTENTS = {
     "pytest.ini": "keeps the test process free of gevent",
 }
 
+CLUSTER_CONTENTS = {
+    "plan.toml": "kills, pauses and partitions the leader; put your program in `command`",
+    "cluster.secret": "only for the example nodes, which authenticate each other",
+}
+
 
 class NewFilesError(Exception):
     """Why nothing was written, in one sentence."""
@@ -59,9 +68,15 @@ def write_store(name: str, folder: Path) -> list[tuple[Path, str]]:
     return _write(name, folder, "store", STORE_CONTENTS)
 
 
-def _write(name: str, folder: Path, what_for: str, contents: Mapping[str, str]) -> list[tuple[Path, str]]:
+def write_cluster(name: str, folder: Path) -> list[tuple[Path, str]]:
+    """As `write_protocol`, for a program that runs as several nodes."""
+    python = toml_text(shlex.quote(sys.executable))[1:-1]  # the `python3` on PATH may not have swarmproof
+    return _write(name, folder, "cluster", CLUSTER_CONTENTS, python=python, secret=secrets.token_hex())
+
+
+def _write(name: str, folder: Path, what_for: str, contents: Mapping[str, str], **more: str) -> list[tuple[Path, str]]:
     check_name(name, what_for)
-    names = {"name": name, "Name": "".join(part.capitalize() for part in name.split("_"))}
+    names = {"name": name, "Name": "".join(part.capitalize() for part in name.split("_")), **more}
     files = {folder / string.Template(template).substitute(names): template for template in contents}
     if folder.exists() and not folder.is_dir():
         raise NewFilesError(f"{folder} is a file; give another --directory")
