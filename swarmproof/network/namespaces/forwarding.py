@@ -1,0 +1,109 @@
+"""Forwarded TCP ports between the machine, the hub and the nodes: the supervisor's side of `relay`."""
+
+import contextlib
+import json
+import os
+import socket
+import subprocess
+import sys
+import threading
+from pathlib import Path
+from typing import Final
+
+from swarmproof.network.namespaces.entering import require_entered
+from swarmproof.runtime.errors import TargetError
+
+LOOPBACK: Final = "127.0.0.1"
+_ANSWER_WITHIN_S: Final = 30.0
+_LISTENING: Final = "0A"
+
+
+class Forwarder:
+    """Create it in the machine's network, and call `start` in the hub. Errors: TargetError if the relay has ended."""
+
+    def __init__(self) -> None:
+        self._orders, orders = socket.socketpair(type=socket.SOCK_SEQPACKET)
+        self._sockets, sockets = socket.socketpair(type=socket.SOCK_SEQPACKET)
+        self._orders.settimeout(_ANSWER_WITHIN_S)
+        self._lock = threading.Lock()
+        with orders, sockets:
+            passed = [orders.fileno(), sockets.fileno()]
+            self._relay = subprocess.Popen(
+                [sys.executable, "-I", "-S", str(Path(__file__).with_name("relay.py")), *map(str, passed)],
+                stdin=subprocess.DEVNULL,
+                stdout=subprocess.DEVNULL,
+                pass_fds=passed,
+                start_new_session=True,  # the final reads after Ctrl-C still need it
+            )
+
+    def start(self) -> None:
+        require_entered()
+        threading.Thread(target=self._supply_sockets, name="relay sockets", daemon=True).start()
+
+    def check(self) -> None:
+        if self._relay.poll() is not None:
+            raise TargetError(f"the relay for forwarded ports has ended with code {self._relay.returncode}")
+
+    def from_machine(self, listen: int, host: str, port: int) -> int:
+        """Forward a loopback port of the machine (0: any) to an address in the hub. Returns it, or 0 if it is taken."""
+        return self._order([listen, host, port], [])
+
+    def to_machine(self, port: int) -> None:
+        """Forward a loopback port of this thread's namespace to the machine's. Errors: OSError."""
+        self._listen(None, port)
+
+    def to_hub(self, port: int) -> None:
+        """Forward a loopback port of this thread's namespace to the hub's. Errors: OSError."""
+        self._listen(LOOPBACK, port)
+
+    def close(self) -> None:
+        self._relay.kill()
+        self._relay.wait()
+        self._orders.close()
+
+    def _listen(self, host: str | None, port: int) -> None:
+        require_entered()
+        with socket.create_server((LOOPBACK, port)) as listener:
+            if not self._order([None, host, port], [listener.fileno()]):
+                raise TargetError(f"cannot forward port {port}: the relay has too many open files")
+
+    def _order(self, order: list[object], passed: list[int]) -> int:
+        with self._lock:
+            try:
+                socket.send_fds(self._orders, [json.dumps(order).encode()], passed)
+                return int(self._orders.recv(16))
+            except (OSError, ValueError) as error:
+                raise TargetError("the relay for forwarded ports does not respond") from error
+
+    def _supply_sockets(self) -> None:
+        with self._sockets, contextlib.suppress(OSError):
+            while self._sockets.recv(1):
+                try:
+                    with socket.socket() as fresh:
+                        socket.send_fds(self._sockets, [b"+"], [fresh.fileno()])
+                except OSError:
+                    self._sockets.send(b"-")
+
+
+def new_listeners(known: set[int]) -> set[int]:
+    """The other TCP ports on which other processes listen in this thread's namespace."""
+    found = {link: port for link, port in _listeners().items() if port not in known}
+    if not found:
+        return set()
+    # This process listens for a moment to test a port. Such a socket is either still open here, or gone afterwards.
+    for descriptor in os.listdir("/proc/self/fd"):
+        with contextlib.suppress(OSError):
+            found.pop(os.readlink(f"/proc/self/fd/{descriptor}"), None)
+    return {found[link] for link in _listeners() if link in found}
+
+
+def _listeners() -> dict[str, int]:
+    found = {}
+    for name in "tcp", "tcp6":
+        with contextlib.suppress(FileNotFoundError), open(f"/proc/thread-self/net/{name}", encoding="ascii") as table:
+            next(table)
+            for fields in map(str.split, table):
+                if fields[3] != _LISTENING:  # listeners come first, and there may be very many connections
+                    break
+                found[f"socket:[{fields[9]}]"] = int(fields[1].rpartition(":")[2], 16)
+    return found
