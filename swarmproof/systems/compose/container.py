@@ -1,0 +1,314 @@
+"""A container as a `Node`. Its state is what the engine reports, never what was only requested."""
+
+import json
+import math
+import os
+import re
+import threading
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from http.client import HTTPException, HTTPResponse
+from pathlib import Path
+from signal import Signals
+from typing import Any, Final, NamedTuple
+
+from swarmproof.runtime.errors import TargetError, TargetNotReady, TargetNotStarted
+from swarmproof.runtime.node import Child, Delivery, Node, Result, State, Usage
+from swarmproof.runtime.process import KILL_WITHIN_S, LOG_NAME, STOP_WITHIN_S, TAIL_LINES
+from swarmproof.systems.compose import inspection, logs
+from swarmproof.systems.compose.engine import Engine, EngineError, frames
+
+POLL_S: Final = 0.05
+DEFAULT_GRACE_S: Final = 10.0
+# Docker's restart delay doubles from the first to the longest, and is reset once a container has run for a while.
+_FIRST_DELAY_S, _LONGEST_DELAY_S, _STABLE_S = 0.1, 60.0, 10.0
+#: An exit this soon after a signal such as HUP is its result.
+_SIGNAL_ACTS_WITHIN_S: Final = 2.0
+_STOP_SIGNALS: Final = (Signals.SIGTERM, Signals.SIGINT, Signals.SIGQUIT, Signals.SIGKILL)
+_BROKEN_STREAM: Final = (OSError, HTTPException, ValueError)
+
+
+class RestartPolicy(NamedTuple):
+    """Applied here and not by the engine, which would hide crashes and undo some faults."""
+
+    attempts: float = 0
+    after_success: bool = False
+
+
+class Container:
+    """`runtime.process.ChildProcess` documents the members of `Node`. Compose creates it; `adopt` takes it over."""
+
+    def __init__(self, name: str, engine: Engine, directory: Path, policy: RestartPolicy) -> None:
+        self.name, self.engine, self.directory = name, engine, directory
+        self.id = ""
+        self.command = [name]
+        self.before: list[str] = []
+        self.log_path = directory / LOG_NAME
+        self.on_death: Callable[[Node, str], None] | None = None
+        #: Called after each start, which may have changed its addresses.
+        self.on_start: list[Callable[[Container], None]] = []
+        self.end_signal = Signals.SIGTERM
+        self.grace_s = DEFAULT_GRACE_S
+        self.starts = self.started_ns = 0
+        self.ended_ns: int | None = None
+        #: Whether its restart policy applied to its last crash.
+        self.recovers = False
+        self._policy, self._restarts, self._delay_s = policy, 0, 0.0
+        self._lock = threading.RLock()
+        self._exited, self._closed = threading.Event(), threading.Event()
+        self._reported = threading.Event()
+        self._pid = self._log_offset = 0
+        self._code: int | None = None
+        self._cause = ""
+        self._has_terminal = self._paused = self._end_is_wanted = self._restart_is_due = False
+        self._signalled_until = 0.0
+
+    def adopt(self, container_id: str) -> None:
+        self.id = container_id
+        config = self.inspect()["Config"]
+        self.command = [config["Image"]]  # its arguments may hold resolved secrets
+        self._has_terminal = config["Tty"]
+        if config.get("StopTimeout") is not None:
+            self.grace_s = float(config["StopTimeout"])
+        name = str(config.get("StopSignal") or "TERM").upper().removeprefix("SIG")
+        with suppress(KeyError, ValueError):
+            self.end_signal = Signals(int(name)) if name.isdecimal() else Signals[f"SIG{name}"]
+
+    def inspect(self) -> dict[str, Any]:
+        """As `docker inspect`. It includes the environment, so do not store it. Errors: EngineError."""
+        return dict(self.engine.call("GET", f"/containers/{self.id}/json"))
+
+    @property
+    def pid(self) -> int | None:
+        """On the engine's machine, which may not be ours."""
+        return None if self._exited.is_set() else self._pid or None
+
+    @property
+    def state(self) -> State:
+        if self._exited.is_set():
+            return State.EXITED
+        return State.NOT_STARTED if not self._pid else State.PAUSED if self._paused else State.RUNNING
+
+    @property
+    def exit_code(self) -> int | None:
+        return self._code if self._exited.is_set() else None
+
+    @property
+    def has_ended(self) -> bool:
+        """It has exited, and its restart policy will not start it again."""
+        with self._lock:
+            return self._exited.is_set() and not self._restart_is_due
+
+    def pids(self) -> list[int]:
+        return []
+
+    def usage(self) -> Usage | None:
+        if self.pid is None:
+            return Usage()
+        with suppress(EngineError):
+            options = {"stream": False, "one-shot": True}
+            return inspection.usage_from(self.engine.call("GET", f"/containers/{self.id}/stats", **options) or {})
+        return None
+
+    def describe_end(self) -> str:
+        if not self._exited.is_set():
+            return "has not ended"
+        if self._code is None:
+            return "was lost with the connection to the container engine"
+        with suppress(ValueError):
+            return f"exited with code {self._code} ({Signals(self._code - 128).name}){self._cause}"
+        return f"exited with code {self._code}"
+
+    def last_lines(self, count: int = TAIL_LINES) -> list[str]:
+        return logs.tail(self.log_path, self._log_offset).splitlines()[-count:]
+
+    def with_log(self, message: str) -> str:
+        lines = self.last_lines() or logs.tail(self.log_path).splitlines()[-TAIL_LINES:]
+        return f"{message}; {logs.quoted(lines, self.log_path)}"
+
+    def is_stopped_by_kernel(self) -> bool:
+        with suppress(EngineError):
+            return bool(self.inspect()["State"]["Paused"])
+        return False
+
+    def start(self) -> None:
+        with self._lock:
+            if self.pid is not None:  # its restart policy came first
+                return
+            if self._closed.is_set():
+                raise TargetNotStarted(f"the start of {self.name} was cancelled")
+            try:
+                started = self.prepare_start()
+                self.engine.call("POST", f"/containers/{self.id}/start")
+                started()
+            except EngineError as error:
+                raise TargetNotStarted(f"cannot start {self.name}: {error}") from error
+        for callback in list(self.on_start):
+            callback(self)
+
+    def prepare_start(self) -> Callable[[], None]:
+        """Subscribe to its output, so that none is missed. Call the result once it has been started."""
+        self.directory.mkdir(parents=True, exist_ok=True)
+        self.log_path.touch()
+        self._log_offset = self.log_path.stat().st_size
+        path, began_ns = f"/containers/{self.id}", time.monotonic_ns()
+        output = self.engine.open("POST", f"{path}/attach", timeout_s=None, stream=True, stdout=True, stderr=True)
+        copier = threading.Thread(target=self._copy, args=(output,), name=f"log-{self.name}", daemon=True)
+        copier.start()
+
+        def started() -> None:
+            with self._lock:
+                self._pid = self.inspect()["State"]["Pid"]
+                self._exited, self._reported = threading.Event(), threading.Event()
+                self._paused = self._end_is_wanted = self._restart_is_due = False
+                self._cause, self._signalled_until = "", 0.0
+                self.starts, self.started_ns = self.starts + 1, began_ns
+                threading.Thread(target=self._watch, args=(copier,), name=f"wait-{self.name}", daemon=True).start()
+
+        return started
+
+    def close(self) -> None:
+        """It is about to be removed: do not report its exit, or start it again."""
+        self._closed.set()
+
+    def stop(self, timeout_s: float = STOP_WITHIN_S) -> None:
+        self.resume()
+        self.terminate()
+        if not self.wait_for_exit(timeout_s):
+            self.kill()
+
+    def terminate(self) -> None:
+        self.signal(self.end_signal, ends_it=True)
+
+    def kill(self) -> None:
+        self.signal(Signals.SIGKILL, ends_it=True)
+        self.wait_for_exit(KILL_WITHIN_S)
+
+    def pause(self) -> None:
+        if self.state is State.RUNNING and self._request("pause"):
+            self._paused = True
+
+    def resume(self) -> None:
+        if self.state is State.PAUSED and (self._request("unpause") or not self.is_stopped_by_kernel()):
+            self._paused = False
+
+    def signal(self, number: Signals, *, ends_it: bool = False) -> bool:
+        """With `ends_it`, SIGKILL follows after the grace period, as with `docker stop`."""
+        if self.pid is None:
+            return False
+        if number in (Signals.SIGSTOP, Signals.SIGCONT):
+            (self.pause if number is Signals.SIGSTOP else self.resume)()
+            return True
+        if number is Signals.SIGKILL:  # the engine answers only after the exit, and a kill of several must not wait
+            self._end_is_wanted |= ends_it
+            self._signalled_until = math.inf
+            self._kill_after(0.0, "")
+            return True
+        if (is_sent := self.signal_main(number, ends_it=ends_it)) and ends_it:
+            self._kill_after(self.grace_s, f", because it still ran {self.grace_s:g} s after {number.name}")
+        return is_sent
+
+    def signal_main(self, number: Signals, *, ends_it: bool = False) -> bool:
+        if self.pid is None:
+            return False
+        self._end_is_wanted |= ends_it
+        stops = number in (*_STOP_SIGNALS, self.end_signal)
+        self._signalled_until = math.inf if stops else time.monotonic() + _SIGNAL_ACTS_WITHIN_S
+        return self._request("kill", signal=number.name)
+
+    def delivery_of(self, number: Signals) -> Delivery:
+        return inspection.delivery_in(self.engine, self.id, pid, number) if (pid := self.pid) else Delivery.UNKNOWN
+
+    def family(self) -> list[Child]:
+        return inspection.family_in(self.engine, self.id, pid) if (pid := self.pid) else []
+
+    def kill_child(self, pid: int) -> bool:
+        with suppress(OSError):
+            if pid != self.pid and inspection.is_visible(self.id, pid):
+                os.kill(pid, Signals.SIGKILL)
+                return True
+        return False
+
+    def expect_end(self, wanted: bool = True) -> None:
+        self._end_is_wanted = wanted
+
+    def wait_until(self, probe: Callable[[], Result | None], timeout_s: float, what: str) -> Result:
+        deadline = time.monotonic() + timeout_s
+        while not self.has_ended:
+            if result := probe():
+                return result
+            if time.monotonic() > deadline:
+                raise TargetNotReady(self.with_log(f"{self.name} did not {what} within {timeout_s:g} s"))
+            time.sleep(POLL_S)
+        raise TargetNotStarted(self.with_log(f"{self.name} did not start: it {self.describe_end()}"))
+
+    def wait_for_line(self, pattern: re.Pattern[str], timeout_s: float) -> re.Match[str]:
+        what = f"write a line like {pattern.pattern!r} to its log"
+        return self.wait_until(lambda: pattern.search(logs.tail(self.log_path, self._log_offset)), timeout_s, what)
+
+    def wait_for_exit(self, timeout_s: float | None = None) -> bool:
+        return not self.starts or self._exited.wait(timeout_s)
+
+    def wait_until_reported(self) -> None:
+        if self._exited.is_set():
+            self._reported.wait(KILL_WITHIN_S)
+
+    def _request(self, action: str, **query: str) -> bool:
+        with suppress(EngineError):
+            self.engine.call("POST", f"/containers/{self.id}/{action}", **query)
+            return True
+        return False
+
+    def _kill_after(self, delay_s: float, cause: str) -> None:
+        def kill(exited: threading.Event) -> None:
+            if not exited.wait(delay_s):
+                self._cause = cause
+                self._request("kill")
+
+        threading.Thread(target=kill, args=(self._exited,), name=f"kill-{self.name}", daemon=True).start()
+
+    def _copy(self, output: HTTPResponse) -> None:
+        with output, suppress(*_BROKEN_STREAM):
+            raw = ((1, data) for data in iter(output.read1, b""))
+            logs.copy_redacted(raw if self._has_terminal else frames(output), self.log_path)
+
+    def _watch(self, copier: threading.Thread) -> None:
+        code, path = None, f"/containers/{self.id}/wait"
+        with suppress(EngineError, *_BROKEN_STREAM), self.engine.open("POST", path, timeout_s=None) as answer:
+            code = json.load(answer).get("StatusCode")
+        ended_ns = time.monotonic_ns()
+        copier.join(1.0)
+        with self._lock:
+            self._code, self.ended_ns = code, ended_ns
+            is_crash = not self._closed.is_set() and (code is None or not self._end_is_wanted)
+            restarts = self._restart_is_due = is_crash and self._policy_applies()
+            if is_crash and (code is None or time.monotonic() > self._signalled_until):
+                self.recovers = restarts
+            self._exited.set()
+            reported, starts = self._reported, self.starts
+            then = ", and its restart policy starts it again" if restarts else ""
+            message = self.with_log(f"{self.name} died: it {self.describe_end()}{then}")
+        if is_crash and (on_death := self.on_death):
+            on_death(self, message)
+        reported.set()
+        if restarts:
+            self._restart(starts, (ended_ns - self.started_ns) / 1e9)
+
+    def _policy_applies(self) -> bool:
+        if self._code is None or time.monotonic() < self._signalled_until:
+            return False
+        return self._restarts < self._policy.attempts and (self._code != 0 or self._policy.after_success)
+
+    def _restart(self, starts: int, ran_s: float) -> None:
+        self._restarts += 1
+        self._delay_s = max(_FIRST_DELAY_S, 0 if ran_s >= _STABLE_S else min(2 * self._delay_s, _LONGEST_DELAY_S))
+        try:
+            if not self._closed.wait(self._delay_s) and self.starts == starts:
+                self.start()
+        except TargetError as error:
+            self.recovers = False
+            if not self._closed.is_set() and (on_death := self.on_death):
+                on_death(self, str(error))
+        if self.starts == starts:
+            self._restart_is_due = False
