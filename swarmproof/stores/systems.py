@@ -20,6 +20,8 @@ DATA: Final = "data"
 CLOCK: Final = "clock"
 #: Traffic between its nodes can be routed through links.
 PEER_LINKS: Final = "peer links"
+#: Each of its processes can run in a network namespace.
+NAMESPACES: Final = "namespaces"
 #: A link fault that does not say which links it means applies to those of the clients.
 CLIENT_LINKS_FIRST: Final = "client links first"
 #: Clients, or peers, exchange length-prefixed frames.

@@ -5,12 +5,13 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping, Sequence, Set
 from functools import cached_property
 from pathlib import Path
-from typing import Any, ClassVar, NamedTuple
+from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 from urllib.parse import urlsplit
 
 from swarmproof.aliases import keep_released_names
 from swarmproof.disks.disk import Disk
 from swarmproof.network.links import Network
+from swarmproof.network.packets import PacketNetwork
 from swarmproof.redaction import redact
 from swarmproof.runtime.errors import NoSuchTarget
 from swarmproof.runtime.guard import Guard
@@ -21,6 +22,9 @@ from swarmproof.stores.systems import CLOCK, SYSTEMS
 from swarmproof.targets.clocks import NodeClock
 from swarmproof.targets.disks import Names, remove_disks
 from swarmproof.targets.references import Referable
+
+if TYPE_CHECKING:
+    from swarmproof.network.namespaces.hub import Hub
 
 # From start to answering: a loaded 2-core machine imports gevent in about 1 s; the rest is room.
 READY_WITHIN_S = 30.0
@@ -83,6 +87,8 @@ class Target(ABC):
     kind: str
     address: str  # what `--host` gets, such as tcp://127.0.0.1:9000 or kv://a:1,b:2,c:3
     _members: Sequence[Member]
+    #: Where faults can impair its packets; None on loopback.
+    packet_network: PacketNetwork | None = None
     #: By what it prevents (`swarmproof.stores.advice` has the names): what the store's documentation recommends.
     advice: ClassVar[Mapping[str, Advice]] = {}
     #: Operations in the store's own words, such as {"put": "SET"}.
@@ -169,6 +175,18 @@ class Context(NamedTuple):
     runtime: Runtime | None = None  # None: local processes
     #: The targets as the process with this name must address them.
     seen_by: Callable[[str, Mapping[str, Referable]], Mapping[str, Referable]] = lambda name, targets: targets
+    hub: "Hub | None" = None  # set if each member gets a network namespace
+
+    def host_of(self, name: str) -> str:
+        """The address at which this member must listen."""
+        return LOOPBACK if self.hub is None else self.hub.add(name)
+
+    def beside(self, name: str) -> "Context":
+        """The context whose nodes share the network of this member."""
+        if self.hub is None:
+            return self
+        self.hub.add(name)
+        return self._replace(runtime=self.hub.runtime(name))
 
     def node(self, spec: NodeSpec) -> Node:
         """A node in this context's runtime, not started yet."""
@@ -176,7 +194,7 @@ class Context(NamedTuple):
 
     def member_node(self, name: str, command: Sequence[str], **more: Any) -> Node:
         """The same for a member: it has its own folder, and an unexpected exit is reported."""
-        return self.node(NodeSpec(name, command, self.nodes_dir / name, on_death=self.on_death, **more))
+        return self.beside(name).node(NodeSpec(name, command, self.nodes_dir / name, on_death=self.on_death, **more))
 
 
 def room_for(users: int, arguments: Sequence[str], *options: str) -> list[str]:
