@@ -19,12 +19,15 @@ class Impairment(NamedTuple):
 
     `loss`: the share that is dropped silently; 1 cuts the route. `reject`: the sender gets a TCP reset or an ICMP
     port unreachable. The delay varies uniformly by `jitter_s` either way, without reordering packets.
+    `aborts`: the source is about to be killed. Its connections are reset when the cut ends, because its kernel would
+    otherwise retransmit what was dropped.
     """
 
     loss: float = 0.0
     reject: bool = False
     delay_s: float = 0.0
     jitter_s: float = 0.0
+    aborts: bool = False
 
 
 class PacketCounts(NamedTuple):

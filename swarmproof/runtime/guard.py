@@ -64,12 +64,13 @@ class Guard:
         cwd: Path | None = None,
         user: str | None = None,
         leaves: bool = False,
+        within: Callable[[], contextlib.AbstractContextManager[None]] = contextlib.nullcontext,
     ) -> ProcessTree:
         """Start `command` in a session of its own (pgid == pid), stdout and stderr to `output`, stdin empty.
 
         `env` is added to our environment. With `user` it runs as that user if we are root, and as ours if not. OSError
         when there is no such user, or when the system refuses another process. `leaves`: what it has
-        started may outlive it, if it ends by itself.
+        started may outlive it, if it ends by itself. `within`: entered by the thread that starts it.
         """
         account = account_for(user)
         own = {"HOME": account.pw_dir, "USER": account.pw_name, "LOGNAME": account.pw_name} if account else {}
@@ -82,7 +83,7 @@ class Guard:
             if not HAS_KEEPERS:
                 script = [str(LAUNCHER), f"{os.getpid()}:{whose}", *command]
             with ours:
-                with theirs:
+                with theirs, within():
                     root = subprocess.Popen(
                         [*SCRIPT_PYTHON, *script],
                         stdin=subprocess.DEVNULL,

@@ -30,15 +30,19 @@ TAIL_BYTES = 16 * 1024
 SCAN_BYTES = 1024 * 1024
 LOG_NAME = "log"
 
+#: Entered while a process is started, so that it inherits a namespace.
+Surroundings = Callable[[], contextlib.AbstractContextManager[None]]
+
 
 class LocalRuntime:
     """Runs nodes as child processes on this machine."""
 
-    def __init__(self, guard: Guard) -> None:
+    def __init__(self, guard: Guard, within: Surroundings = contextlib.nullcontext) -> None:
         self._guard = guard
+        self._within = within
 
     def create(self, spec: NodeSpec) -> Node:
-        return ChildProcess(**spec._asdict(), guard=self._guard)
+        return ChildProcess(**spec._asdict(), guard=self._guard, within=self._within)
 
 
 class ChildProcess:
@@ -61,6 +65,7 @@ class ChildProcess:
         user: str | None = None,
         leaves: bool = False,
         on_death: Callable[[Node, str], None] | None = None,
+        within: Surroundings = contextlib.nullcontext,
     ) -> None:
         self.name = name
         self.command = list(command)
@@ -77,6 +82,7 @@ class ChildProcess:
         self._cwd = cwd
         self._user = user
         self._leaves = leaves
+        self._within = within
         self._lock = threading.RLock()
         self._tree: ProcessTree | None = None
         self._exited = threading.Event()
@@ -158,6 +164,7 @@ class ChildProcess:
                         cwd=self._cwd,
                         user=self._user,
                         leaves=self._leaves,
+                        within=self._within,
                     )
                 except OSError as error:
                     raise TargetNotStarted(f"cannot start {self.name}: {error.strerror or error}") from error

@@ -27,6 +27,8 @@ CLIENT_LINKS_FIRST: Final = "client links first"
 #: Clients, or peers, exchange length-prefixed frames.
 FRAMES: Final = "frames"
 PEER_FRAMES: Final = "peer frames"
+#: Its network faults act on IP packets, not on proxied connections.
+PACKETS: Final = "packets"
 #: Its leader reports how many writes are in flight.
 IN_FLIGHT: Final = "in flight"
 #: Its nodes simulate the disk errors that a control file names.
