@@ -38,6 +38,8 @@ class Probe:
 
         `avoid` names the nodes under a fault: a leader that is paused accepts connections and never answers.
         """
+        if not self._cluster.takes_probe:
+            return None
         members = self._cluster.members
         turns = itertools.cycle(member.node_id for member in members)
 

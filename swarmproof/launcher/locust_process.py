@@ -39,6 +39,7 @@ __all__ = ["SCENARIOS_PACKAGE", "Load", "LocustFleet", "find_scenario", "is_buil
 
 WORKERS_WITHIN_S = 60  # Locust imports in 1-2 s; N workers on two loaded cores take a while
 PLANNED_LOCUST = "swarmproof.fleet.planned_locust"
+USERS_ROLES = "swarmproof.fleet.users_roles"
 FINAL_READS = "swarmproof.fleet.final_reads"
 # SIGTERM lets Locust stop its users, write the last reports and the tables.
 STOP_WITHIN_S = 20.0
@@ -200,6 +201,12 @@ class LocustFleet:
         load = replace(self._load, web_port=None, run_time_s=1.0, workers=0)
         command += [*_script_arguments(load, options), *self._commander_arguments(run, load)]
         return ChildProcess("final-reads", command, directory=task.parent, guard=self._guard, env=self._environment)
+
+    def role_server(self, directory: Path) -> ChildProcess:
+        """A process that serves what the users' `standing()` says; see `fleet.users_roles`."""
+        command = own_program(USERS_ROLES, *self._told, *_typed(self._load.launch, *_NOT_FOR_THE_READER))
+        command += [*_script_arguments(self._load, self._load.options), "--headless", "--host", self._hosts["host"]]
+        return ChildProcess("the locustfile", command, directory=directory, guard=self._guard, env=self._environment)
 
     def wait_for_workers(self) -> None:
         """After the end: workers report last and leave by themselves; those that do not are stopped."""

@@ -10,9 +10,8 @@ from swarmproof.plan.fault_table import FaultTable
 from swarmproof.plan.routes import routes_of
 from swarmproof.runtime.errors import NoSuchTarget
 from swarmproof.stores.systems import CLOCK, LEADER
-from swarmproof.targets.cluster import node_names
 from swarmproof.targets.disks import STRICT
-from swarmproof.targets.tables import ClusterTable, TargetTable
+from swarmproof.targets.tables import TargetTable
 
 
 class Aims:
@@ -20,7 +19,7 @@ class Aims:
 
     def __init__(self, targets: Sequence[TargetTable]) -> None:
         self._targets = targets
-        self._clusters = [table for table in targets if isinstance(table, ClusterTable)]
+        self._clusters = [table for table in targets if table.cluster_size]
         self._services = [self._service(table) for table in targets]
 
     def check_names(self) -> None:
@@ -44,7 +43,7 @@ class Aims:
         except NoSuchTarget as error:
             raise FaultMistake(f"{fault.kind} {fault.target}: {error}") from error
         hit = self.hit_by(fault)
-        clusters = [table for table in hit if isinstance(table, ClusterTable)] or self._clusters
+        clusters = [table for table in hit if table.cluster_size] or self._clusters
         check_fit(fault.spec(), [_victim(table) for table in hit], _victim(clusters[0]) if len(clusters) == 1 else None)
         if node is not None and node in hit[0].companions:
             self._check_companion(fault, node)
@@ -85,9 +84,9 @@ class Aims:
         return tables
 
     def _service(self, table: TargetTable) -> Service:
-        if not isinstance(table, ClusterTable):
+        if not table.cluster_size:
             return Service(_name(table), table.member_names, companions=table.companions)
-        nodes = node_names(_name(table), table.nodes, "" if len(self._clusters) > 1 else table.kind)
+        nodes = table.names_among(self._targets)
         return Service(_name(table), nodes, True, LEADER in table.capabilities, table.companions)
 
     def _links_for(self, fault: FaultTable) -> str | None:
@@ -117,5 +116,5 @@ def _name(table: TargetTable) -> str:
 
 
 def _victim(table: TargetTable) -> Victim:
-    nodes = table.nodes if isinstance(table, ClusterTable) else len(table.member_names)
+    nodes = table.cluster_size or len(table.member_names)
     return Victim(table.kind, nodes, name=_name(table), capabilities=table.capabilities)

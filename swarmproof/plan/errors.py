@@ -75,7 +75,8 @@ def _what(
     if kind == "union_tag_not_found":
         return f"{table or key} lacks the key 'kind'; it can be {', '.join(kinds)}"
     if kind == "union_tag_invalid":
-        return f"there is no target kind {mistake['ctx']['tag']!r}; there are: {', '.join(kinds)}"
+        other = 'for any other program use kind = "command", with `nodes` for a cluster (see `swarmproof new cluster`)'
+        return f"there is no target kind {mistake['ctx']['tag']!r}; there are: {', '.join(kinds)}; {other}"
     subject = f"{key} = {_shown(_redacted(value, place))} in {table}" if place else "the plan"
     if kind == "literal_error":
         return f"{subject} must be {mistake['ctx']['expected'].replace(' or ', ', ').replace(', ', ' or ')}"

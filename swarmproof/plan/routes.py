@@ -7,7 +7,7 @@ from swarmproof.targets.references import references_in
 from swarmproof.targets.tables import TargetTable
 
 #: The texts that the running process never sees.
-_NOT_PASSED: Final = ("ready", "host", "before")
+_NOT_PASSED: Final = ("ready", "host", "before", "init", "leader")
 #: The fields that contain no port of a node. Sentinels give out addresses that bypass the links.
 _NO_ADDRESS: Final = ("host", "user", "database", "sentinels", "master_name")
 
@@ -22,5 +22,5 @@ def routes_of(tables: Sequence[TargetTable]) -> dict[str, set[str]]:
         texts += [text for _, text in table.file_templates()]
         found = {one.target for text in texts for one in references_in(text, known) if one.field not in _NO_ADDRESS}
         if found - own:
-            routes |= dict.fromkeys(table.member_names, found - own)
+            routes |= dict.fromkeys(table.names_among(tables), found - own)
     return routes

@@ -26,11 +26,11 @@ class _Expansion:
         self._where = where
 
     def expand(self, value: Any, place: Place) -> Any:
-        if place[::2] == ("target", "before") and len(place) == 3:  # split first, as for `command` below
+        if place[::2] in (("target", "before"), ("target", "init")) and len(place) == 3:  # split first, as below
             try:
                 value = split_commands(value)
             except ValueError as error:
-                raise self._error(place, "", f"before: {error}") from error
+                raise self._error(place, "", f"{place[2]}: {error}") from error
         if isinstance(value, dict):
             return {key: self.expand(item, (*place, key)) for key, item in value.items()}
         if isinstance(value, list):
@@ -39,6 +39,8 @@ class _Expansion:
             return value
         match place:
             case ("fault", _, "command" | "check" | "heal"):
+                return _SHELL_PART.sub(lambda part: self._for_shell(part[0], place), value)
+            case ("target", _, "leader") if not value.startswith("log:"):
                 return _SHELL_PART.sub(lambda part: self._for_shell(part[0], place), value)
             case ("target", _, "command"):  # split first: a value with spaces or quotes stays one argument
                 try:

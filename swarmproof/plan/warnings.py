@@ -8,7 +8,6 @@ from swarmproof.judge.checks.limits import RECOVERY, read_limit
 from swarmproof.plan.aims import Aims
 from swarmproof.plan.schema import Plan
 from swarmproof.records.periods import show_s
-from swarmproof.targets.tables import ClusterTable
 
 #: What a process has open beside the connections of its users: its modules, records and watchers.
 OTHER_DESCRIPTORS = 32
@@ -36,7 +35,7 @@ def _no_peers(plan: Plan) -> list[str]:
     return [
         f'{table.name or table.kind}: links = "peers" has no effect on a single process; use links = "clients"'
         for table in plan.target
-        if table.links == "peers" and not isinstance(table, ClusterTable)
+        if table.links == "peers" and not table.cluster_size
     ]
 
 

@@ -21,7 +21,7 @@ ON_REQUEST = tuple(kind for kind in SYSTEMS if kind not in (*EVERYTHING, "comman
 
 def build_targets(tables: Sequence[TargetTable], around: Context) -> list[Target]:
     """Targets in the order of the plan, each with its companions. Errors: TargetError."""
-    around = around._replace(has_other_clusters=sum(isinstance(table, ClusterTable) for table in tables) > 1)
+    around = around._replace(has_other_clusters=sum(table.cluster_size is not None for table in tables) > 1)
     if around.link_control is not None:
         around = around._replace(seen_by=ServiceLinks(around.link_control, routes_of(tables)).seen_by)
     targets = [_build(table, around) for table in tables]

@@ -10,6 +10,7 @@ from swarmproof.redaction import remember
 from swarmproof.runtime.errors import TargetError
 from swarmproof.stores.systems import SYSTEMS
 from swarmproof.targets.base import Target
+from swarmproof.targets.cluster import ClusterTarget
 from swarmproof.targets.references import expand
 
 
@@ -79,7 +80,7 @@ def environment_for(env: Mapping[str, str], targets: Sequence[Target]) -> dict[s
 
 def _default_host(target: Target) -> str:
     """Most clients take one address, and loading only the first instance would hide the faults of the others."""
-    if target.kind == "command" and len(target.members) > 1:
+    if target.kind == "command" and len(target.members) > 1 and not isinstance(target, ClusterTarget):
         raise TargetError(
             f"{target.name} has {len(target.members)} instances, so [load] needs a host: that of a proxy in front of "
             f'them, or host = "{{{target.members[0].name}.url}}"'

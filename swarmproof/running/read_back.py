@@ -34,7 +34,8 @@ def read_back(
     stores = written_in(run)
     homes = [_cluster_of(store, supervisor.clusters) for store in stores]
     for store, cluster in zip(stores, homes, strict=True):
-        store.settled = cluster is not None and cluster.has_leader  # only a leader shows what replicas must have
+        # Only a leader shows what replicas must have.
+        store.settled = cluster is not None and cluster.has_leader and cluster.tracks_replicas
         if cluster and store.writer and store.has_only_built_in_keys:
             store.writer = store.writer._replace(host=with_all_nodes(store.writer.host, cluster))
     hosts = [store.writer.host for store in stores if store.writer]

@@ -33,6 +33,7 @@ from swarmproof.running.dry_run import print_schedule
 from swarmproof.running.leadership import LeadershipLog
 from swarmproof.running.live import LiveProgress
 from swarmproof.running.load_hosts import environment_for, hosts_for, hosts_for_own
+from swarmproof.running.own_clusters import prepare_own_clusters
 from swarmproof.running.read_back import print_cleanup, print_preflight, read_back
 from swarmproof.running.recovery_wait import finish_failover
 from swarmproof.running.run_facts import facts_at_start
@@ -114,7 +115,9 @@ def supervise(request: RunRequest) -> tuple[int, Contents | None]:
     users = max(plan.load.users, WEB_USERS) if request.web else plan.load.users
     supervisor = Supervisor(directory, tables, seed=plan.seed, say=printer.say, users=users, folder=request.beside)
     try:
-        _hosts(request, scenario, supervisor.targets)  # a mistake shows before anything starts
+        hosts = _hosts(request, scenario, supervisor.targets)  # a mistake shows before anything starts
+        files = find_locustfiles(plan.load.locustfile, request.beside)
+        prepare_own_clusters(supervisor, plan, files, request.launch, hosts.get("host", ""))
         if request.on_start:
             request.on_start(directory)
         supervisor.start()

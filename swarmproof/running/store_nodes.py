@@ -9,6 +9,7 @@ from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.host import Host
 from swarmproof.stores.address import parse_store_host
 from swarmproof.targets.base import LOOPBACK, Member, Target
+from swarmproof.targets.cluster import ClusterTarget
 
 _LOCAL: Final = (LOOPBACK, "localhost", "::1")
 #: Programs whose first argument says what they run.
@@ -17,13 +18,19 @@ _LAUNCHERS: Final = re.compile(r"(python|pypy)[\d.]*|(ba|da|z)?sh|env|node|java|
 
 def members_at(host: Host, targets: Sequence[Target]) -> list[str]:
     """For each address the name of the process there, also behind a link; "" if it is none of these targets'."""
-    names: dict[int | None, str] = {}
+    names: dict[tuple[str, int], str] = {}
     for target in targets:
         announced = _host_of(target)
         if announced is not None and len(announced.addresses) == len(target.members):
-            names |= {port: one.name for (_, port), one in zip(announced.addresses, target.members, strict=True)}
-    names |= {getattr(member, "port", None): member.name for target in targets for member in target.members}
-    return [names.get(port, "") if name in _LOCAL else "" for name, port in host.addresses]
+            names |= {_place(*at): one.name for at, one in zip(announced.addresses, target.members, strict=True)}
+    for member in (member for target in targets for member in target.members):
+        port = getattr(member, "port", 0)
+        names[getattr(member, "host", LOOPBACK), port] = names[member.name, port] = member.name
+    return [names.get(_place(*address), "") for address in host.addresses]
+
+
+def _place(host: str, port: int) -> tuple[str, int]:
+    return LOOPBACK if host in _LOCAL else host, port
 
 
 def with_all_nodes(host: Host, target: Target) -> Host:
@@ -41,7 +48,9 @@ def nodes_left_out(host: Host, all_hosts: Sequence[Host], targets: Sequence[Targ
     offered = {name for own in map(_host_of, targets) if own for name in members_at(own, targets)}
     used = {name for one in all_hosts for name in members_at(one, targets)}
     kinds = {
-        member.name: _program(member) if target.kind == "command" else (target.kind, target.name)
+        member.name: _program(member)
+        if target.kind == "command" and not isinstance(target, ClusterTarget)
+        else (target.kind, target.name)
         for target in targets
         for member in target.members
     }

@@ -60,6 +60,8 @@ class Scheme:
     token_login: bool = False
     #: (parameter, value) -> the parameter that it stands for.
     parameter_aliases: Mapping[tuple[str, str], str] = field(default_factory=dict)
+    #: A NodeConnection subclass that reports a node's role, if `store` has no `standing`.
+    connection: str = ""
 
 
 @dataclass(frozen=True)

@@ -38,6 +38,7 @@ class ClusterMember(Member):
 
     #: How it is spoken to.
     connection_class: ClassVar[type[NodeConnection]] = KvConnection
+    host = LOOPBACK
 
     def __init__(
         self,
@@ -60,7 +61,7 @@ class ClusterMember(Member):
 
     def connect(self, timeout_s: float = CALL_TIMEOUT_S) -> NodeConnection:
         """A connection to it, which dials when first used."""
-        return self.connection_class(LOOPBACK, self.port, timeout_s)
+        return self.connection_class(self.host, self.port, timeout_s)
 
     @property
     def data(self) -> Path:
@@ -107,7 +108,11 @@ class ClusterTarget(Target):
     _members: Sequence[ClusterMember]
     members: Sequence[ClusterMember]
     #: Whether it can read back what the probe has written: only then does that belong into the history.
-    has_keys: ClassVar[bool] = True
+    has_keys = True
+    #: Whether the supervisor can write to it.
+    takes_probe = True
+    #: Whether `wait_until_all_answer` shows that the nodes serve all that the leader has.
+    tracks_replicas = True
     leader_within_s: ClassVar[float] = LEADER_WITHIN_S
     #: For nodes that would first hand over their roles when asked to stop.
     stops_by_kill: ClassVar[bool] = False
@@ -302,12 +307,12 @@ class ClusterTarget(Target):
         return []
 
     def rows(self) -> list[MemberRow]:
-        before_host = self.address.partition(LOOPBACK)[0]  # scheme and login
+        before_host = self.address.partition(LOOPBACK)[0].partition(self.members[0].host)[0]  # scheme and login
         rows = []
         for row, member in zip(super().rows(), self.members, strict=True):
             status = self.watch.status(member.node_id) if self.watch is not None else None
             role, term = (status.role, status.term if self.has_leader else None) if status else ("", None)
-            rows.append(row._replace(address=f"{before_host}{LOOPBACK}:{member.port}", role=role, term=term))
+            rows.append(row._replace(address=f"{before_host}{member.host}:{member.port}", role=role, term=term))
         return rows
 
     def _start_once(self) -> None:

@@ -2,7 +2,7 @@
 
 import os
 import re
-from collections.abc import Iterator, Mapping, Set
+from collections.abc import Iterator, Mapping, Sequence, Set
 from pathlib import Path
 from typing import Annotated, Any, Final, Literal, Self
 
@@ -22,8 +22,9 @@ from swarmproof.aliases import keep_released_names
 from swarmproof.network.links import CLIENTS, PEERS
 from swarmproof.records.periods import parse_duration_s
 from swarmproof.registry import PluginError, load_class
-from swarmproof.stores.systems import SYSTEMS
+from swarmproof.stores.systems import PEER_LINKS, SYSTEMS
 from swarmproof.targets.base import Context, Target
+from swarmproof.targets.cluster import node_names
 from swarmproof.targets.disks import JOURNAL, Names
 from swarmproof.targets.disks import STRICT as STRICT_NAMES
 
@@ -113,6 +114,23 @@ class TargetTableBase(BaseModel):
         return ("url", "host", "port")
 
     @property
+    def cluster_size(self) -> int | None:
+        """The number of its nodes; None if it is not a cluster."""
+        return None
+
+    @property
+    def proxies_peers(self) -> bool:
+        """Whether the link proxy can carry the traffic between its nodes."""
+        return PEER_LINKS in self.capabilities
+
+    def names_among(self, tables: "Sequence[TargetTableBase]") -> list[str]:
+        """The names of its processes in a plan with these targets."""
+        if self.cluster_size is None:
+            return self.member_names
+        has_others = sum(table.cluster_size is not None for table in tables) > 1
+        return node_names(self.name or self.kind, self.cluster_size, "" if has_others else self.kind)
+
+    @property
     def member_names(self) -> list[str]:
         """The names of its processes. Not for clusters, where they depend on the rest of the plan."""
         return [self.name or self.kind]
@@ -170,6 +188,10 @@ class ClusterTable(DataTable):
         if self.ports is not None and len(set(self.ports)) != self.nodes:
             raise ValueError("ports must be different from each other")
         return self
+
+    @property
+    def cluster_size(self) -> int:
+        return self.nodes
 
     @property
     def reference_fields(self) -> tuple[str, ...]:

@@ -1,19 +1,23 @@
 """Its [[target]] table."""
 
-from collections.abc import Mapping, Set
+from collections.abc import Callable, Mapping, Set
+from functools import partial
 from pathlib import Path
 from typing import Annotated, Literal, Self
 
 from pydantic import BeforeValidator, Field, PrivateAttr, model_validator
 
-from swarmproof.stores.systems import DATA
+from swarmproof.stores.systems import DATA, LEADER, PEER_LINKS
+from swarmproof.systems.command.cluster import CommandCluster
 from swarmproof.systems.command.files import Template, check_use, read_templates
+from swarmproof.systems.command.node_lists import NODES, OTHERS, check_patterns, listed_ports, port_keys
 from swarmproof.systems.command.placeholders import instance_names, uses_own_port
 from swarmproof.systems.command.readiness import RUNNING, is_own_probe
 from swarmproof.systems.command.steps import STEP_WITHIN_S
 from swarmproof.systems.command.target import CommandTarget
 from swarmproof.targets.base import Context, Target
 from swarmproof.targets.command_lines import split_commands, split_words
+from swarmproof.targets.own_cluster import ELECTED_WITHIN_S, LeaderKey
 from swarmproof.targets.references import keys_in
 from swarmproof.targets.tables import DataTable, Duration, Environment, PathText, Port
 
@@ -21,7 +25,7 @@ Commands = Annotated[list[list[PathText]], BeforeValidator(split_commands)]
 
 
 class CommandTable(DataTable):
-    """Any program. Placeholders and references are replaced in command, env, ready, host, before and files."""
+    """Any program. Placeholders are replaced in command, env, ready, host, before, init, leader and files."""
 
     kind: Literal["command"]
     command: str | list[str]
@@ -48,16 +52,45 @@ class CommandTable(DataTable):
     """Timeout of each `before` command."""
     files: list[PathText] = Field([], max_length=64)
     """Text files, relative to the plan. The folder `{files}` has copies of them with all placeholders replaced."""
+    nodes: int | None = Field(None, ge=1, le=25)
+    """Run it as a [cluster](../guides/own-cluster.md) of this many nodes, named `n1`, `n2` and so on."""
+    init: Commands = Field([])
+    """With `nodes`: a command, or several, to run once when all nodes are ready. Each must exit with code 0."""
+    init_within: Duration = Field(STEP_WITHIN_S, gt=0)
+    """Timeout of each `init` command."""
+    leader: LeaderKey = None
+    """With `nodes`: `"log:REGEX"`, a command that exits with 0 at the leader, or `false`. Default: ask the nodes."""
+    leader_within: Duration = Field(ELECTED_WITHIN_S, gt=0)
+    """How long to wait for the first leader."""
 
     _templates: list[Template] | None = PrivateAttr(None)
+
+    @model_validator(mode="after")
+    def _cluster_keys_fit(self) -> Self:
+        if self.nodes is None:
+            for key in ("init", "init_within", "leader", "leader_within"):
+                if getattr(self, key) != type(self).model_fields[key].default:
+                    raise ValueError(f"`{key}` applies to a cluster; add `nodes`, such as nodes = 3")
+        elif self.instances is not None:
+            raise ValueError("use `nodes` for a cluster or `instances` for independent copies, not both")
+        else:
+            for key, text in self.templates():
+                check_patterns(key, text)
+        return self
 
     @model_validator(mode="after")
     def _instances_do_not_collide(self) -> Self:
         if len(self.member_names) == 1:
             return self
         if self.port is not None:
-            raise ValueError(f"{self.instances} instances cannot share port {self.port}; remove `port`, use {{port}}")
-        if self.ready != "tcp" and is_own_probe(self._name, self.ready) and not _varies(self.ready, "port"):
+            several = f"{self.nodes} nodes" if self.nodes else f"{self.instances} instances"
+            raise ValueError(f"{several} cannot share port {self.port}; remove `port`, use {{port}}")
+        if (
+            self.ready != "tcp"
+            and is_own_probe(self._name, self.ready)
+            and not port_keys([self.ready])
+            and not _varies(self.ready, "port")
+        ):
             raise ValueError("`ready` would probe the same address for every instance; use {port} in it")
         if self.disk and self._shares_data:
             raise ValueError("instances cannot share a simulated disk; use {n} in `data`, or {data} without that key")
@@ -68,15 +101,32 @@ class CommandTable(DataTable):
 
     @property
     def member_names(self) -> list[str]:
-        return instance_names(self._name, self.instances)
+        return self.names_among([self]) if self.nodes else instance_names(self._name, self.instances)
+
+    @property
+    def cluster_size(self) -> int | None:
+        return self.nodes
+
+    @property
+    def proxies_peers(self) -> bool:
+        """Only if the nodes learn their peers' ports from `{others}` alone. `{nodes}` may name the client ports."""
+        passed = [text for key, text in self.templates() if key in ("command", "env")]
+        proxied = listed_ports(OTHERS, [*passed, *(file.text for file in self._files())])
+        texts = [text.replace(f"{{{self._name}.nodes", "{nodes") for text in self._inputs("leader")]
+        return bool(self.nodes and proxied) and listed_ports(NODES, texts) <= {"port"} - proxied
 
     @property
     def capabilities(self) -> Set[str]:
         has_data = self.data is not None or "data" in keys_in(*self._inputs())
-        return super().capabilities - (set() if has_data and not self._shares_data else {DATA})
+        offered = set(super().capabilities)
+        if self.nodes:
+            offered |= {PEER_LINKS} if self.leader is False else {PEER_LINKS, LEADER}
+        return offered - (set() if has_data and not self._shares_data else {DATA})
 
     @property
     def reference_fields(self) -> tuple[str, ...]:
+        if self.nodes:
+            return (*super().reference_fields, "address", "nodes", "urls")
         fields = self._address_fields()
         lists = [name for name, needed in (("urls", "url"), ("nodes", "port")) if needed in fields]
         return (*(fields if len(self.member_names) == 1 else ()), *lists)
@@ -92,12 +142,17 @@ class CommandTable(DataTable):
             words = [str(self.command)]
         texts = {"command": words, "env": [*self.env.values()], "ready": [self.ready], "host": [self.host or ""]}
         texts["before"] = [word for step in self.before for word in step]
+        texts["init"] = [word for step in self.init for word in step]
+        if isinstance(self.leader, str | list):
+            texts["leader"] = [self.leader] if isinstance(self.leader, str) else self.leader
         return [(key, text) for key, values in texts.items() for text in values]
 
     def read_files(self, folder: Path) -> None:
         if self.files and self._templates is None:
             self._templates = read_templates(self.files, folder)
             check_use(self._templates, [text for _, text in self.templates()])
+            for template in self._templates if self.nodes else ():
+                check_patterns(template.source, template.text)
 
     def file_templates(self) -> list[tuple[str, str]]:
         return [(template.source, template.text) for template in self._files()]
@@ -118,11 +173,12 @@ class CommandTable(DataTable):
         self.read_files(Path())  # a table that is not part of a plan has not read them yet
         return self._templates or []
 
-    def _inputs(self) -> list[str]:
-        return [*(text for key, text in self.templates() if key != "host"), *(file.text for file in self._files())]
+    def _inputs(self, *without: str) -> list[str]:
+        texts = [text for key, text in self.templates() if key not in ("host", *without)]
+        return [*texts, *(file.text for file in self._files())]
 
     def _is_given_port(self) -> bool:
-        return self.port is not None or uses_own_port(self._name, self._inputs())
+        return bool(self.port or self.nodes) or uses_own_port(self._name, self._inputs())
 
     def _probe(self) -> str:
         return self.ready if "ready" in self.model_fields_set or self.host or self._is_given_port() else RUNNING
@@ -133,7 +189,18 @@ class CommandTable(DataTable):
         return ("url",) if self.host else ()
 
     def build(self, context: Context) -> Target:
-        return CommandTarget(
+        create: Callable[..., Target] = CommandTarget
+        if self.nodes:
+            create = partial(
+                CommandCluster,
+                nodes=self.nodes,
+                init=self.init,
+                init_within_s=self.init_within,
+                leader=self.leader,
+                leader_within_s=self.leader_within,
+                other_texts=[text for key, text in self.templates() if key in ("init", "leader", "host")],
+            )
+        return create(
             self.command,
             context,
             name=self._name,

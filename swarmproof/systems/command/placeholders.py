@@ -21,6 +21,10 @@ class Instance(NamedTuple):
     files: Path | None
     host: str = LOOPBACK
 
+    @property
+    def client_host(self) -> str:
+        return self.host if self.client_port == self.port else LOOPBACK
+
     def placeholders(self, *, extended: bool) -> dict[str, str]:
         """`{n}`, `{name}` and `{host}` are common in inline scripts, so only `extended` commands have them."""
         values = {"port": str(self.port), "data": self.data.text}

@@ -4,7 +4,7 @@ import os
 import re
 import shutil
 import threading
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from pathlib import Path
 
@@ -33,6 +33,7 @@ class CommandTarget(Target):
     """Any command. `host` is the address that the users get; by default the port, as http:// if it is asked so."""
 
     kind = "command"
+    member_class: type[CommandMember] = CommandMember
     _members: Sequence[CommandMember]
 
     def __init__(
@@ -53,10 +54,11 @@ class CommandTarget(Target):
         before: Sequence[Sequence[str]] = (),
         before_within_s: float = STEP_WITHIN_S,
         files: Sequence[Template] = (),
+        other_texts: Sequence[str] = (),
     ) -> None:
         """With `links`, clients are given a link in front of the port, also where `host` spells it out.
 
-        `data`: the folder that it writes to, seen from where it starts.
+        `data`: the folder that it writes to, seen from where it starts. `other_texts`: a subclass's, with placeholders.
         """
         self.name = name
         self._around = around
@@ -75,7 +77,8 @@ class CommandTarget(Target):
         self._cancelled = threading.Event()
         texts = [*words, ready, *self._env.values(), *(word for step in before for word in step)]
         texts += [file.text for file in files]
-        is_given_port = port is not None or uses_own_port(name, texts)
+        self._texts = texts = [*texts, *other_texts]
+        is_given_port = port is not None or self._is_given_port()
         self._has_port = is_given_port or is_own_probe(name, ready)
 
         def instance(number: int, member: str) -> Instance:
@@ -88,7 +91,7 @@ class CommandTarget(Target):
             folder = data_folder(member, data and expand(data, {}, known), texts, around.nodes_dir, cwd)
             return Instance(number, member, own_port, client_port, folder, private_folder() if files else None)
 
-        self._instances = [instance(*one) for one in enumerate(instance_names(name, instances), 1)]
+        self._instances = [instance(*one) for one in enumerate(self._names(instances), 1)]
         self.resolve({})
         if around.clock:
             program = self._members[0].process.command[0]
@@ -100,10 +103,7 @@ class CommandTarget(Target):
         self._targets = {**targets, self.name: Fields(self._fields(targets, linked=False))}
         self._references = self._fields(targets, linked=True)
         self._members = [self._member(one, are_others_known=bool(targets)) for one in self._instances]
-        first = self._instances[0]
-        self.address = self._url_of(first.name)
-        if (nodes := self._references.get("nodes")) and nodes not in self.address:
-            self.address = self.address.replace(f"{first.host}:{first.client_port}", nodes)
+        self.address = self._address()
 
     def references(self) -> Mapping[str, str]:
         return self._references
@@ -141,13 +141,29 @@ class CommandTarget(Target):
                 if one.files:
                     self._around.guard.remove(one.files)
 
+    def _names(self, instances: int | None) -> list[str]:
+        return instance_names(self.name, instances)
+
+    def _is_given_port(self) -> bool:
+        return uses_own_port(self.name, self._texts)
+
+    def _address(self) -> str:
+        first = self._instances[0]
+        url, nodes = self._url_of(first.name), self._references.get("nodes", "")
+        return url if nodes in url else url.replace(f"{first.client_host}:{first.client_port}", nodes)
+
+    def _with_lists(self, text: str, one: Instance, quote: Callable[[str], str] = str) -> str:
+        """Only a cluster has `{nodes}` and `{others}`."""
+        return text
+
     def _prepare(self) -> None:
         around = self._around
         for one in self._instances:
             if one.data.is_new and one.data.path is not None:
                 one.data.path.mkdir(parents=True, exist_ok=True)
             if one.files:
-                render(self._files, one.files, around.seen_by(one.name, self._targets), self._own(one), around.guard)
+                files = [file._replace(text=self._with_lists(file.text, one)) for file in self._files]
+                render(files, one.files, around.seen_by(one.name, self._targets), self._own(one), around.guard)
             if self._link_control is not None:
                 self._link_control.open(one.host, [LinkPlan(link_name(CLIENTS, one.name), one.client_port, one.port)])
         put_on_disks(self._members, around.disk, around.guard)
@@ -193,17 +209,18 @@ class CommandTarget(Target):
         return one.placeholders(extended=self._is_extended)
 
     def _expand(self, text: str, one: Instance) -> str:
-        return expand(text, self._around.seen_by(one.name, self._targets), self._own(one))
+        return expand(self._with_lists(text, one), self._around.seen_by(one.name, self._targets), self._own(one))
 
     def _environment(self, one: Instance) -> dict[str, str]:
         return {"PATH": path_with_own_scripts()} | {name: self._expand(text, one) for name, text in self._env.items()}
 
     def _member(self, one: Instance, *, are_others_known: bool) -> CommandMember:
         probes_itself = is_own_probe(self.name, self._ready)
-        ready = expand(self._ready, self._targets, self._own(one), str if connects(self._ready) else re.escape)
+        quote: Callable[[str], str] = str if connects(self._ready) else re.escape
+        ready = expand(self._with_lists(self._ready, one, quote), self._targets, self._own(one), quote)
         if connects(ready) and not probes_itself and not are_others_known:
             ready = "tcp"  # a probe of another target cannot be parsed yet
-        return CommandMember(
+        return self.member_class(
             one.name,
             [self._expand(word, one) for word in self._words],
             parse_ready(ready, one.port),

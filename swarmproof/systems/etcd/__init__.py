@@ -10,7 +10,12 @@ ETCD = System(
     capabilities=(REPLICATED - {CLOCK}) | {CLIENT_LINKS_FIRST, COMPACTION},
     schemes=(
         Scheme(
-            "etcd", f"{__name__}.store:EtcdStore", 2379, tls_aliases="etcds", client=f"{__name__}.client:EtcdKvClient"
+            "etcd",
+            f"{__name__}.store:EtcdStore",
+            2379,
+            tls_aliases="etcds",
+            client=f"{__name__}.client:EtcdKvClient",
+            connection=f"{__name__}.connection:EtcdConnection",
         ),
     ),
     references={"url": "http://{host}:{port}"},

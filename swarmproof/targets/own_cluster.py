@@ -1,0 +1,242 @@
+"""A cluster of the user's own program. Its plan, its users or its protocol say how to find the leader."""
+
+import json
+import re
+import shlex
+import threading
+import time
+from abc import abstractmethod
+from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
+from typing import Annotated, Any, Final, NoReturn
+
+from pydantic import BeforeValidator
+
+from swarmproof.redaction import redact
+from swarmproof.runtime.errors import TargetError, TargetNotReady, TargetNotStarted
+from swarmproof.runtime.node import Node, State
+from swarmproof.runtime.own_python import own_environment, own_program
+from swarmproof.runtime.process import ChildProcess
+from swarmproof.stores.systems import LEADER
+from swarmproof.targets import role_server
+from swarmproof.targets.base import READY_WITHIN_S
+from swarmproof.targets.cluster import ClusterMember, ClusterTarget
+from swarmproof.targets.kv_client import CALL_TIMEOUT_S, KvConnection, KvUnavailable, NodeConnection, NodeStatus
+from swarmproof.targets.leader_watch import ANSWER_WITHIN_S, ClusterWatch, Leadership
+from swarmproof.targets.role_sources import (
+    LOG,
+    HelperSource,
+    LogSource,
+    ProtocolSource,
+    Source,
+    connection_class_for,
+    log_pattern,
+)
+from swarmproof.targets.roles import Roles
+
+ELECTED_WITHIN_S: Final = 30.0
+LEADER_FORMS: Final = "'log:REGEX', or a command that exits with 0 at the leader"
+_POLL_S: Final = 0.05
+_SHOWN_NODES: Final = 3
+
+
+def _leader_key(value: object) -> object:
+    words = value if isinstance(value, list) else [value]
+    if value is None or value is False:
+        return value
+    if not words or not all(isinstance(word, str) and "\0" not in word for word in words) or not words[0].strip():
+        raise ValueError(f"must be false, {LEADER_FORMS}")
+    if isinstance(value, str) and value.startswith(LOG):
+        log_pattern(value)
+    return value
+
+
+LeaderKey = Annotated[str | list[str] | bool | None, BeforeValidator(_leader_key)]
+
+
+class OwnMember(ClusterMember):
+    """Subclasses define `answers`, and call `mark_log` before each start."""
+
+    protocol: type[NodeConnection] = KvConnection
+    log_start = 0
+
+    def mark_log(self) -> None:
+        """What an earlier process has logged says nothing about the role of the next."""
+        self.log_start = self.process.log_path.stat().st_size if self.process.log_path.exists() else 0
+
+    def connect(self, timeout_s: float = CALL_TIMEOUT_S) -> NodeConnection:
+        return self.protocol(self.host, self.port, timeout_s)
+
+
+class _RoleConnection(NodeConnection):
+    def __init__(self, member: OwnMember, source: Source, roles: Roles) -> None:
+        super().__init__(member.host, member.port)
+        self._member, self._source, self._roles = member, source, roles
+        self._ready_start = -1
+
+    def open(self, timeout_s: float) -> NodeConnection:
+        return self
+
+    def close(self) -> None:
+        self._source.close()
+
+    def node_status(self) -> NodeStatus:
+        member, start = self._member, self._member.process.starts
+        is_running = member.process.state is State.RUNNING
+        if not is_running or start != self._ready_start:
+            self.close()
+            if not is_running or not member.answers():
+                raise KvUnavailable(f"{member.name} is not ready")
+            self._ready_start = start
+        try:
+            said = self._source.ask()
+        except KvUnavailable as error:
+            self._source.detail = str(error)
+            raise
+        return self._roles.judge(member.node_id, start, said, self._source.line)
+
+    def call_many(self, *_: Any, **__: Any) -> NoReturn:
+        raise KvUnavailable("this connection only reports the role")
+
+
+class OwnCluster(ClusterTarget):
+    """Subclasses start the nodes, and then call `_find_leader`. They need not call `ClusterTarget.__init__`."""
+
+    _members: Sequence[OwnMember]
+    watch: ClusterWatch | None = None
+    has_keys = takes_probe = tracks_replicas = False
+    #: The plan's `leader` and `leader_within`.
+    leader_key: str | Sequence[str] | bool | None = None
+    elected_within_s = ELECTED_WITHIN_S
+    #: Returns a `role_server`, not started yet, that calls the users' `standing()`.
+    users_roles: Callable[[], Node] | None = None
+    #: A planned fault that needs a leader.
+    leader_needed_by = ""
+    _cwd: Path | None = None
+    _helper: Node | None = None
+    _sources: Sequence[Source] = ()
+    _method = _users_error = ""
+
+    @abstractmethod
+    def _for_node(self, text: str, node: int, quote: Callable[[str], str]) -> str:
+        """`text` with the placeholders of this node replaced."""
+
+    def _leader_environment(self, node: int) -> Mapping[str, str]:
+        return {}
+
+    def _make_members(self) -> Sequence[OwnMember]:
+        return self._members
+
+    def leader(self) -> Leadership | None:
+        """The watch may not have noticed yet that its process was killed, restarted or paused."""
+        if (found := super().leader()) is None:
+            return None
+        process = self.member_of(found.node).process
+        return found if process.state is State.RUNNING and process.started_ns <= found.since_ns else None
+
+    def start_watching(self) -> ClusterWatch:
+        if self.watch is None:
+            self._roles, self._sources = Roles(), self._choose_sources()
+            pairs = zip(self._members, self._sources, strict=True)
+            self.watch = ClusterWatch({one.node_id: _RoleConnection(one, way, self._roles).open for one, way in pairs})
+        return self.watch
+
+    def stop(self) -> None:
+        if self._helper is not None:
+            self._helper.kill()
+        super().stop()
+
+    @property
+    def _reads_logs(self) -> bool:
+        return isinstance(self.leader_key, str) and self.leader_key.startswith(LOG)
+
+    def _choose_sources(self) -> Sequence[Source]:
+        key, members, protocol = self.leader_key, self._members, connection_class_for(self.address)
+        if protocol is not None and issubclass(protocol, KvConnection):
+            self.has_keys = self.takes_probe = True
+            for member in members:
+                member.protocol = protocol
+        if self._reads_logs:
+            self._method = f"leader = '{key}'"
+            return [self._log_source(str(key), member) for member in members]
+        if isinstance(key, Sequence):
+            self._method = "its `leader` command"
+            return self._served_by(self._command_server(key))
+        if key is None and (sources := self._users_sources()):
+            self._method = "the users' standing()"
+            return sources
+        if key is None and protocol is not None:
+            self._method = f"the status request of {self.address.partition(':')[0]}://"
+            return [ProtocolSource(protocol(one.host, one.port, ANSWER_WITHIN_S)) for one in members]
+        if self.leader_needed_by:
+            advice = self._users_error or f"give the StoreUser a standing() method, or set `leader` to {LEADER_FORMS}"
+            raise TargetNotStarted(f"{self.leader_needed_by}: the leader of {self.name} cannot be found; {advice}")
+        self.capabilities = self.capabilities - {LEADER}
+        return [Source() for _ in members]
+
+    def _log_source(self, text: str, member: OwnMember) -> Source:
+        pattern = log_pattern(self._for_node(text, member.node_id, re.escape))
+        return LogSource(member.process.log_path, pattern, lambda: member.log_start)
+
+    def _command_server(self, command: str | Sequence[str]) -> Node:
+        def words(node: int) -> list[str]:
+            if isinstance(command, str):
+                return ["/bin/sh", "-c", self._for_node(command, node, shlex.quote)]
+            return [self._for_node(word, node, str) for word in command]
+
+        task = [(words(one.node_id), self._leader_environment(one.node_id)) for one in self._members]
+        return ChildProcess(
+            f"the `leader` command of {self.name}",
+            own_program(role_server.__name__),
+            directory=self._around.nodes_dir / self.name / "leader",
+            guard=self._around.guard,
+            env=own_environment() | {role_server.TASK: json.dumps(task)},
+            cwd=self._cwd,
+        )
+
+    def _users_sources(self) -> Sequence[Source]:
+        try:
+            return self._served_by(self.users_roles()) if self.users_roles else ()
+        except TargetError as error:  # the locustfile may need a service that starts later
+            self._users_error = str(error)
+            return ()
+
+    def _served_by(self, helper: Node) -> Sequence[Source]:
+        self._helper = helper
+        helper.start()
+        if port := int(helper.wait_for_line(role_server.READY_LINE, READY_WITHIN_S)[1]):
+            return [HelperSource(port, member.node_id) for member in self._members]
+        helper.kill()
+        return ()
+
+    def _find_leader(self, cancelled: threading.Event) -> None:
+        """Wait until exactly one node leads, if this cluster has a leader. Errors: TargetError."""
+        watch, deadline = self.start_watching(), time.monotonic() + self.elected_within_s
+        while self.has_leader:
+            for member in self._members:
+                member.process.wait_until(lambda: True, 0, "keep running")  # raises if it has exited
+            if broken := next((source for source in self._sources if source.is_broken), None):
+                raise TargetNotStarted(redact(f"cannot start {self.name}: {self._method} failed: {broken.detail}"))
+            is_late = time.monotonic() > deadline
+            all_answer = all((seen := watch.status(one.node_id)) and seen.leader_known for one in self._members)
+            if self.leader() and not self._roles.rivals() and (all_answer or is_late):
+                return
+            if is_late:
+                raise TargetNotReady(redact(self._why_no_leader()))
+            if cancelled.wait(_POLL_S):
+                raise TargetNotStarted(f"the start of {self.name} was cancelled")
+
+    def _why_no_leader(self) -> str:
+        when = f"after {self.elected_within_s:g} s (leader_within), according to {self._method}"
+        if rivals := self._roles.rivals():
+            names = ", ".join(self.member_of(node).name for node in rivals)
+            return (
+                f"{self.name} has several leaders {when}: {names}; check that the nodes form one cluster and that "
+                "`leader` matches only the leader, or set leader = false"
+            )
+        lines = []
+        for member, source in zip(self._members[:_SHOWN_NODES], self._sources, strict=False):
+            last = "".join(member.process.last_lines(1))[: role_server.DETAIL_CHARS]
+            parts = [source.detail, f"its log ends with: {last}" if last else "its log is empty"]
+            lines.append(f"{member.name}: {', '.join(filter(None, parts))}")
+        return f"{self.name} has no leader {when}; {' | '.join(lines)} (logs in {self._around.nodes_dir})"
