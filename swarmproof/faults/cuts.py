@@ -2,11 +2,13 @@
 
 import contextlib
 import time
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 
 from swarmproof.aliases import keep_released_names
 from swarmproof.faults.fault import Injection, NoEffect
+from swarmproof.faults.packets import network_of, peers_of, routes_between
 from swarmproof.network.links import OTHERS, Counters, Network, link_name
+from swarmproof.network.packets import Impairment, PacketNetwork, total
 from swarmproof.records.periods import parse_duration_s, show_s
 
 Toxics = Mapping[str, Sequence[str]]
@@ -60,6 +62,39 @@ def cut_off_first(injection: Injection, cut_s: float) -> Iterator[None]:
     What they acknowledge meanwhile without waiting for the others exists nowhere else. `injection.memory["cut"]` says
     how long it took and what they had sent; it is missing if they sent nothing, since then nothing was replicated.
     """
+    network = network_of(injection.members, injection.targets)
+    with _links_cut(injection) if network is None else _routes_cut(injection, network) as count_lost:
+        began, lost = time.monotonic(), 0
+        while (passed_s := time.monotonic() - began) < cut_s or (not lost and passed_s < SOMETHING_SENT_WITHIN_S):
+            time.sleep(LOOK_AGAIN_S)
+            if passed_s >= cut_s:
+                lost = count_lost()
+        sent_alive = lost or count_lost()
+        yield  # `passed_s` is when it began
+        # The kernel closes a killed node's connections; those packets prove nothing.
+        if lost := count_lost() if network is None else sent_alive:
+            amount = f"{lost} {'bytes' if network is None else 'packets'}"
+            injection.memory["cut"] = f"cut off {show_s(passed_s)} before; {amount} for the other nodes were lost"
+            injection.figures["cut_s"] = round(passed_s, 4)
+
+
+@contextlib.contextmanager
+def _routes_cut(injection: Injection, network: PacketNetwork) -> Iterator[Callable[[], int]]:
+    """Yields a function that counts the victims' dropped packets."""
+    routes = routes_between(injection.members, peers_of(injection, network))
+    cuts = {route: Impairment(loss=1.0, aborts="down" in directions) for route, directions in routes.items()}
+    try:
+        network.apply(injection.owner, cuts)
+        yield lambda: sum(
+            count.dropped for route, count in network.counts(injection.owner).items() if cuts[route].aborts
+        )
+    finally:
+        injection.figures["packets_dropped"] = total(network.withdraw(injection.owner).values()).dropped
+
+
+@contextlib.contextmanager
+def _links_cut(injection: Injection) -> Iterator[Callable[[], int]]:
+    """Yields a function that counts the victims' dropped bytes."""
     links, cluster = injection.required_links(), injection.choice.cluster
     if cluster is None:
         raise NoEffect("only a cluster has links between nodes")
@@ -70,18 +105,8 @@ def cut_off_first(injection: Injection, cut_s: float) -> Iterator[None]:
     sent = {name: [text for text in texts if _is_said_by(victims, name, text)] for name, texts in toxics.items()}
     try:
         links.apply(injection.owner, toxics)
-        began = time.monotonic()
         before = links.counters()
-        lost = 0
-        while (passed_s := time.monotonic() - began) < cut_s or (not lost and passed_s < SOMETHING_SENT_WITHIN_S):
-            time.sleep(LOOK_AGAIN_S)
-            if passed_s >= cut_s:
-                lost = swallowed_bytes(sent, before, links.counters())
-        yield  # `passed_s` is when it began
-        lost = swallowed_bytes(sent, before, links.counters())
-        if lost:
-            injection.memory["cut"] = f"cut off {show_s(passed_s)} before; {lost} bytes for the other nodes were lost"
-            injection.figures["cut_s"] = round(passed_s, 4)
+        yield lambda: swallowed_bytes(sent, before, links.counters())
     finally:
         links.withdraw(injection.owner)
 

@@ -67,6 +67,8 @@ class Injection:
     #: The members whose exit would be a result of the fault, and those of them that have exited.
     may_exit: set[Member] = field(default_factory=set)
     exited: set[Member] = field(default_factory=set)
+    #: It is in force from the injection on, although its evidence comes only with the next traffic.
+    acts_at_once: bool = False
 
     @property
     def members(self) -> Sequence[Member]:
@@ -238,7 +240,12 @@ def has_caught_up(injection: Injection, victim: Member, within_s: float) -> bool
 def implied_links(capabilities: Set[str], nodes: int) -> str:
     """The links of a `link` fault that names none: those between nodes, if there are any."""
     between_nodes = nodes > 1 and systems.PEER_LINKS in capabilities and systems.CLIENT_LINKS_FIRST not in capabilities
-    return PEER_LINKS if between_nodes else CLIENT_LINKS
+    return PEER_LINKS if between_nodes or has_own_network(capabilities) else CLIENT_LINKS
+
+
+def has_own_network(capabilities: Set[str]) -> bool:
+    """Whether it brings a packet network, as containers do. Its services are peers, and its clients are outside."""
+    return systems.PACKETS in capabilities and systems.NAMESPACES not in capabilities
 
 
 def signal_to(victim: Member, number: signal.Signals, *, ends_it: bool = False) -> None:

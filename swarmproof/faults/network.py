@@ -1,9 +1,11 @@
 """Network faults: partitions, toxics and disconnects.
 
 Traffic from n1 to n2 goes up the link `n1>n2` (n1 connected) and down `n2>n1`. A cut link drops bytes and stays open.
+Targets on a packet network get the same faults through `packets.PacketEffect`.
 """
 
 import time
+from abc import abstractmethod
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import ClassVar
@@ -11,8 +13,11 @@ from typing import ClassVar
 from swarmproof.aliases import keep_released_names
 from swarmproof.faults.cuts import count_links, silencing, what_is_lost
 from swarmproof.faults.fault import CLIENT_LINKS, PEER_LINKS, Fault, Injection, NoEffect, implied_links, names_of
+from swarmproof.faults.packets import PacketEffect, clients_of, network_of, peers_of, routes_between
 from swarmproof.faults.sources import FROM, client_links
 from swarmproof.network.links import OTHERS, Counters, is_client_link
+from swarmproof.network.packet_toxics import Loss, acts_on_packets, impairment_of, read_toxics
+from swarmproof.network.packets import Impairment, PacketNetwork, Route
 from swarmproof.network.proxy.toxics import Toxic, hits_of, is_silent, needs_frames, parse_toxic
 from swarmproof.runtime.errors import TargetError
 from swarmproof.stores import systems
@@ -44,13 +49,61 @@ class _LinkFault(_NetworkFault):
     needs_links = PEER_LINKS
     effect_within_s = 3.0  # a heartbeat passes every 50 ms; a loaded machine takes its time
 
+    def inject(self, injection: Injection) -> None:
+        if (network := self._packet_network(injection)) is not None:
+            self._on_packets(injection, network).apply()
+        else:
+            self._inject_by_proxy(injection)
+
+    def evidence(self, injection: Injection) -> Sequence[str | None]:
+        effect = PacketEffect.of(injection)
+        return [effect.evidence()] if effect else self._proxy_evidence(injection)
+
+    def why_unseen(self, injection: Injection) -> str:
+        effect = PacketEffect.of(injection)
+        return effect.why_unseen() if effect else self._why_unseen_by_proxy(injection)
+
+    def window_s(self, injection: Injection) -> float:
+        """A program on a packet network may send its heartbeats rarely, or none."""
+        if PacketEffect.of(injection):
+            return injection.heal_after_s or RARE_WITHIN_S
+        return self._proxy_window_s(injection)
+
     def end(self, injection: Injection) -> str:
-        if injection.link_control is not None:
+        if effect := PacketEffect.of(injection):
+            effect.end()
+        elif injection.link_control is not None:
             injection.link_control.withdraw(injection.owner)
         return ""
 
     def healed(self, members: Sequence[Member]) -> str:
         return f"the links of {names_of(members)} are restored"
+
+    def _packet_network(self, injection: Injection) -> PacketNetwork | None:
+        """None selects the proxy. Clients that have a link use it, and so their packets come from the proxy."""
+        toxics = read_toxics(injection.toxics)
+        if not all(map(acts_on_packets, toxics)):
+            return None
+        needs_packets = systems.PACKETS in self.requires or any(toxic.kind == Loss.name for toxic in toxics)
+        links = links_of(injection) if toxics else self.links_for(injection.options)
+        has_links = injection.link_control is not None and injection.link_control.names
+        if not needs_packets and links == CLIENT_LINKS and has_links and _client_links(injection):
+            return None
+        network = network_of(injection.members, injection.targets)
+        if network is None and needs_packets:
+            raise NoEffect(f"the packets of {names_of(injection.members)} cannot be impaired")
+        return network
+
+    @abstractmethod
+    def _on_packets(self, injection: Injection, network: PacketNetwork) -> PacketEffect: ...
+    @abstractmethod
+    def _inject_by_proxy(self, injection: Injection) -> None: ...
+    @abstractmethod
+    def _proxy_evidence(self, injection: Injection) -> Sequence[str | None]: ...
+    @abstractmethod
+    def _why_unseen_by_proxy(self, injection: Injection) -> str: ...
+    @abstractmethod
+    def _proxy_window_s(self, injection: Injection) -> float: ...
 
     def _apply(self, injection: Injection, toxics: Mapping[str, Sequence[str]]) -> None:
         link_control = injection.required_links(*toxics or [f"of {names_of(injection.members)}"])
@@ -63,11 +116,22 @@ class _LinkFault(_NetworkFault):
 class _Cut(_LinkFault):
     """Shared by the partitions: who is not heard by whom. `_silenced` says so."""
 
-    requires = (systems.PEER_LINKS,)
+    requires: ClassVar[Sequence[str]] = (systems.PEER_LINKS,)
     #: What is dropped on the links of a service: `up` is what it sends to the target.
     directions: ClassVar[Sequence[str]] = ("up", "down")
+    impairment = Impairment(loss=1.0)
 
-    def inject(self, injection: Injection) -> None:
+    def _on_packets(self, injection: Injection, network: PacketNetwork) -> PacketEffect:
+        if source := injection.options.get(FROM.name):
+            sides = f"{source} | {', '.join(member.name for member in injection.members)}"
+            between = routes_between(injection.members, clients_of(injection, network))
+            routes = [route for route, directions in between.items() if directions & set(self.directions)]
+        else:
+            routes = [Route(*pair) for pair in self._silenced(injection) if set(pair) <= network.endpoints]
+            sides = injection.memory["words"]
+        return PacketEffect(injection, network, dict.fromkeys(routes, self.impairment), f"traffic is cut ({sides})")
+
+    def _inject_by_proxy(self, injection: Injection) -> None:
         if source := injection.options.get(FROM.name):
             injection.memory["words"] = f"{source} | {', '.join(member.name for member in injection.members)}"
             drops = tuple(f"{way}:drop" for way in self.directions)
@@ -75,15 +139,15 @@ class _Cut(_LinkFault):
         else:
             self._apply(injection, silencing(self._silenced(injection), injection.required_links().names))
 
-    def window_s(self, injection: Injection) -> float:
+    def _proxy_window_s(self, injection: Injection) -> float:
         """Unlike nodes, services send no heartbeats."""
         return (injection.heal_after_s or RARE_WITHIN_S) if FROM.name in injection.options else self.effect_within_s
 
-    def why_unseen(self, injection: Injection) -> str:
+    def _why_unseen_by_proxy(self, injection: Injection) -> str:
         source = injection.options.get(FROM.name)
         return f"there was no traffic on the connections of {source}" if source else ""
 
-    def evidence(self, injection: Injection) -> Sequence[str | None]:
+    def _proxy_evidence(self, injection: Injection) -> Sequence[str | None]:
         before: Mapping[str, Counters] = injection.memory["before"]
         seen = what_is_lost(injection.memory["toxics"], before, injection.required_links())
         return [f"{seen[0]} ({injection.memory['words']}): {seen[1]}" if seen else None]
@@ -112,6 +176,13 @@ class Partition(_Cut):
         return [pair for a in left for b in right for pair in ((a, b), (b, a))]
 
 
+class Reject(Partition):
+    name = "reject"
+    summary = "partition that refuses traffic: TCP connections are reset, and UDP gets port unreachable"
+    requires = (systems.PACKETS,)
+    impairment = Impairment(reject=True)
+
+
 class PartitionOut(_Cut):
     name = "partition-out"
     summary = "one-way partition: drops the node's traffic to its peers"
@@ -119,9 +190,9 @@ class PartitionOut(_Cut):
     selectors: ClassVar[Sequence[str]] = ("leader", "follower", "node")
 
     def _silenced(self, injection: Injection) -> list[tuple[str, str]]:
-        (victim,), everybody = _sides(injection)
-        injection.memory["words"] = f"from {victim}"
-        return [(victim, other) for other in (*everybody, OTHERS) if other != victim]
+        victims, everybody = _sides(injection)
+        injection.memory["words"] = f"from {', '.join(victims)}"
+        return [(victim, other) for victim in victims for other in (*everybody, OTHERS) if other not in victims]
 
 
 class PartitionIn(_Cut):
@@ -131,9 +202,9 @@ class PartitionIn(_Cut):
     selectors: ClassVar[Sequence[str]] = ("leader", "follower", "node")
 
     def _silenced(self, injection: Injection) -> list[tuple[str, str]]:
-        (victim,), everybody = _sides(injection)
-        injection.memory["words"] = f"to {victim}"
-        return [(other, victim) for other in (*everybody, OTHERS) if other != victim]
+        victims, everybody = _sides(injection)
+        injection.memory["words"] = f"to {', '.join(victims)}"
+        return [(other, victim) for victim in victims for other in (*everybody, OTHERS) if other not in victims]
 
 
 class Toxics(_LinkFault):
@@ -142,7 +213,14 @@ class Toxics(_LinkFault):
     selectors: ClassVar[Sequence[str]] = ("leader", "follower", "node", "all")
     heals_from_injection = True  # its effect may take a while to be seen; it does not last longer for that
 
-    def inject(self, injection: Injection) -> None:
+    def _on_packets(self, injection: Injection, network: PacketNetwork) -> PacketEffect:
+        between_nodes = links_of(injection) == PEER_LINKS
+        toxics = read_toxics(injection.toxics, both_ways=between_nodes)
+        routes = routes_between(injection.members, (peers_of if between_nodes else clients_of)(injection, network))
+        impairments = {route: impairment_of(toxics, directions) for route, directions in routes.items()}
+        return PacketEffect(injection, network, impairments, " ".join(injection.toxics))
+
+    def _inject_by_proxy(self, injection: Injection) -> None:
         link_control, victims = injection.required_links(), {member.name for member in injection.choice.members}
         peers = [name for name in link_control.names if not is_client_link(name) and victims & set(name.split(">"))]
         names = _client_links(injection) if links_of(injection) == CLIENT_LINKS else sorted(peers)
@@ -155,7 +233,7 @@ class Toxics(_LinkFault):
             )
         self._apply(injection, dict.fromkeys(names, texts))
 
-    def evidence(self, injection: Injection) -> Sequence[str | None]:
+    def _proxy_evidence(self, injection: Injection) -> Sequence[str | None]:
         """One text for each toxic that has really done something since the injection."""
         asked: Mapping[str, Sequence[Toxic]] = injection.memory["asked"]
         now = injection.required_links().counters()
@@ -188,21 +266,21 @@ class Toxics(_LinkFault):
     def unseen(self, injection: Injection, seen: Sequence[str | None]) -> str:
         return f"{names_of(injection.choice.members)} ({', '.join(injection.memory.get('unseen', injection.toxics))})"
 
-    def why_unseen(self, injection: Injection) -> str:
+    def _why_unseen_by_proxy(self, injection: Injection) -> str:
         now = injection.required_links().counters()
         if any(now[name]["accepted"] for name in injection.memory["toxics"]):
             return ""
         return "no connection has used its link; a client that connects to the target's own port bypasses it"
 
-    def window_s(self, injection: Injection) -> float:
+    def _proxy_window_s(self, injection: Injection) -> float:
         toxics = [toxic for text in injection.toxics for toxic in parse_toxic(text)]
         later_s = max((toxic.delay_s for toxic in toxics if toxic.kind == "reset"), default=0.0)
         rare = any(toxic.share < 1 or toxic.kind == "limit_data" for toxic in toxics)
         return max((RARE_WITHIN_S if rare else self.effect_within_s) + later_s, injection.heal_after_s or 0.0)
 
     def silences_in(self, injection: Injection) -> bool:
-        toxics = [toxic for text in injection.toxics for toxic in parse_toxic(text)]
-        return links_of(injection) == PEER_LINKS and any(map(is_silent, toxics))
+        cuts = (one.share >= 1 if one.kind == Loss.name else is_silent(one) for one in read_toxics(injection.toxics))
+        return links_of(injection) == PEER_LINKS and any(cuts)
 
     @staticmethod
     def _hits_by_link(injection: Injection, now: Mapping[str, Counters]) -> dict[str, list[int]]:
@@ -257,7 +335,9 @@ def links_of(injection: Injection) -> str:
     """Peers or clients: as asked for, or what the victims have."""
     if FROM.name in injection.options:
         return CLIENT_LINKS
-    cluster = injection.choice.cluster
+    cluster, network = injection.choice.cluster, network_of(injection.members, injection.targets)
+    if network is not None and CLIENT_LINKS not in network.endpoints:
+        return injection.links or PEER_LINKS
     return injection.links or (
         implied_links(cluster.capabilities, len(cluster.members)) if cluster is not None else CLIENT_LINKS
     )
@@ -269,6 +349,8 @@ def _client_links(injection: Injection) -> list[str]:
 
 
 def _sides(injection: Injection) -> tuple[list[str], list[str]]:
+    if (network := network_of(injection.members, injection.targets)) is not None:
+        return [member.name for member in injection.members], peers_of(injection, network)
     cluster = injection.choice.cluster
     if cluster is None:
         raise NoEffect("a partition needs a cluster")

@@ -8,12 +8,15 @@ from typing import NamedTuple
 
 from swarmproof.aliases import keep_released_names
 from swarmproof.faults.catalogue import CATALOGUE
-from swarmproof.faults.fault import CLIENT_LINKS, PEER_LINKS, WITH_LINKS, implied_links
+from swarmproof.faults.fault import CLIENT_LINKS, PEER_LINKS, WITH_LINKS, has_own_network, implied_links
+from swarmproof.faults.packets import callers_of, network_of
 from swarmproof.faults.schedule import FaultMistake, FaultSpec
 from swarmproof.faults.selection import candidates, cluster_for, hit_by, split_target
 from swarmproof.faults.sources import client_links
 from swarmproof.network.links import CLIENTS, Network
-from swarmproof.network.proxy.toxics import merge_toxics, needs_frames
+from swarmproof.network.packet_toxics import PACKET_TOXICS, Loss, acts_on_packets, read_toxics
+from swarmproof.network.packets import PacketNetwork
+from swarmproof.network.proxy.toxics import needs_frames
 from swarmproof.stores import systems
 from swarmproof.targets.base import Target
 from swarmproof.targets.disks import JOURNAL, STRICT, Names
@@ -42,6 +45,17 @@ def needed_links(spec: FaultSpec, victims: Sequence[Victim]) -> str | None:
     return spec.links or (PEER_LINKS if PEER_LINKS in found else CLIENT_LINKS)
 
 
+def needs_packets(spec: FaultSpec) -> bool:
+    """Whether only a packet network supports the fault."""
+    has_loss = any(toxic.kind == Loss.name for toxic in read_toxics(spec.toxics))
+    return has_loss or systems.PACKETS in CATALOGUE[spec.kind].requires
+
+
+def needs_proxy(spec: FaultSpec) -> bool:
+    """Whether only the link proxy supports the fault."""
+    return spec.kind == "disconnect" or not all(map(acts_on_packets, read_toxics(spec.toxics)))
+
+
 def needed_disk(spec: FaultSpec, victim: Victim) -> Names | None:
     """The kind of disk on which a fault finds the data of this victim; None for most."""
     fault = CATALOGUE[spec.kind]
@@ -49,6 +63,7 @@ def needed_disk(spec: FaultSpec, victim: Victim) -> Names | None:
 
 
 _FROM_HINT = "to cut it off from another service, use a partition with from=NAME"
+_NAMESPACES_HINT = 'start it with network = "namespaces" in the plan'
 # Selectors that need several nodes.
 NODES_FOR = {"follower": 2, "halves": 2, "bridge": 3}
 
@@ -59,21 +74,23 @@ def check_fit(spec: FaultSpec, victims: Sequence[Victim], cluster: Victim | None
     wanted = max(NODES_FOR.get(split_target(spec.target)[0], 1), fault.min_nodes)
     if fault.takes_a_service(dict(spec.options)) and len(victims) > 1:
         raise FaultMistake(f"{what}: name one service: {', '.join(victim.name for victim in victims)}")
+    _check_network(spec, victims)
+    proxied = [victim for victim in victims if not _has_packet_peers(victim, cluster)]
     for capability in () if spec.source else fault.requires:
-        _require(what, capability, victims)
+        _require(what, capability, proxied if capability == systems.PEER_LINKS else victims)
     if (nodes := sum(victim.nodes for victim in victims)) < wanted:
         raise FaultMistake(f"{what} requires {wanted} nodes, and the target has {nodes}")
     if spec.in_flight is not None:
         if cluster is None:
             raise FaultMistake(f"{what}: in_flight requires a target in a cluster; use at, every or after_operations")
         _require(f"{what} with in_flight", systems.IN_FLIGHT, [cluster])
-    between_nodes, toxics = needed_links(spec, victims) == PEER_LINKS, merge_toxics(spec.toxics)
+    between_nodes, toxics = needed_links(spec, victims) == PEER_LINKS, read_toxics(spec.toxics)
     if between_nodes:
-        if any(victim.nodes == 1 for victim in victims):
+        if any(victim.nodes == 1 for victim in proxied):
             instead = "; use links = clients" if spec.kind == "link" else f"; {_FROM_HINT}"
             raise FaultMistake(f"{what}: only a cluster of several nodes has links between them{instead}")
-        _require(what, systems.PEER_LINKS, victims)
-    if needs_frames(toxics):
+        _require(what, systems.PEER_LINKS, proxied)
+    if needs_proxy(spec) and needs_frames(toxics):
         framed = systems.PEER_FRAMES if between_nodes else systems.FRAMES
         _require(f"{what} with duplicate, reorder, swap or a partial drop", framed, victims)
     if between_nodes and any(toxic.kind == "swap" for toxic in toxics):
@@ -81,6 +98,28 @@ def check_fit(spec: FaultSpec, victims: Sequence[Victim], cluster: Victim | None
             f"{what}: swap exchanges frames of two connections, and a link between nodes has one; use "
             "reorder, or links = clients"
         )
+
+
+def _has_packet_peers(victim: Victim, cluster: Victim | None) -> bool:
+    is_cluster = victim == cluster and victim.nodes > 1
+    return has_own_network(victim.offers) or (is_cluster and systems.PACKETS in victim.offers)
+
+
+def _check_network(spec: FaultSpec, victims: Sequence[Victim]) -> None:
+    """Errors: FaultMistake if the fault needs a kind of network that a victim cannot have."""
+    if needs_packets(spec) and needs_proxy(spec):
+        raise FaultMistake(f"{spec.what}: loss acts on packets, where the only toxics are {PACKET_TOXICS}")
+    for victim in victims:
+        name = victim.name or victim.kind
+        if needs_packets(spec) and systems.PACKETS not in victim.offers:
+            hint = f"they can be for the kinds {', '.join(systems.kinds_with(systems.PACKETS))}"
+            hint = _NAMESPACES_HINT if systems.NAMESPACES in victim.offers else hint
+            raise FaultMistake(f"{spec.what}: the packets of {name} cannot be impaired; {hint}")
+        if has_own_network(victim.offers) and (needs_proxy(spec) or spec.links == CLIENT_LINKS):
+            raise FaultMistake(
+                f"{spec.what}: {name} supports network faults only between its services: "
+                f"partitions, reject, and the toxics {PACKET_TOXICS}"
+            )
 
 
 def _require(what: str, capability: str, victims: Sequence[Victim]) -> None:
@@ -121,6 +160,13 @@ def check_live(spec: FaultSpec, targets: Sequence[Target], link_control: Network
     if links is None:
         return
     names = link_control.names if link_control is not None else set()
+    selected = candidates(targets, spec.selection)
+    is_proxied = (
+        links == CLIENT_LINKS and not needs_packets(spec) and client_links(names, selected, spec.source, targets)
+    )
+    if not is_proxied and (network := network_of(selected, targets)) is not None:
+        _check_live_packets(spec, links, network, targets)
+        return
     for target in hit:
         members = {member.name for member in target.members}
         sources = {CLIENTS} if links == CLIENT_LINKS else members
@@ -128,8 +174,16 @@ def check_live(spec: FaultSpec, targets: Sequence[Target], link_control: Network
             raise FaultMistake(
                 f"{spec.kind} {spec.target}: {target.name} has no proxied links to its {links}; start it {WITH_LINKS}"
             )
-    if spec.source and not client_links(names, candidates(targets, spec.selection), spec.source, targets):
+    if spec.source and not client_links(names, selected, spec.source, targets):
         raise FaultMistake(no_route(spec, victims[0]))
+
+
+def _check_live_packets(spec: FaultSpec, links: str, network: PacketNetwork, targets: Sequence[Target]) -> None:
+    if needs_proxy(spec):
+        hint = f"; start it {WITH_LINKS}" if links == CLIENT_LINKS else ""
+        raise FaultMistake(f"{spec.what} needs the TCP proxy; without it, the toxics are {PACKET_TOXICS}{hint}")
+    if spec.source and not set(callers_of(spec.source, targets)) <= network.endpoints:
+        raise FaultMistake(f"{spec.what}: {spec.source} has no address of its own in that network; {_NAMESPACES_HINT}")
 
 
 def no_route(spec: FaultSpec, destination: Victim) -> str:

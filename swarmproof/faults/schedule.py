@@ -15,7 +15,8 @@ from swarmproof.faults.fault import CLIENT_LINKS, MEMBER_TARGETS, PEER_LINKS
 from swarmproof.faults.options import Option
 from swarmproof.faults.selection import CLUSTER_SELECTORS, normal_target, split_target
 from swarmproof.faults.sources import FROM
-from swarmproof.network.proxy.toxics import TOXICS, ToxicMistake, merge_toxics
+from swarmproof.network.packet_toxics import LINK_TOXICS, read_toxics
+from swarmproof.network.proxy.toxics import ToxicMistake
 from swarmproof.records.periods import parse_duration_s, parse_period_s, show_s
 from swarmproof.registry import PluginError
 
@@ -239,9 +240,9 @@ def check_spec(spec: FaultSpec) -> None:
         raise FaultMistake(f"{spec.kind} takes no toxics; the fault `link` does: link leader latency=50ms @10s")
     if spec.kind == "link":
         if not spec.toxics:
-            raise FaultMistake(f"link {spec.target} has no toxics; give it one or more of: {', '.join(TOXICS)}")
+            raise FaultMistake(f"link {spec.target} has no toxics; give it one or more of: {', '.join(LINK_TOXICS)}")
         try:
-            merge_toxics(spec.toxics)
+            read_toxics(spec.toxics)
         except ToxicMistake as error:
             raise FaultMistake(f"link {spec.target}: {error}") from error
     if spec.links is not None and (spec.kind != "link" or spec.links not in (PEER_LINKS, CLIENT_LINKS)):
@@ -313,7 +314,7 @@ def _arguments(kind: str, words: Sequence[str]) -> tuple[list[str], list[str], s
     for word in re.sub(r"(?i) from (?=\S)", " from=", " ".join(words)).split():
         name, equals, value = word.partition("=")
         bare = name.rpartition(":")[2].lower().replace("-", "_")
-        if kind == "link" and bare != FROM.name and (equals or bare in TOXICS):
+        if kind == "link" and bare != FROM.name and (equals or bare in LINK_TOXICS):
             toxics.append(word)
         elif equals:
             options.append((name.lower(), value))

@@ -29,6 +29,7 @@ _HAPPENED = {
     "partition": "{who} partitioned",
     "partition-out": "outbound traffic of {who} blocked",
     "partition-in": "inbound traffic of {who} blocked",
+    "reject": "traffic of {who} rejected",
     "link": "{how} applied to the links of {who}",
     "disconnect": "clients of {who} disconnected",
     "slow-fsync": "disk of {who} slowed down",

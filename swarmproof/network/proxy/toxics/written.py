@@ -4,10 +4,10 @@ Without `up:` or `down:` one works on replies, as Toxiproxy's do, and one that s
 directions.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
-from swarmproof.network.proxy.toxics.kind import Direction, Toxic, ToxicMistake
+from swarmproof.network.proxy.toxics.kind import Direction, Kind, Toxic, ToxicMistake
 from swarmproof.network.proxy.toxics.table import TOXICS
 
 DIRECTIONS: Final[Sequence[Direction]] = ("up", "down")
@@ -31,7 +31,7 @@ def merge_toxics(texts: Iterable[str]) -> tuple[Toxic, ...]:
     return tuple(found.values())
 
 
-def parse_toxic(text: str, default: Direction = "down") -> list[Toxic]:
+def parse_toxic(text: str, default: Direction = "down", kinds: Mapping[str, type[Kind]] = TOXICS) -> list[Toxic]:
     """`latency=50ms±10ms` as one Toxic, or two when it works in both directions. Errors: ToxicMistake."""
     words = text.strip()
     directions: Sequence[Direction] | None = None
@@ -41,9 +41,9 @@ def parse_toxic(text: str, default: Direction = "down") -> list[Toxic]:
         words = rest
     name, equals, value = words.partition("=")
     kind = name.strip().lower().replace("-", "_")
-    if kind not in TOXICS:
-        raise ToxicMistake(f"there is no toxic {name.strip()!r}; there are: {', '.join(TOXICS)}")
-    found = TOXICS[kind]
+    if kind not in kinds:
+        raise ToxicMistake(f"there is no toxic {name.strip()!r}; there are: {', '.join(kinds)}")
+    found = kinds[kind]
     value = value.strip()
     if not value and (found.needs_value or equals):
         raise ToxicMistake(f"{kind} needs a value; write it like {found.example}")

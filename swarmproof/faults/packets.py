@@ -1,0 +1,113 @@
+"""Network faults on a packet network: which routes they impair, and the packet counts that prove their effect."""
+
+from collections.abc import Collection, Mapping, Sequence
+
+from swarmproof.faults.fault import Injection, NoEffect
+from swarmproof.faults.selection import candidates
+from swarmproof.faults.sources import FROM
+from swarmproof.network.links import CLIENTS
+from swarmproof.network.packets import Impairment, PacketCounts, PacketNetwork, Route, total
+from swarmproof.targets.base import Member, Target
+
+
+def network_of(members: Sequence[Member], targets: Sequence[Target]) -> PacketNetwork | None:
+    """The packet network that has all of these members, if there is one."""
+    names = {member.name for member in members}
+    networks = (target.packet_network for target in targets)
+    return next((network for network in networks if network is not None and names <= network.endpoints), None)
+
+
+def callers_of(source: str | None, targets: Sequence[Target]) -> list[str]:
+    """The endpoints that `from` names; without it, the clients. Errors: NoSuchTarget."""
+    return [member.name for member in candidates(targets, f"all of {source}")] if source else [CLIENTS]
+
+
+def peers_of(injection: Injection, network: PacketNetwork) -> list[str]:
+    """The nodes of the selected cluster, or else all services of the network. Includes the selected ones."""
+    if cluster := injection.choice.cluster:
+        return [member.name for member in cluster.members]
+    return sorted(network.endpoints - {CLIENTS})
+
+
+def clients_of(injection: Injection, network: PacketNetwork) -> list[str]:
+    """The source of the fault, or else everything outside the selected targets."""
+    if source := injection.options.get(FROM.name):
+        return callers_of(source, injection.targets)
+    homes = [target for target in injection.targets if set(target.members) & set(injection.members)]
+    return sorted(network.endpoints - {member.name for target in homes for member in target.members})
+
+
+def routes_between(members: Sequence[Member], others: Collection[str]) -> dict[Route, set[str]]:
+    """Each route with its directions: `up` leads to one of `members`, and `down` comes from one."""
+    routes: dict[Route, set[str]] = {}
+    for member in members:
+        for other in others:
+            if other != member.name:
+                routes.setdefault(Route(other, member.name), set()).add("up")
+                routes.setdefault(Route(member.name, other), set()).add("down")
+    return routes
+
+
+class PacketEffect:
+    """The impairments of one injection. `label` introduces the counts."""
+
+    def __init__(
+        self, injection: Injection, network: PacketNetwork, impairments: Mapping[Route, Impairment], label: str
+    ) -> None:
+        self._injection = injection
+        self._network = network
+        self._impairments = {route: how for route, how in impairments.items() if how != Impairment()}
+        self._label = label
+
+    @staticmethod
+    def of(injection: Injection) -> "PacketEffect | None":
+        return injection.memory.get("packets")
+
+    def apply(self) -> None:
+        """Errors: NoEffect, TargetError."""
+        if not self._impairments:
+            raise NoEffect(f"{self._label}: there is nothing to impair")
+        self._injection.memory["packets"] = self
+        self._injection.acts_at_once = True
+        self._network.apply(self._injection.owner, self._impairments, self._injection.rng.getrandbits(32))
+
+    def evidence(self) -> str | None:
+        """None until each kind of impairment has met a packet."""
+        counts = self._counts()
+        return None if self._missing(counts) else f"{self._label}: {describe(counts)}"
+
+    def why_unseen(self) -> str:
+        counts = self._counts()
+        if not any(counts):
+            return "no packet was sent on the affected routes"
+        return f"no packet was {' or '.join(self._missing(counts)) or 'affected in time'} ({describe(counts)})"
+
+    def end(self) -> None:
+        """Heal, and record the final counts. Errors: TargetError."""
+        if routes := self._network.withdraw(self._injection.owner):
+            counts = total(routes.values())
+            self._injection.figures.update({f"packets_{fate}": count for fate, count in counts._asdict().items()})
+            if any(counts):
+                self._injection.report(f"in total {describe(counts)}")
+
+    def _counts(self) -> PacketCounts:
+        return total(self._network.counts(self._injection.owner).values())
+
+    def _missing(self, counts: PacketCounts) -> list[str]:
+        asked = self._impairments.values()
+        missing = {
+            "dropped": not counts.dropped and any(how.loss for how in asked),
+            "rejected": not counts.rejected and any(how.reject for how in asked),
+            "delayed": not counts.delayed and any(how.loss < 1 and (how.delay_s or how.jitter_s) for how in asked),
+        }
+        return [fate for fate, is_missing in missing.items() if is_missing]
+
+
+def describe(counts: PacketCounts) -> str:
+    """`12 packets dropped, 97 passed`."""
+    fates = ("dropped", "rejected", "delayed", "passed", "lost because a queue was full")
+    parts: list[str] = []
+    for count, fate in zip(counts, fates, strict=True):
+        if count:
+            parts.append(f"{count:,} {'' if parts else 'packet ' if count == 1 else 'packets '}{fate}")
+    return ", ".join(parts)
