@@ -45,6 +45,7 @@ TYPES: Final = {
     "Duration": "duration",
     "Port": "port",
     "Environment": "table",
+    "LeaderKey": "text, list of words or false",
     "Commands": "text or list",
     "PathText": "text",
     "Text": "text or number",

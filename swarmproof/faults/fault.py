@@ -18,7 +18,6 @@ from swarmproof.faults.options import Option
 from swarmproof.faults.selection import Choice
 from swarmproof.network.links import CLIENTS, PEERS, Network
 from swarmproof.protocols.kv import GET, KvRequest
-from swarmproof.runtime.ports import is_free
 from swarmproof.stores import systems
 from swarmproof.targets.base import Member, Target
 from swarmproof.targets.cluster import ClusterMember
@@ -226,7 +225,7 @@ def has_caught_up(injection: Injection, victim: Member, within_s: float) -> bool
     cluster = injection.choice.cluster
     if cluster is None or not isinstance(victim, ClusterMember):
         return True
-    if victim.name in cluster.wait_until_all_answer(within_s, skip_the_dead=True) or is_free(victim.port):
+    if victim.name in cluster.wait_until_all_answer(within_s, skip_the_dead=True) or victim.has_closed_its_port():
         return False
     try:
         with victim.connect(within_s) as connection:

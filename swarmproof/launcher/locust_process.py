@@ -28,7 +28,7 @@ from swarmproof.own_options import PREFIX
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.redaction import environment_for_children
 from swarmproof.runtime.guard import Guard
-from swarmproof.runtime.node import Node
+from swarmproof.runtime.node import Node, NodeSpec
 from swarmproof.runtime.own_python import own_environment, own_program
 from swarmproof.runtime.ports import free_ports
 from swarmproof.runtime.process import ChildProcess
@@ -202,11 +202,11 @@ class LocustFleet:
         command += [*_script_arguments(load, options), *self._commander_arguments(run, load)]
         return ChildProcess("final-reads", command, directory=task.parent, guard=self._guard, env=self._environment)
 
-    def role_server(self, directory: Path) -> ChildProcess:
+    def role_server(self, directory: Path) -> NodeSpec:
         """A process that serves what the users' `standing()` says; see `fleet.users_roles`."""
         command = own_program(USERS_ROLES, *self._told, *_typed(self._load.launch, *_NOT_FOR_THE_READER))
         command += [*_script_arguments(self._load, self._load.options), "--headless", "--host", self._hosts["host"]]
-        return ChildProcess("the locustfile", command, directory=directory, guard=self._guard, env=self._environment)
+        return NodeSpec("the locustfile", command, directory, self._environment)
 
     def wait_for_workers(self) -> None:
         """After the end: workers report last and leave by themselves; those that do not are stopped."""

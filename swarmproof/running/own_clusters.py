@@ -15,7 +15,7 @@ from swarmproof.plan.schema import Plan
 from swarmproof.running.load_hosts import environment_for
 from swarmproof.running.supervisor import Supervisor
 from swarmproof.runtime.errors import NoSuchTarget
-from swarmproof.runtime.node import Node
+from swarmproof.runtime.node import NodeSpec
 from swarmproof.stores.systems import LEADER
 from swarmproof.targets.own_cluster import OwnCluster
 from swarmproof.targets.role_server import TASK
@@ -24,7 +24,7 @@ from swarmproof.targets.role_server import TASK
 def prepare_own_clusters(supervisor: Supervisor, plan: Plan, files: Sequence[Path], launch: Launch, host: str) -> None:
     """Call it before the targets start. `files`: the locustfiles. `host`: what the users will get."""
 
-    def users_roles(cluster: OwnCluster) -> Node:
+    def users_roles(cluster: OwnCluster) -> NodeSpec:
         addresses = cluster.references()["nodes"].split(",")
         is_loaded = any(address in host for address in addresses)
         nodes = [(member.host, member.port) for member in cluster.members]

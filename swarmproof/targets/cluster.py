@@ -94,6 +94,9 @@ class ClusterMember(Member):
         self.launch()
         self.wait_ready(timeout_s)
 
+    def has_closed_its_port(self) -> bool:
+        return is_free(self.port) if self.host == LOOPBACK else not self.answers()
+
     def answers(self) -> bool:
         with self.connect(STATUS_TIMEOUT_S) as connection:
             return connection.answers()

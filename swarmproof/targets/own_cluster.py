@@ -7,6 +7,7 @@ import threading
 import time
 from abc import abstractmethod
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import nullcontext
 from pathlib import Path
 from typing import Annotated, Any, Final, NoReturn
 
@@ -14,9 +15,9 @@ from pydantic import BeforeValidator
 
 from swarmproof.redaction import redact
 from swarmproof.runtime.errors import TargetError, TargetNotReady, TargetNotStarted
-from swarmproof.runtime.node import Node, State
+from swarmproof.runtime.node import Node, NodeSpec, State
 from swarmproof.runtime.own_python import own_environment, own_program
-from swarmproof.runtime.process import ChildProcess
+from swarmproof.runtime.process import LocalRuntime
 from swarmproof.stores.systems import LEADER
 from swarmproof.targets import role_server
 from swarmproof.targets.base import READY_WITHIN_S
@@ -64,6 +65,9 @@ class OwnMember(ClusterMember):
         """What an earlier process has logged says nothing about the role of the next."""
         self.log_start = self.process.log_path.stat().st_size if self.process.log_path.exists() else 0
 
+    def has_closed_its_port(self) -> bool:
+        return not self.answers()
+
     def connect(self, timeout_s: float = CALL_TIMEOUT_S) -> NodeConnection:
         return self.protocol(self.host, self.port, timeout_s)
 
@@ -108,8 +112,8 @@ class OwnCluster(ClusterTarget):
     #: The plan's `leader` and `leader_within`.
     leader_key: str | Sequence[str] | bool | None = None
     elected_within_s = ELECTED_WITHIN_S
-    #: Returns a `role_server`, not started yet, that calls the users' `standing()`.
-    users_roles: Callable[[], Node] | None = None
+    #: Describes a `role_server` that calls the users' `standing()`.
+    users_roles: Callable[[], NodeSpec] | None = None
     #: A planned fault that needs a leader.
     leader_needed_by = ""
     _cwd: Path | None = None
@@ -138,7 +142,10 @@ class OwnCluster(ClusterTarget):
         if self.watch is None:
             self._roles, self._sources = Roles(), self._choose_sources()
             pairs = zip(self._members, self._sources, strict=True)
-            self.watch = ClusterWatch({one.node_id: _RoleConnection(one, way, self._roles).open for one, way in pairs})
+            connect = {one.node_id: _RoleConnection(one, source, self._roles).open for one, source in pairs}
+            hub = self._around.hub
+            with hub.inside(hub.PROBES) if hub else nullcontext():  # where no fault separates it from the nodes
+                self.watch = ClusterWatch(connect)
         return self.watch
 
     def stop(self) -> None:
@@ -178,18 +185,17 @@ class OwnCluster(ClusterTarget):
         pattern = log_pattern(self._for_node(text, member.node_id, re.escape))
         return LogSource(member.process.log_path, pattern, lambda: member.log_start)
 
-    def _command_server(self, command: str | Sequence[str]) -> Node:
+    def _command_server(self, command: str | Sequence[str]) -> NodeSpec:
         def words(node: int) -> list[str]:
             if isinstance(command, str):
                 return ["/bin/sh", "-c", self._for_node(command, node, shlex.quote)]
             return [self._for_node(word, node, str) for word in command]
 
         task = [(words(one.node_id), self._leader_environment(one.node_id)) for one in self._members]
-        return ChildProcess(
+        return NodeSpec(
             f"the `leader` command of {self.name}",
             own_program(role_server.__name__),
             directory=self._around.nodes_dir / self.name / "leader",
-            guard=self._around.guard,
             env=own_environment() | {role_server.TASK: json.dumps(task)},
             cwd=self._cwd,
         )
@@ -201,8 +207,9 @@ class OwnCluster(ClusterTarget):
             self._users_error = str(error)
             return ()
 
-    def _served_by(self, helper: Node) -> Sequence[Source]:
-        self._helper = helper
+    def _served_by(self, spec: NodeSpec) -> Sequence[Source]:
+        hub = self._around.hub
+        self._helper = helper = (hub.runtime(hub.PROBES) if hub else LocalRuntime(self._around.guard)).create(spec)
         helper.start()
         if port := int(helper.wait_for_line(role_server.READY_LINE, READY_WITHIN_S)[1]):
             return [HelperSource(port, member.node_id) for member in self._members]
@@ -218,8 +225,9 @@ class OwnCluster(ClusterTarget):
             if broken := next((source for source in self._sources if source.is_broken), None):
                 raise TargetNotStarted(redact(f"cannot start {self.name}: {self._method} failed: {broken.detail}"))
             is_late = time.monotonic() > deadline
-            all_answer = all((seen := watch.status(one.node_id)) and seen.leader_known for one in self._members)
-            if self.leader() and not self._roles.rivals() and (all_answer or is_late):
+            leader, seen = self.leader(), [watch.status(member.node_id) for member in self._members]
+            all_answer = leader and all(one and one.leader_known and one.term >= leader.term for one in seen)
+            if leader and not self._roles.rivals() and (all_answer or is_late):
                 return
             if is_late:
                 raise TargetNotReady(redact(self._why_no_leader()))

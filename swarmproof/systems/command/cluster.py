@@ -51,7 +51,7 @@ class CommandCluster(CommandTarget, OwnCluster):
         self._known = targets
         super().resolve(targets)
         for member, one in zip(self._members, self._instances, strict=True):
-            member.node_id, member.host, member.port, member.peer_port = one.number, one.host, one.port, one.port
+            member.node_id, member.port, member.peer_port = one.number, one.port, one.port
             member.data_dir = one.data.path or member.process.directory / "data"
 
     def references(self) -> Mapping[str, str]:
@@ -85,7 +85,10 @@ class CommandCluster(CommandTarget, OwnCluster):
 
         lists = {NODES: [values(node) for node in nodes], OTHERS: [values(node) for node in nodes if node != one]}
         text = expand_lists(self._short(self._host or "tcp://{nodes}"), lists)
-        return expand(text, {**self._known, self.name: Fields(values(one))}, values(one))
+        url = expand(text, {**self._known, self.name: Fields(values(one))}, values(one))
+        for node in nodes:
+            url = node.relocated(url, linked=linked)
+        return url
 
     def _fields(self, targets: Mapping[str, Referable], *, linked: bool) -> dict[str, str]:
         nodes = self._instances
@@ -120,6 +123,9 @@ class CommandCluster(CommandTarget, OwnCluster):
 
     def _own(self, one: Instance) -> dict[str, str]:
         return super()._own(one) | {key: str(ports[one.number - 1]) for key, ports in self._further_ports.items()}
+
+    def _shared_ports(self, one: Instance) -> list[int]:
+        return [int(self._own(one)[key]) for name in (NODES, OTHERS) for key in listed_ports(name, self._texts)]
 
     def _short(self, text: str) -> str:
         return text.replace(f"{{{self.name}.nodes", "{nodes")

@@ -1,12 +1,19 @@
 """One process of a command."""
 
-from collections.abc import Mapping, Sequence
+import time
+from collections.abc import Collection, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 
+from swarmproof.runtime.errors import TargetNotStarted
 from swarmproof.runtime.ports import require_free
+from swarmproof.systems.command.binding import loopback_only_ports
 from swarmproof.systems.command.readiness import HttpReady, LogReady, Ready, RunningReady, TcpReady
 from swarmproof.targets.base import LOOPBACK, Context, Member, accepts
 from swarmproof.targets.disks import check_disk
+
+#: A program may open its loopback listener before the others.
+_BOUND_WITHIN_S = 3.0
 
 
 class CommandMember(Member):
@@ -25,11 +32,19 @@ class CommandMember(Member):
         data: Path | None,
         port: int | None = None,
         probes_itself: bool = True,
+        shared_ports: Collection[int] = (),
     ) -> None:
+        """`shared_ports`: those besides `port` to which other nodes connect."""
         self.name = name
+        self.host = around.host_of(name)
+        self._hub = around.hub
+        self._shared_ports = {*shared_ports, *([port] if port else [])}
+        self._hidden_since: float | None = None
         self._probed = (ready.host, ready.port) if probes_itself and isinstance(ready, TcpReady | HttpReady) else None
         #: Where it listens, if that is known.
-        self.endpoint = self._probed or ((LOOPBACK, port) if port is not None else None)
+        self.endpoint = self._probed or ((self.host, port) if port is not None else None)
+        if self._hub is not None and self.endpoint:
+            self.endpoint = (self.host, self.endpoint[1])
         self._data = data
         self._ready = ready
         self._ready_within_s = ready_within_s
@@ -41,7 +56,7 @@ class CommandMember(Member):
 
     def require_free_port(self) -> None:
         """Another program there would pass the probe. Errors: TargetNotStarted."""
-        if self._probed:
+        if self._probed and self._hub is None:
             require_free(self.name, self._probed[1], self._probed[0])
 
     def start(self, timeout_s: float | None = None) -> None:
@@ -50,6 +65,7 @@ class CommandMember(Member):
 
     def launch(self) -> None:
         check_disk(self)
+        self._hidden_since = None
         self.process.start()
 
     def wait_until_ready(self, timeout_s: float | None = None) -> None:
@@ -61,11 +77,39 @@ class CommandMember(Member):
             self.process.wait_for_line(self._ready.pattern, within_s)
         elif isinstance(self._ready, HttpReady):
             asked = f"http://{self._ready.host}:{self._ready.port}{self._ready.path}"
-            self.process.wait_until(self.answers, within_s, f"answer GET {asked} with a status below 400")
+            self.process.wait_until(self._is_ready, within_s, f"answer GET {asked} with a status below 400")
         else:
-            self.process.wait_until(self.answers, within_s, f"accept connections on port {self._ready.port}")
+            self.process.wait_until(self._is_ready, within_s, f"accept connections on port {self._ready.port}")
+        if self._hub is not None:
+            self.process.wait_until(self._is_reachable, 2 * _BOUND_WITHIN_S, "listen on {host}")
+
+    def _is_ready(self) -> bool:
+        return self._is_reachable() and self.answers()
+
+    def _is_reachable(self) -> bool:
+        """Errors: TargetNotStarted if it keeps listening only on the loopback interface of its namespace."""
+        pid = self.process.pid if self._hub is not None else None
+        if not pid or not (hidden := loopback_only_ports(pid) & self._shared_ports):
+            self._hidden_since = None
+            return True
+        self._hidden_since = self._hidden_since or time.monotonic()
+        if time.monotonic() - self._hidden_since < min(_BOUND_WITHIN_S, self._ready_within_s / 2):
+            return False
+        log = "".join(f"; its log ends with: {line[:300]}" for line in self.process.last_lines(1))
+        raise TargetNotStarted(
+            f"{self.name} listens only on {LOOPBACK}:{min(hidden)}, which cannot be reached from outside its network "
+            f"namespace; make it listen on {{host}} or 0.0.0.0{log} ({self.process.log_path})"
+        )
 
     def answers(self) -> bool:
+        if self._hub is None or self._probed is None:
+            return self._passes_probe()
+        # Faults do not affect PROBES. A probe of 127.0.0.1 means the program's own loopback interface.
+        with suppress(OSError), self._hub.inside(self._hub.PROBES if self._probed[0] == self.host else self.name):
+            return self._passes_probe()
+        return False
+
+    def _passes_probe(self) -> bool:
         if isinstance(self._ready, HttpReady):
             return self._ready.answers()
         if isinstance(self._ready, TcpReady):

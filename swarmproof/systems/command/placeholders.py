@@ -1,5 +1,6 @@
 """The instances of a command, and the values of their own placeholders such as `{port}`."""
 
+import re
 from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
@@ -8,6 +9,9 @@ from swarmproof.runtime.errors import TargetNotStarted
 from swarmproof.targets.base import LOOPBACK
 from swarmproof.targets.disks import is_dead
 from swarmproof.targets.references import expand, keys_in
+
+_HOST_ARGUMENT = re.compile(r"(--?[\w.-]+=)?\{host\}|[^\s'\"]*\{host\}:\{port\}[^\s'\"]*")
+_LOCAL_HOST = re.compile(r"(?<![\w.-])(?:127\.0\.0\.1|localhost)(?=:(\d+))")
 
 
 class Instance(NamedTuple):
@@ -24,6 +28,12 @@ class Instance(NamedTuple):
     @property
     def client_host(self) -> str:
         return self.host if self.client_port == self.port else LOOPBACK
+
+    def relocated(self, url: str, *, linked: bool) -> str:
+        """`url`, with the address of its namespace where that spells out its port on loopback."""
+        if self.host == LOOPBACK or (linked and self.client_port != self.port):
+            return url
+        return _LOCAL_HOST.sub(lambda found: self.host if found[1] == str(self.port) else found[0], url)
 
     def placeholders(self, *, extended: bool) -> dict[str, str]:
         """`{n}`, `{name}` and `{host}` are common in inline scripts, so only `extended` commands have them."""
@@ -54,6 +64,11 @@ def data_folder(name: str, data: str | None, texts: Sequence[str], nodes_dir: Pa
     if not is_dead(folder) and not folder.is_dir():
         raise TargetNotStarted(f"cannot start {name}: data = {data!r} is not a folder ({folder.absolute()}); create it")
     return DataFolder(folder, str(folder.absolute()), is_new=False)
+
+
+def passes_host(texts: Sequence[str]) -> bool:
+    """Whether `{host}` is an argument or an address in one of these, rather than part of an inline script."""
+    return any(_HOST_ARGUMENT.fullmatch(text) for text in texts)
 
 
 def uses_own_port(name: str, texts: Sequence[str]) -> bool:

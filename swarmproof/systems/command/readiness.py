@@ -54,7 +54,7 @@ class RunningReady(NamedTuple):
 Ready = TcpReady | HttpReady | LogReady | RunningReady
 
 
-def parse_ready(text: str, port: int) -> Ready:
+def parse_ready(text: str, port: int, own_host: str = LOOPBACK) -> Ready:
     """`tcp`, `tcp:9000`, `tcp:localhost:9000`, `http://localhost:80/health`, `log:listening`. Errors: TargetError."""
     if text == RUNNING:
         return RunningReady()
@@ -70,9 +70,9 @@ def parse_ready(text: str, port: int) -> Ready:
         rest = rest.removeprefix("//")
         host, _, number = rest.rpartition(":")
         if not rest:
-            return TcpReady(LOOPBACK, port)
+            return TcpReady(own_host, port)
         if number.isdecimal() and 0 < int(number) < 65536:
-            return TcpReady(host or LOOPBACK, int(number))
+            return TcpReady(host or own_host, int(number))
     raise TargetError(f"ready = {text!r} is not understood; it can be {READY_FORMS}")
 
 

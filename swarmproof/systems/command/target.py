@@ -18,7 +18,7 @@ from swarmproof.runtime.own_python import path_with_own_scripts
 from swarmproof.runtime.ports import free_ports
 from swarmproof.systems.command.files import Template, private_folder, render
 from swarmproof.systems.command.member import CommandMember
-from swarmproof.systems.command.placeholders import Instance, data_folder, instance_names, uses_own_port
+from swarmproof.systems.command.placeholders import Instance, data_folder, instance_names, passes_host, uses_own_port
 from swarmproof.systems.command.readiness import connects, is_own_probe, parse_ready
 from swarmproof.systems.command.steps import STEP_WITHIN_S, run_steps
 from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, Context, MemberRow, Target
@@ -78,18 +78,21 @@ class CommandTarget(Target):
         texts = [*words, ready, *self._env.values(), *(word for step in before for word in step)]
         texts += [file.text for file in files]
         self._texts = texts = [*texts, *other_texts]
+        self._has_host = self._is_extended or around.hub is not None or passes_host(texts)
         is_given_port = port is not None or self._is_given_port()
         self._has_port = is_given_port or is_own_probe(name, ready)
 
         def instance(number: int, member: str) -> Instance:
-            known = {"n": str(number), "name": member, "host": LOOPBACK} if self._is_extended else {}
+            known = {"n": str(number), "name": member} if self._is_extended else {}
+            known |= {"host": LOOPBACK} if self._has_host else {}
             own_port = port
             if self._has_port and not is_given_port:  # the program chooses its port, and `ready` says which
                 own_port = getattr(parse_ready(expand(ready, {}, {**known, f"{name}.host": LOOPBACK}), 0), "port", None)
             own_port = own_port or free_ports(1)[0]
             client_port = own_port if self._link_control is None else free_ports(1)[0]
             folder = data_folder(member, data and expand(data, {}, known), texts, around.nodes_dir, cwd)
-            return Instance(number, member, own_port, client_port, folder, private_folder() if files else None)
+            rendered = private_folder() if files else None
+            return Instance(number, member, own_port, client_port, folder, rendered, around.host_of(member))
 
         self._instances = [instance(*one) for one in enumerate(self._names(instances), 1)]
         self.resolve({})
@@ -165,7 +168,8 @@ class CommandTarget(Target):
                 files = [file._replace(text=self._with_lists(file.text, one)) for file in self._files]
                 render(files, one.files, around.seen_by(one.name, self._targets), self._own(one), around.guard)
             if self._link_control is not None:
-                self._link_control.open(one.host, [LinkPlan(link_name(CLIENTS, one.name), one.client_port, one.port)])
+                link = LinkPlan(link_name(CLIENTS, one.name), one.client_port, one.port, upstream_host=one.host)
+                self._link_control.open(LOOPBACK, [link])
         put_on_disks(self._members, around.disk, around.guard)
         give_clocks(self._members, around.clock, around.guard)
 
@@ -187,15 +191,16 @@ class CommandTarget(Target):
     def _fields(self, targets: Mapping[str, Referable], *, linked: bool) -> dict[str, str]:
         """The values of references to it. Those of an instance have keys such as `app1.port`."""
         ports = {one.name: str(one.client_port if linked else one.port) for one in self._instances}
-        nodes = ",".join(f"{one.host}:{ports[one.name]}" for one in self._instances)
+        hosts = {one.name: one.client_host if linked else one.host for one in self._instances}
+        nodes = ",".join(f"{hosts[one.name]}:{ports[one.name]}" for one in self._instances)
         lists = {"nodes": nodes} if self._has_port else {}
         is_http = self._ready.startswith(("http:", f"{{{self.name}.url}}"))
         each = {}
         for one in self._instances:
-            fields = {"host": one.host, "port": ports[one.name]}
-            default = f"{'http' if is_http else 'tcp'}://{one.host}:{{port}}" if self._has_port else ""
+            fields = {"host": hosts[one.name], "port": ports[one.name]}
+            default = f"{'http' if is_http else 'tcp'}://{hosts[one.name]}:{{port}}" if self._has_port else ""
             known = {**targets, self.name: Fields(fields | lists)}
-            url = expand(self._host or default, known, {**self._own(one), "port": fields["port"]})
+            url = one.relocated(expand(self._host or default, known, self._own(one) | fields), linked=linked)
             each[one.name] = {"url": through_links(url, self.links) if linked else url}
             each[one.name] |= fields if self._has_port or not linked else {}
         lists["urls"] = ",".join(fields["url"] for fields in each.values())
@@ -206,7 +211,10 @@ class CommandTarget(Target):
         return self._references[f"{member}.url" if self._is_group else "url"]
 
     def _own(self, one: Instance) -> dict[str, str]:
-        return one.placeholders(extended=self._is_extended)
+        return one.placeholders(extended=self._is_extended) | ({"host": one.host} if self._has_host else {})
+
+    def _shared_ports(self, one: Instance) -> list[int]:
+        return []
 
     def _expand(self, text: str, one: Instance) -> str:
         return expand(self._with_lists(text, one), self._around.seen_by(one.name, self._targets), self._own(one))
@@ -223,7 +231,7 @@ class CommandTarget(Target):
         return self.member_class(
             one.name,
             [self._expand(word, one) for word in self._words],
-            parse_ready(ready, one.port),
+            parse_ready(ready, one.port, one.host if probes_itself else LOOPBACK),
             self._around,
             env=self._environment(one),
             cwd=self._cwd,
@@ -231,6 +239,7 @@ class CommandTarget(Target):
             data=one.data.path,
             port=one.port if self._has_port else None,
             probes_itself=probes_itself,
+            shared_ports=self._shared_ports(one),
         )
 
     def _step(self, key: str, words: Sequence[str]) -> Node:
