@@ -79,7 +79,8 @@ def main() -> None:
 
 
 def _command_line() -> None:
-    if sys.argv[1:2] == ["run"] and not {"-h", "--help"} & set(sys.argv):
+    has_plan = sys.argv[1:2] == ["up"] and any(word.endswith(".toml") for word in sys.argv)
+    if (sys.argv[1:2] == ["run"] or has_plan) and not {"-h", "--help"} & set(sys.argv):
         import_supervisor()
     from swarmproof.targets.tables import with_home
 

@@ -50,7 +50,6 @@ def _serve() -> None:
     with open(os.dup(0), "r+", encoding="ascii") as channel, open(os.devnull) as nothing:
         os.dup2(nothing.fileno(), 0)
         request = json.load(channel)
-        threading.Thread(target=_stop_with, args=[request["caller"]], daemon=True).start()
         _run(request, lambda **reply: print(json.dumps(reply, default=str), file=channel, flush=True))
 
 
@@ -58,14 +57,21 @@ def _run(request: dict[str, Any], reply: Callable[..., None]) -> None:
     import_supervisor()
     from swarmproof.api.execution import PLAN_ERRORS, run_in_process
     from swarmproof.api.options import command_line
+    from swarmproof.records.run_directory import RunDirectory
     from swarmproof.running.run import LoadRefused
 
     plan, options = request["plan"], request["options"]
     # The report shows these arguments as the command that repeats the run.
     sys.argv[1:] = ["run", plan if isinstance(plan, str) else "PLAN.toml", *command_line(options)]
     remember(sys.argv[1:])
+
+    def on_start(run: RunDirectory) -> None:
+        # Not earlier: a process with threads cannot enter a user namespace.
+        threading.Thread(target=_stop_with, args=[request["caller"]], daemon=True).start()
+        reply(directory=run.path.resolve())
+
     try:
-        result = run_in_process(plan, options, {}, on_start=lambda run: reply(directory=run.path.resolve()))
+        result = run_in_process(plan, options, {}, on_start=on_start)
     except LoadRefused as error:  # an error in the plan that only Locust can find
         reply(error=redact(str(error)), refused=True)
     except PLAN_ERRORS + common_errors() as error:

@@ -27,7 +27,7 @@ def up(
 ) -> None:
     """Start targets, print a table of their addresses, and run until Ctrl-C.
 
-    `envelope:9000` sets the port, `raft:5` the number of nodes.
+    `envelope:9000` sets the port, `raft:5` the number of nodes. `PLAN.toml` starts the targets of a plan.
 
     Example: `swarmproof up envelope:9000 raft`
     """

@@ -1,18 +1,25 @@
 """`swarmproof up`: start targets, show their addresses, stay until Ctrl-C, SIGTERM or `swarmproof down`."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from functools import partial
 from pathlib import Path
 
 from swarmproof.exit_codes import EXIT_VALID
 from swarmproof.plan.errors import PlanError
+from swarmproof.plan.networks import choose_network
+from swarmproof.plan.schema import SUFFIX, load_plan
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.printer import Printer, targets_table
 from swarmproof.running.building import EVERYTHING, table_for
+from swarmproof.running.private_network import enter_if_chosen
 from swarmproof.running.supervisor import Supervisor
 from swarmproof.runtime.ending import Terminated, undisturbed
+from swarmproof.stores.systems import DATA
 from swarmproof.targets.tables import ClusterTable, DataTable, TargetTable
 
 LOOK_AT_SIGNALS_S = 1.0
+
+_Equip = Callable[[TargetTable], TargetTable]
 
 
 def up(
@@ -24,22 +31,19 @@ def up(
     disks: bool = False,
     clocks: bool = False,
 ) -> int:
-    """Start `words` (all reference targets when empty) and stay; the exit code.
+    """Start `words` (kinds, or one plan file; all reference targets when empty) and stay; the exit code.
 
     `links`: their connections go through links that faults can change. `disks`: the data of those that have any lies on
     disks that faults can reach. `clocks`: each process has a clock that they can set. Errors: TargetError, PlanError.
     """
     printer = Printer(quiet=quiet)
-    tables = [_with(table_for(word), links=links, disks=disks, clocks=clocks) for word in words or EVERYTHING]
-    kinds = [table.kind for table in tables if isinstance(table, ClusterTable)]
-    if twice := [kind for kind in kinds if kinds.count(kind) > 1]:
-        raise PlanError(f"{twice[0]} is listed twice; start the second with a separate `swarmproof up --out DIR`")
-    run = RunDirectory.create(root, "up")
-    supervisor = Supervisor(run, tables, seed=1, say=printer.say)
+    equip = partial(_with, links=links, disks=disks, clocks=clocks)
+    supervise = _for_plan if any(word.endswith(SUFFIX) for word in words) else _for_kinds
+    supervisor = supervise(words, equip, root, printer)
     try:
         supervisor.start()
-        printer.table(targets_table([row._asdict() for target in supervisor.targets for row in target.rows()]))
-        printer.say(f"logs in {run.nodes_dir}; stop with Ctrl-C or `swarmproof down`")
+        printer.table(targets_table(supervisor.rows()))
+        printer.say(f"logs in {supervisor.run.nodes_dir}; stop with Ctrl-C or `swarmproof down`")
         while not supervisor.ended.wait(LOOK_AT_SIGNALS_S):
             pass
     except (KeyboardInterrupt, Terminated):
@@ -52,6 +56,35 @@ def up(
     return EXIT_VALID
 
 
+def _for_kinds(words: Sequence[str], equip: _Equip, root: Path, printer: Printer) -> Supervisor:
+    tables = [equip(table_for(word)) for word in words or EVERYTHING]
+    kinds = [table.kind for table in tables if isinstance(table, ClusterTable)]
+    if twice := [kind for kind in kinds if kinds.count(kind) > 1]:
+        raise PlanError(f"{twice[0]} is listed twice; start the second with a separate `swarmproof up --out DIR`")
+    run = RunDirectory.create(root, "up")
+    return Supervisor(run, tables, seed=1, say=printer.say)
+
+
+def _for_plan(words: Sequence[str], equip: _Equip, root: Path, printer: Printer) -> Supervisor:
+    """The plan's faults are not injected, but its targets get what they would need."""
+    if len(words) > 1:
+        raise PlanError("give `swarmproof up` either one plan file or kinds of target")
+    _, plan, _ = load_plan(words[0])
+    if not plan.target:
+        raise PlanError(f"{words[0]} has no [[target]] to start")
+    plan = plan.model_copy(update={"target": [equip(table) for table in plan.target]})
+    network = choose_network(plan, by_hand=True)
+    for sentence in network.warnings:
+        printer.warn(sentence)
+    folder = Path(words[0]).parent
+    tables = [table.relative_to(folder) for table in network.tables]
+    run = RunDirectory.create(root, "up")
+    private = enter_if_chosen(plan, network, printer.warn)
+    return Supervisor(run, tables, seed=plan.seed, say=printer.say, folder=folder, private=private)
+
+
 def _with(table: TargetTable, *, links: bool, disks: bool, clocks: bool) -> TargetTable:
-    changed = {"links": links, "clock": clocks, **({"disk": True} if disks and isinstance(table, DataTable) else {})}
+    changed = {"links": links or table.links, "clock": clocks or table.clock}
+    if disks and isinstance(table, DataTable) and not table.disk and DATA in table.capabilities:
+        changed["disk"] = True
     return table.model_copy(update=changed)

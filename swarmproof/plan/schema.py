@@ -6,7 +6,7 @@ from collections import ChainMap
 from collections.abc import Mapping
 from importlib import resources
 from pathlib import Path
-from typing import Annotated, Any, cast
+from typing import Annotated, Any, Literal, cast
 
 from pydantic import (
     BaseModel,
@@ -35,7 +35,7 @@ from swarmproof.records.workloads import installed
 from swarmproof.redaction import remember
 from swarmproof.stores.systems import SYSTEMS
 from swarmproof.targets.references import Reference
-from swarmproof.targets.tables import STRICT, TABLES, TargetTable
+from swarmproof.targets.tables import STRICT, TABLES, Port, TargetTable
 
 BUILT_IN_PACKAGE = "swarmproof.plans"
 SUFFIX = ".toml"
@@ -67,6 +67,10 @@ class Plan(BaseModel):
     """Seeds all random choices: fault times, fault targets and arrivals."""
     claims: AnyClaim = LINEARIZABLE
     """The [consistency model](verdicts.md#claims) to check. Each workload has its default."""
+    network: Literal["auto", "namespaces", "proxy"] = "auto"
+    """[How network faults are injected](networks.md). `"auto"` uses namespaces only where a fault needs them."""
+    forward_ports: list[Port] = Field([], max_length=256)
+    """TCP ports on this machine's 127.0.0.1 that a run in namespaces must reach, besides those in the plan's URLs."""
     target: list[TargetTable] = []
     """The services to start, as `[[target]]` tables."""
     load: LoadTable

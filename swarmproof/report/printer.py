@@ -69,7 +69,8 @@ def targets_table(rows: Iterable[dict[str, Any]]) -> Table:
     table = Table(box=None, pad_edge=False, header_style="bold")
     for column in row_keys():
         table.add_column(column, justify="right" if column in ("pid", "term") else "left", no_wrap=True)
-    for row in rows:
+    for given in rows:
+        row = given | {"address": given.get("forwarded") or given.get("address")}  # the one that a user can connect to
         table.add_row(*("" if row.get(key) is None else redact(str(row.get(key))) for key in row_keys()))
     return table
 

@@ -1,12 +1,12 @@
 """From a plan's [[target]] tables (or names on the command line) to targets that can be started."""
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 
 from pydantic import ValidationError
 
 from swarmproof.plan.errors import PlanError
 from swarmproof.plan.routes import routes_of
-from swarmproof.stores.systems import SYSTEMS
+from swarmproof.stores.systems import NAMESPACES, PACKETS, SYSTEMS
 from swarmproof.targets.base import Context, Target
 from swarmproof.targets.clocks import refuse_without_clocks
 from swarmproof.targets.disks import refuse_without_disks
@@ -19,12 +19,13 @@ EVERYTHING = tuple(kind for kind in _BY_RANK if SYSTEMS[kind].starts_by_default)
 ON_REQUEST = tuple(kind for kind in SYSTEMS if kind not in (*EVERYTHING, "command"))
 
 
-def build_targets(tables: Sequence[TargetTable], around: Context) -> list[Target]:
-    """Targets in the order of the plan, each with its companions. Errors: TargetError."""
+def build_targets(tables: Sequence[TargetTable], around: Context, isolated: Collection[str] = ()) -> list[Target]:
+    """Targets in the order of the plan, each with its companions. `isolated` ones use the hub. Errors: TargetError."""
     around = around._replace(has_other_clusters=sum(table.cluster_size is not None for table in tables) > 1)
     if around.link_control is not None:
         around = around._replace(seen_by=ServiceLinks(around.link_control, routes_of(tables)).seen_by)
-    targets = [_build(table, around) for table in tables]
+    on_loopback = around._replace(hub=None)
+    targets = [_build(table, around if (table.name or table.kind) in isolated else on_loopback) for table in tables]
     return [one for target in targets for one in (target, *target.companions)]
 
 
@@ -60,4 +61,8 @@ def _build(table: TargetTable, around: Context) -> Target:
         around = around._replace(clock=True)
     target = table.build(around)
     target.capabilities = table.capabilities
+    if around.hub is not None:
+        target.packet_network = around.hub
+    elif NAMESPACES in table.capabilities:
+        target.capabilities = table.capabilities - {PACKETS}
     return target

@@ -4,15 +4,20 @@ from collections.abc import Sequence
 
 from swarmproof.faults.schedule import ScheduledFault
 from swarmproof.plan.graph import Graph
+from swarmproof.plan.networks import NetworkChoice
 from swarmproof.plan.schema import Plan
 from swarmproof.records.periods import show_s
 from swarmproof.report.printer import Printer
 
 
-def print_schedule(plan: Plan, schedule: Sequence[ScheduledFault], printer: Printer) -> None:
+def print_schedule(
+    plan: Plan, schedule: Sequence[ScheduledFault], printer: Printer, network: NetworkChoice | None = None
+) -> None:
     """What --dry-run shows: the targets, the load, and when each fault is due."""
     for name, needed in Graph(plan.target).dependencies.items():
         printer.result(f"target  {name}" + (f", after {', '.join(needed)}" if needed else ""))
+    for name, reason in network.isolated.items() if network else ():
+        printer.result(f"network {name} in namespaces, for {reason}")
     run_time = f"for {show_s(plan.load.run_time)}" if plan.load.run_time is not None else "until it is stopped"
     per_s = plan.load.schedule()
     rate = f" at {per_s} a second" if per_s is not None else ""

@@ -8,7 +8,7 @@ The first Ctrl-C ends the load early and still gives a verdict; a second one, SI
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, NoReturn
 
@@ -19,6 +19,7 @@ from swarmproof.launcher.locust_process import Load, LocustFleet
 from swarmproof.launcher.scenarios import find_locustfiles, find_scenario, is_built_in
 from swarmproof.network.linked_hosts import through_links
 from swarmproof.outages.costs import write_outages
+from swarmproof.plan.networks import choose_network
 from swarmproof.plan.schema import Plan
 from swarmproof.plan.warnings import warnings
 from swarmproof.records.operations import HistoryError
@@ -34,6 +35,7 @@ from swarmproof.running.leadership import LeadershipLog
 from swarmproof.running.live import LiveProgress
 from swarmproof.running.load_hosts import environment_for, hosts_for, hosts_for_own
 from swarmproof.running.own_clusters import prepare_own_clusters
+from swarmproof.running.private_network import enter_if_chosen
 from swarmproof.running.read_back import print_cleanup, print_preflight, read_back
 from swarmproof.running.recovery_wait import finish_failover
 from swarmproof.running.run_facts import facts_at_start
@@ -99,11 +101,11 @@ def supervise(request: RunRequest) -> tuple[int, Contents | None]:
     scenario = find_scenario(plan.load.locustfile, request.beside)
     schedule = build_schedule(plan.faults(), plan.seed, plan.load.run_time)
     printer = Printer(quiet=request.quiet)
-    if not request.web:
-        for sentence in warnings(plan, schedule):
-            printer.warn(sentence)
+    network = choose_network(plan, request.launch, by_hand=request.web)
+    for sentence in (*network.warnings, *([] if request.web else warnings(plan, schedule))):
+        printer.warn(sentence)
     if request.dry_run:
-        print_schedule(plan, schedule, printer)
+        print_schedule(plan, schedule, printer, network)
         return 0, None
     if plan.load.run_time is None and not (request.web or request.launch.is_main_job or _may_have_shape(request)):
         if not request.launch.may_be_endless:
@@ -111,9 +113,14 @@ def supervise(request: RunRequest) -> tuple[int, Contents | None]:
         printer.say("no run time (-t) is given: the load runs until the script ends it or you press Ctrl-C")
     directory = request.directory or RunDirectory.create(request.root, request.name)
     printer.say(plan.title or request.name)
-    tables = started_in(request.beside, plan.targets_to_start())
+    tables = started_in(request.beside, network.tables)
+    if request.web and network.isolated:  # the port must be free on the machine, which is out of sight afterwards
+        request = replace(request, launch=replace(request.launch, web_port=request.launch.web_port or _web_port()))
+    private = enter_if_chosen(plan, network, printer.warn)
     users = max(plan.load.users, WEB_USERS) if request.web else plan.load.users
-    supervisor = Supervisor(directory, tables, seed=plan.seed, say=printer.say, users=users, folder=request.beside)
+    supervisor = Supervisor(
+        directory, tables, seed=plan.seed, say=printer.say, users=users, folder=request.beside, private=private
+    )
     try:
         hosts = _hosts(request, scenario, supervisor.targets)  # a mistake shows before anything starts
         files = find_locustfiles(plan.load.locustfile, request.beside)
@@ -123,7 +130,7 @@ def supervise(request: RunRequest) -> tuple[int, Contents | None]:
         supervisor.start()
         printer.say("")
         if supervisor.targets and not request.quiet:
-            printer.table(targets_table([row._asdict() for target in supervisor.targets for row in target.rows()]))
+            printer.table(targets_table(supervisor.rows()))
         directory.write_json(RUN_JSON, facts_at_start(request.name, plan, request.text, schedule, supervisor.targets))
         session = (WebSession if request.web else Session)(request, supervisor, schedule, scenario, printer)
         session.load()
@@ -362,6 +369,8 @@ class Session:
 
     def _check_targets(self) -> None:
         """A cluster may lose a node. Without a single server, or the network, the load is pointless."""
+        if self._supervisor.private and (problem := self._supervisor.private.problem()):
+            raise HarnessFailed(problem)
         clusters = [target for target in self._supervisor.targets if len(target.members) > 1]
         redundant = {member.process for target in clusters for member in target.members}
         for child, sentence in self._supervisor.deaths:

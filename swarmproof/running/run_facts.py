@@ -55,6 +55,7 @@ def facts_at_start(
                 "address": target.address,
                 "protocol": SYSTEMS[target.kind].protocol if target.kind in SYSTEMS else "",
                 "cluster": isinstance(target, ClusterTarget),
+                "packet_network": target.packet_network is not None,
                 "depends_on": list(dependencies.get(target.name, ())),
                 "in_load_env": target.name in in_load_env,
                 "members": [

@@ -20,7 +20,12 @@ _POLL_S: Final = 0.05
 _CANCEL_WITHIN_S: Final = 3.0
 
 
-def start_all(targets: Sequence[Target], say: Callable[[str], None], order: Edges | None = None) -> None:
+def start_all(
+    targets: Sequence[Target],
+    say: Callable[[str], None],
+    order: Edges | None = None,
+    before_each: Callable[[], None] | None = None,
+) -> None:
     """Start each target when those before it in `order` are ready; without an order, one at a time.
 
     The first failure or a signal cancels the starts in progress and stops everything. Errors: TargetError.
@@ -29,6 +34,8 @@ def start_all(targets: Sequence[Target], say: Callable[[str], None], order: Edge
 
     def start(target: Target) -> None:
         target.resolve(by_name)
+        if before_each is not None:
+            before_each()
         target.start()
         say(f"{target.name} ready at {redact(target.address)}" if target.address else f"{target.name} ready")
 

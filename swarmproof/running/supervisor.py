@@ -23,6 +23,7 @@ from swarmproof.plan.graph import Graph
 from swarmproof.records.faults import FaultRecord, append_fault
 from swarmproof.records.run_directory import CONTROL_SOCKET, FAULTS_JSONL, RunDirectory
 from swarmproof.running.building import build_targets
+from swarmproof.running.private_network import PrivateNetwork
 from swarmproof.running.sampler import Sampler
 from swarmproof.running.services import start_all, stop_all
 from swarmproof.runtime.control import ControlServer, Reply, Request
@@ -55,10 +56,12 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         users: int = 0,
         folder: Path | None = None,
         network: NetworkFactory = LinkControl,
+        private: PrivateNetwork | None = None,
     ) -> None:
         """`folder`: where the plan's commands run. `network` is only called if a target needs links."""
         self.run = run
         self.say = say
+        self.private = private
         self._graph = Graph(tables)
         self.guard = Guard()
         self.deaths: list[tuple[Node, str]] = []
@@ -83,7 +86,9 @@ class Supervisor(AbstractContextManager["Supervisor"]):
             needs_links = any(table.link_kinds for table in tables)
             self.link_control = network(self.guard, run.nodes_dir, self._on_death) if needs_links else None
             around = Context(self.guard, run.nodes_dir, self._on_death, self.link_control, users, self._on_action)
-            self.targets: list[Target] = build_targets(tables, around)
+            self._hub = private.create_hub(around) if private else None
+            isolated = private.isolated if private else ()
+            self.targets: list[Target] = build_targets(tables, around._replace(hub=self._hub), isolated)
             self.history = SupervisorHistory(run)
             self._commands = Commands(self.guard, run.nodes_dir, folder)
         except BaseException:
@@ -136,7 +141,10 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         """Start all targets, wait until each answers, then listen for commands. Errors: TargetError, ControlError."""
         self.guard.protect(self.run.file(CONTROL_SOCKET))
         self._control = ControlServer(self.run, self.handle)
-        start_all(self.targets, self.say, self._graph.start_order())
+        share = self.private.share_listeners if self.private else None
+        start_all(self.targets, self.say, self._graph.start_order(), share)
+        if self.private is not None:
+            self.private.publish(self.targets)
         self._start_sampler()
 
     def stop_targets(self) -> None:
@@ -147,6 +155,8 @@ class Supervisor(AbstractContextManager["Supervisor"]):
             self.say(problem)
         if self.link_control is not None:
             self.link_control.stop()
+        if self._hub is not None:
+            self._hub.stop()
 
     def close(self) -> None:
         """Stop everything and give back every process, socket and temporary file. Idempotent."""
@@ -163,10 +173,14 @@ class Supervisor(AbstractContextManager["Supervisor"]):
                 self._note_unwritten("the supervisor's own operations", error)
         finally:
             self.guard.close()
+            if self.private is not None:
+                self.private.close()
 
     @property
     def has_peer_links(self) -> bool:
         """Whether there are links between nodes, which a partition cuts."""
+        if any(cluster.packet_network and len(cluster.members) > 1 for cluster in self.clusters):
+            return True
         names = self.link_control.names if self.link_control is not None else set()
         return any(not is_client_link(name) for name in names)
 
@@ -205,11 +219,19 @@ class Supervisor(AbstractContextManager["Supervisor"]):
             return {"stopping": str(self.run.path), "pid": os.getpid()}
         raise ValueError(f"there is no command {command!r}; there are: status, fault, heal, down")
 
+    def rows(self) -> list[dict[str, Any]]:
+        """One for each member. `forwarded` is its address for programs outside the run, where that differs."""
+        rows = [row._asdict() | _membership(target) for target in self.targets for row in target.rows()]
+        for row in rows:
+            if self.private and (outer := self.private.seen_from_machine(row["address"])) != row["address"]:
+                row["forwarded"] = outer
+        return rows
+
     def status(self) -> Reply:
         return {
             "run": str(self.run.path),
             "pid": os.getpid(),
-            "targets": [row._asdict() | _membership(target) for target in self.targets for row in target.rows()],
+            "targets": self.rows(),
             "faults": [
                 {"id": record.id, "kind": record.kind, "chosen": record.chosen, "observed": record.observed}
                 for record in self.engine.active()

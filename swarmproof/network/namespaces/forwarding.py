@@ -40,9 +40,9 @@ class Forwarder:
         require_entered()
         threading.Thread(target=self._supply_sockets, name="relay sockets", daemon=True).start()
 
-    def check(self) -> None:
-        if self._relay.poll() is not None:
-            raise TargetError(f"the relay for forwarded ports has ended with code {self._relay.returncode}")
+    def problem(self) -> str | None:
+        code = self._relay.poll()
+        return None if code is None else f"the relay for forwarded ports has ended with code {code}"
 
     def from_machine(self, listen: int, host: str, port: int) -> int:
         """Forward a loopback port of the machine (0: any) to an address in the hub. Returns it, or 0 if it is taken."""
@@ -56,16 +56,16 @@ class Forwarder:
         """Forward a loopback port of this thread's namespace to the hub's. Errors: OSError."""
         self._listen(LOOPBACK, port)
 
-    def close(self) -> None:
-        self._relay.kill()
-        self._relay.wait()
-        self._orders.close()
-
     def _listen(self, host: str | None, port: int) -> None:
         require_entered()
         with socket.create_server((LOOPBACK, port)) as listener:
             if not self._order([None, host, port], [listener.fileno()]):
                 raise TargetError(f"cannot forward port {port}: the relay has too many open files")
+
+    def close(self) -> None:
+        self._relay.kill()
+        self._relay.wait()
+        self._orders.close()
 
     def _order(self, order: list[object], passed: list[int]) -> int:
         with self._lock:

@@ -1,0 +1,154 @@
+"""Decides which targets of a plan get network namespaces. All others stay on loopback, with the link proxy."""
+
+import re
+from collections.abc import Callable, Mapping
+from typing import NamedTuple
+
+from swarmproof.faults.preconditions import needs_packets, needs_proxy
+from swarmproof.fleet.launch import Launch
+from swarmproof.network.links import CLIENTS, PEERS
+from swarmproof.network.namespaces.availability import why_unavailable
+from swarmproof.plan.aims import Aims
+from swarmproof.plan.errors import PlanError
+from swarmproof.plan.fault_table import FaultTable
+from swarmproof.plan.outside import LOCAL_HOSTS, assigned_ports, load_addresses, remote_hosts
+from swarmproof.plan.schema import Plan
+from swarmproof.stores.systems import NAMESPACES, PACKETS, kinds_with
+from swarmproof.targets.tables import TargetTable
+
+
+class NetworkChoice(NamedTuple):
+    """`tables`: the targets to start. `isolated`: the names of those in namespaces, each with the reason."""
+
+    tables: list[TargetTable]
+    isolated: Mapping[str, str]
+    warnings: list[str]
+
+
+def choose_network(
+    plan: Plan,
+    launch: Launch | None = None,
+    *,
+    by_hand: bool = False,
+    probe: Callable[[], str | None] = why_unavailable,
+) -> NetworkChoice:
+    """`by_hand`: faults may be injected that the plan does not list. Errors: PlanError if no network can serve."""
+    needs = _Needs(plan, by_hand=by_hand)
+    tables = plan.targets_to_start()
+    wanted = needs.preferred | needs.required
+    if not wanted:
+        return NetworkChoice(tables, {}, [])
+    if obstacle := _obstacle(plan, launch or Launch()) or probe():
+        if needs.required:
+            raise PlanError(f"{next(iter(needs.required.values()))} needs network namespaces, but {obstacle}")
+        proxied = [table for table in tables if _name(table) in wanted and _proxies_peers(table)]
+        warnings = [
+            f"{_name(table)} {'uses the TCP proxy between its nodes' if table in proxied else 'cannot be partitioned'}"
+            f", for lack of network namespaces: {obstacle}"
+            for table in tables
+            if _name(table) in wanted and plan.network != "proxy"
+        ]
+        tables = [_with_links(one, {PEERS, *one.link_kinds}) if one in proxied else one for one in tables]
+        return NetworkChoice(tables, {}, warnings)
+    isolated = needs.with_sources(wanted)
+    tables = [_with_links(one, needs.links_beside_packets(one)) if _name(one) in isolated else one for one in tables]
+    warnings = [f"{host} cannot be reached from the run's network namespaces" for host in remote_hosts(plan)]
+    return NetworkChoice(tables, isolated, warnings)
+
+
+class _Needs:
+    """By target, why it cannot do without namespaces (`required`), or is better off with them (`preferred`)."""
+
+    def __init__(self, plan: Plan, *, by_hand: bool) -> None:
+        self._plan, self._aims = plan, Aims(plan.target)
+        self.required: dict[str, str] = {}
+        self.preferred: dict[str, str] = {}
+        for table in plan.target:
+            if NAMESPACES in table.capabilities:
+                self._consider(table, by_hand=by_hand)
+        if plan.network == "namespaces" and not self.required:
+            raise PlanError(f'network = "namespaces" needs a target of kind {" or ".join(kinds_with(NAMESPACES))}')
+
+    def _consider(self, table: TargetTable, *, by_hand: bool) -> None:
+        name, faults = _name(table), self._faults_on(table)
+        between_nodes = [fault.spec() for fault in faults if self._aims.links_for(fault) == PEERS]
+        reasons = [fault.spec().what for fault in faults if needs_packets(fault.spec())]
+        reasons += [] if _proxies_peers(table) else [spec.what for spec in between_nodes]
+        reasons += ['network = "namespaces"'] if self._plan.network == "namespaces" else []
+        proxied = next(filter(needs_proxy, between_nodes), None)
+        if proxied and reasons:
+            why = f"{reasons[0]} needs network namespaces" if _proxies_peers(table) else f"those of {name} bypass it"
+            raise PlanError(
+                f"{proxied.what} needs the TCP proxy between the nodes, but {why}; "
+                "namespaces support latency, jitter, loss and drop"
+            )
+        if reasons:
+            self.required[name] = reasons[0]
+        elif proxied:
+            return
+        elif between_nodes:
+            self.preferred[name] = between_nodes[0].what
+        elif table.kind == "command" and (table.cluster_size or 0) > 1 and (by_hand or PEERS in table.link_kinds):
+            self.preferred[name] = "faults injected by hand"
+
+    def with_sources(self, wanted: Mapping[str, str]) -> dict[str, str]:
+        """Also the `from` of each fault on an isolated target: only its address distinguishes its packets."""
+        isolated = dict(wanted)
+        pending = [table for table in self._plan.target if _name(table) in wanted]
+        while pending:
+            for spec in (fault.spec() for fault in self._faults_on(pending.pop())):
+                if not spec.source or needs_proxy(spec) or _name(source := self._aims.source_of(spec)) in isolated:
+                    continue
+                if NAMESPACES not in source.capabilities:
+                    raise PlanError(f"{spec.what}: a target of kind {source.kind} cannot have a network namespace")
+                isolated[_name(source)] = spec.what
+                pending.append(source)
+        return isolated
+
+    def links_beside_packets(self, table: TargetTable) -> set[str]:
+        """An isolated target keeps its client links only if the plan asks for them, or a fault needs the proxy."""
+        (written,) = (one for one in self._plan.target if _name(one) == _name(table))
+        is_needed = any(needs_proxy(fault.spec()) for fault in self._faults_on(written))
+        return {CLIENTS} if is_needed or CLIENTS in written.link_kinds else set()
+
+    def _faults_on(self, table: TargetTable) -> list[FaultTable]:
+        return [fault for fault in self._plan.fault if table in self._aims.hit_by(fault)]
+
+
+def _obstacle(plan: Plan, launch: Launch) -> str | None:
+    """What in the plan or the options rules out a private network."""
+    if plan.network == "proxy":
+        return 'the plan has network = "proxy"'
+    if launch.expect_workers:
+        return "workers that you start cannot reach the nodes in them; use --workers instead of --expect-workers"
+    if launch.web_host not in LOCAL_HOSTS:
+        return "the web UI is then served only on 127.0.0.1; remove --web-host and use an SSH tunnel"
+    if _metrics_host(plan, launch) not in LOCAL_HOSTS:
+        return "metrics are then served only on 127.0.0.1; remove --metrics-host and use an SSH tunnel"
+    for table in plan.target:
+        if PACKETS in table.capabilities and NAMESPACES not in table.capabilities:
+            return f"{_name(table)} has a network of its own, which cannot be reached from them"
+    for host, _ in load_addresses(plan):
+        if host not in LOCAL_HOSTS:
+            return f"the load's host {host} cannot be reached from them; use a reference, or a tunnel on 127.0.0.1"
+    if both := assigned_ports(plan) & set(plan.forward_ports):
+        return f"port {min(both)} is both in forward_ports and assigned to a target"
+    return None
+
+
+def _metrics_host(plan: Plan, launch: Launch) -> str:
+    options = [f"--{name.replace('_', '-')}={value}" for name, value in plan.load.options.items()]
+    given: list[str] = re.findall(r"--metrics-host[= ](\S+)", " ".join([*options, *launch.passed]))
+    return given[-1] if given else LOCAL_HOSTS[0]
+
+
+def _proxies_peers(table: TargetTable) -> bool:
+    return bool(getattr(table, "proxies_peers", False))
+
+
+def _with_links(table: TargetTable, kinds: set[str]) -> TargetTable:
+    return table.model_copy(update={"links": len(kinds) == 2 or next(iter(kinds), False)})
+
+
+def _name(table: TargetTable) -> str:
+    return table.name or table.kind

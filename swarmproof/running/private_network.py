@@ -1,0 +1,97 @@
+"""Moves a supervisor into a private network, and keeps it connected to the machine's loopback."""
+
+import re
+import threading
+from collections.abc import Callable, Collection, Iterable
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final
+
+from swarmproof.network.namespaces.entering import enter
+from swarmproof.network.namespaces.forwarding import LOOPBACK, Forwarder, new_listeners
+from swarmproof.plan.networks import NetworkChoice
+from swarmproof.plan.outside import local_ports
+from swarmproof.plan.schema import Plan
+from swarmproof.runtime.errors import TargetError
+from swarmproof.targets.base import Context, Target
+
+if TYPE_CHECKING:
+    from swarmproof.network.namespaces.hub import Hub
+
+_SCAN_EVERY_S: Final = 1.0
+_ENDPOINT: Final = re.compile(r"([\d.]+):(\d+)")
+
+
+class PrivateNetwork:
+    """Create it before any thread starts. The process never returns to the machine's network. Errors: TargetError."""
+
+    def __init__(self, isolated: Collection[str], outside_ports: Iterable[int], warn: Callable[[str], None]) -> None:
+        self.isolated = isolated
+        self._warn = warn
+        self._outside = set(outside_ports)
+        self._shared: set[int] = set()
+        self._lock = threading.Lock()
+        self._of_nodes: dict[str, str] = {}
+        self._closed = threading.Event()
+        self._scanner = threading.Thread(target=self._keep_publishing, name="forwarded ports", daemon=True)
+        self._forwarder = Forwarder()
+        try:
+            enter()
+            self._forwarder.start()
+            for port in self._outside:
+                self._forwarder.to_machine(port)
+        except OSError as error:
+            self.close()
+            raise TargetError(f"cannot set up the network namespaces: {error.strerror or error}") from error
+
+    def create_hub(self, context: Context) -> "Hub":
+        from swarmproof.network.namespaces.hub import Hub  # only such runs pay for importing pyroute2
+
+        self._hub = Hub(context.guard, context.nodes_dir, context.on_death)
+        return self._hub
+
+    def share_listeners(self) -> None:
+        """Make each port of the hub's loopback reachable under the same number from the nodes and the machine."""
+        with self._lock:
+            for port in new_listeners(self._shared):
+                self._shared.add(port)
+                for name in self._hub.addresses:
+                    with suppress(OSError), self._hub.inside(name):  # the node may use that port itself
+                        self._forwarder.to_hub(port)
+                if port not in self._outside and not self._forwarder.from_machine(port, LOOPBACK, port):
+                    self._warn(f"port {port} of the run is not forwarded: {LOOPBACK}:{port} is taken on this machine")
+
+    def publish(self, targets: Iterable[Target]) -> None:
+        """Forward ports of the machine to the started nodes, and from now on to everything that listens in the hub."""
+        self.share_listeners()
+        isolated = [target for target in targets if target.name in self.isolated]
+        hosts = {self._hub.add(member.name) for target in isolated for member in target.members}
+        shown = _ENDPOINT.findall(" ".join(row.address for target in isolated for row in target.rows()))
+        for host, port in dict.fromkeys((host, int(port)) for host, port in shown if host in hosts):
+            outer = self._forwarder.from_machine(port, host, port) or self._forwarder.from_machine(0, host, port)
+            self._of_nodes[f"{host}:{port}"] = f"{LOOPBACK}:{outer}"
+        self._scanner.start()
+
+    def seen_from_machine(self, address: str) -> str:
+        """The address with each node's host and port replaced by its forwarded port."""
+        return _ENDPOINT.sub(lambda found: self._of_nodes.get(found[0], found[0]), address)
+
+    def problem(self) -> str | None:
+        """Why ports are no longer forwarded."""
+        return self._forwarder.problem()
+
+    def close(self) -> None:
+        self._closed.set()
+        self._forwarder.close()
+
+    def _keep_publishing(self) -> None:
+        while not self._closed.wait(_SCAN_EVERY_S):
+            with suppress(OSError, TargetError):  # `problem` reports a relay that has ended
+                self.share_listeners()
+
+
+def enter_if_chosen(plan: Plan, choice: NetworkChoice, warn: Callable[[str], None]) -> PrivateNetwork | None:
+    """A port that the plan names is outside it if something listens there before the run."""
+    if not choice.isolated:
+        return None
+    outside = {*plan.forward_ports, *(local_ports(plan) & new_listeners(set()))}
+    return PrivateNetwork(choice.isolated, outside, warn)
