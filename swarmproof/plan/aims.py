@@ -47,7 +47,7 @@ class Aims:
         check_fit(fault.spec(), [_victim(table) for table in hit], _victim(clusters[0]) if len(clusters) == 1 else None)
         if node is not None and node in hit[0].companions:
             self._check_companion(fault, node)
-        if self._links_for(fault) and not any({"port", "nodes"} & set(table.reference_fields) for table in hit):
+        if self.links_for(fault) and not any({"port", "nodes"} & set(table.reference_fields) for table in hit):
             raise FaultMistake(
                 f"{fault.kind} {fault.target}: {_name(hit[0])} has no known port; for the connections that it makes, "
                 f"name the other service as the target and add from={_name(hit[0])}"
@@ -64,7 +64,7 @@ class Aims:
 
     def with_links(self, faults: Sequence[FaultTable]) -> list[TargetTable]:
         """The targets, those with links that have a fault which needs them. Nobody else pays for a proxy."""
-        needs = [(links, self.hit_by(fault)) for fault in faults if (links := self._links_for(fault))]
+        needs = [(links, self.hit_by(fault)) for fault in faults if (links := self.links_for(fault))]
         tables = []
         for table in self._targets:
             wanted = table.link_kinds | {links for links, hit in needs if table in hit}
@@ -89,9 +89,13 @@ class Aims:
         nodes = table.names_among(self._targets)
         return Service(_name(table), nodes, True, LEADER in table.capabilities, table.companions)
 
-    def _links_for(self, fault: FaultTable) -> str | None:
+    def links_for(self, fault: FaultTable) -> str | None:
         """Which links a fault acts on; None for most."""
         return needed_links(fault.spec(), [_victim(table) for table in self.hit_by(fault)])
+
+    def source_of(self, spec: FaultSpec) -> TargetTable:
+        """The target that the `from` of a checked fault names."""
+        return self._targets[resolve(self._services, f"all of {spec.source}")[0][0]]
 
     def _check_source(self, spec: FaultSpec, table: TargetTable, node: str | None) -> None:
         """Errors: FaultMistake unless the source gets the address of `node`, or of any node of `table`."""
@@ -107,7 +111,7 @@ class Aims:
 
     def _check_companion(self, fault: FaultTable, name: str) -> None:
         """Errors: FaultMistake. A companion process has neither the links nor the capabilities of its cluster."""
-        if lacking := ["links"] if self._links_for(fault) else CATALOGUE[fault.kind].requires:
+        if lacking := ["links"] if self.links_for(fault) else CATALOGUE[fault.kind].requires:
             raise FaultMistake(f"{fault.kind} {name}: {name} is not a node of the cluster, and has no {lacking[0]}")
 
 

@@ -1,5 +1,10 @@
 """Any program as a target."""
 
-from swarmproof.stores.systems import System
+from swarmproof.stores.systems import CLOCK, DATA, NAMESPACES, PACKETS, System
 
-COMMAND = System(table=f"{__name__}.config:CommandTable", scenarios=(), protocol="")
+COMMAND = System(
+    table=f"{__name__}.config:CommandTable",
+    capabilities=frozenset({DATA, CLOCK, NAMESPACES, PACKETS}),
+    scenarios=(),
+    protocol="",
+)
