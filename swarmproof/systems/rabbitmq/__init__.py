@@ -3,12 +3,12 @@
 from pathlib import Path
 
 from swarmproof.stores.options import StoreOption
-from swarmproof.stores.systems import PEER_LINKS, REPLICATED, Scheme, System
+from swarmproof.stores.systems import NAMESPACES, PACKETS, PEER_LINKS, REPLICATED, Scheme, System
 
 RABBITMQ = System(
     f"{__name__}.target:RabbitMqTarget",
     "swarmproof.targets.tables:QuorumStoreTable",
-    capabilities=REPLICATED - {PEER_LINKS},
+    capabilities=(REPLICATED - {PEER_LINKS}) | {NAMESPACES, PACKETS},
     schemes=(
         Scheme(
             "amqp",

@@ -7,6 +7,8 @@ still. So each server is started with a few lines of Erlang that answer from wha
 import re
 import socket
 import threading
+from collections.abc import Callable
+from contextlib import AbstractContextManager
 from typing import Final, NamedTuple
 
 from swarmproof.stores.store import Store
@@ -30,7 +32,7 @@ QUORUM: Final = "rabbit_quorum_queue"
 # To each caller a line for each queue: its name, its type, and the node that leads it. Nothing while it does not run.
 ANSWERING: Final = """
 spawn(fun() ->
-    {ok, Listener} = gen_tcp:listen(%d, [{ip, {127, 0, 0, 1}}, {active, false}, {reuseaddr, true}]),
+    {ok, Listener} = gen_tcp:listen(%d, [{ip, {%s}}, {active, false}, {reuseaddr, true}]),
     (fun Serve() ->
         {ok, Caller} = gen_tcp:accept(Listener),
         Said = try
@@ -46,6 +48,11 @@ spawn(fun() ->
     end)()
 end).
 """
+
+
+def erlang_name(name: str, host: str) -> str:
+    """A short name on loopback, and a long one with the address of a network namespace."""
+    return f"{name}@{HOST if host == LOOPBACK else host}"
 
 
 class LedQueue(NamedTuple):
@@ -110,12 +117,12 @@ class RabbitMqConnection(StoreConnection):
     store_class = ProbingStore
 
     def __init__(self, member: "RabbitMqMember", timeout_s: float) -> None:
-        super().__init__(LOOPBACK, member.port, timeout_s)
+        super().__init__(member.host, member.port, timeout_s)
         self._member = member
 
     def node_status(self) -> NodeStatus:
         """Of the users' queue, or of one of ours while they have none."""
-        with self._closing_on_error():
+        with self._closing_on_error(), self._member.probing():
             found = queues_at(self.host, self._member.asking_port, self.timeout_s)
         if not found:
             return NodeStatus("follower", 0, leader_known=False)
@@ -125,7 +132,8 @@ class RabbitMqConnection(StoreConnection):
         return NodeStatus(role, term)
 
     def _connected(self, timeout_s: float) -> Store:
-        store = super()._connected(timeout_s)
+        with self._member.probing():
+            store = super()._connected(timeout_s)
         vars(store)["quorum_queues"] = self._member.leaderships.is_quorum
         return store
 
@@ -135,8 +143,14 @@ class RabbitMqMember(ClusterMember):
 
     asking_port: int
     leaderships: Leaderships
+    #: Connections that are opened within it are not affected by network faults.
+    probing: Callable[[], AbstractContextManager[None]]
     #: The server whose cluster it joins.
     first: "RabbitMqMember | None" = None
+
+    @property
+    def erlang_name(self) -> str:
+        return erlang_name(self.name, self.host)
 
     def launch(self) -> None:
         """For the first time when there is a cluster to join: servers that begin one together hinder each other."""

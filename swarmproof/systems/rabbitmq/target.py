@@ -5,15 +5,17 @@ import re
 import secrets
 import shutil
 from collections.abc import Mapping, Sequence
+from contextlib import nullcontext
+from functools import partial
 from pathlib import Path
 from typing import ClassVar, Final
 
 from swarmproof.protocols.kv import OK, PUT, KvRequest
 from swarmproof.runtime.errors import TargetNotStarted
-from swarmproof.runtime.node import NodeSpec
+from swarmproof.runtime.node import Node, NodeSpec
 from swarmproof.runtime.ports import free_ports
 from swarmproof.stores.advice import LOST_WRITE, Advice
-from swarmproof.systems.rabbitmq.node import ANSWERING, HOST, Leaderships, RabbitMqMember
+from swarmproof.systems.rabbitmq.node import ANSWERING, Leaderships, RabbitMqMember, erlang_name
 from swarmproof.systems.rabbitmq.store import ACCOUNT, PREFIX
 from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, accepts
 from swarmproof.targets.cluster import ClusterMember
@@ -105,12 +107,14 @@ class RabbitMqTarget(StoreTarget):
             (self._home / name).write_text("[].\n")
         for member in self.members:
             member.configure(CONFIGURATION, self._lines(member))
-        self._epmd.start()
-        self._epmd.wait_until(lambda: accepts(LOOPBACK, self._epmd_port), READY_WITHIN_S, "accept connections")
+        for host, epmd in self._epmds.items():
+            epmd.start()
+            epmd.wait_until(partial(accepts, host, self._epmd_port), READY_WITHIN_S, "accept connections")
 
     def stop(self) -> None:
         super().stop()
-        self._epmd.stop()
+        for epmd in self._epmds.values():
+            epmd.stop()
         self._around.guard.remove(self._home / COOKIE)
 
     def _ports(self) -> list[int]:
@@ -140,15 +144,16 @@ class RabbitMqTarget(StoreTarget):
         else:
             beginning = [
                 "cluster_formation.peer_discovery_backend = classic_config",
-                f"cluster_formation.classic_config.nodes.1 = {member.first.name}@{HOST}",
-                f"cluster_formation.classic_config.nodes.2 = {member.name}@{HOST}",
+                f"cluster_formation.classic_config.nodes.1 = {member.first.erlang_name}",
+                f"cluster_formation.classic_config.nodes.2 = {member.erlang_name}",
             ]
         return [
-            f"listeners.tcp.1 = {LOOPBACK}:{member.port}",
-            f"distribution.listener.interface = {LOOPBACK}",
+            f"listeners.tcp.1 = {member.host}:{member.port}",
+            f"distribution.listener.interface = {member.host}",
             f"distribution.listener.port_range.min = {member.peer_port}",
             f"distribution.listener.port_range.max = {member.peer_port}",
             *beginning,
+            *([] if member.host == LOOPBACK else [f"loopback_users.{ACCOUNT} = false"]),
             "log.console = true",
             "log.file = false",
             *self._settings,
@@ -165,16 +170,19 @@ class RabbitMqTarget(StoreTarget):
         environment = {
             "HOME": str(self._home.absolute()),  # of the cookie
             "ERL_EPMD_PORT": str(self._epmd_port),
-            "ERL_EPMD_ADDRESS": LOOPBACK,
             "ERL_CRASH_DUMP_SECONDS": "0",  # it would be written to where the user stands
         }
-        command = [NAME_SERVER, "-port", str(self._epmd_port), "-address", LOOPBACK]
-        self._epmd = self._around.node(NodeSpec(self._home.name, command, directory=self._home, env=environment))
+        hub, hosts = self._around.hub, {name: self._around.host_of(name) for name in names}
+        self._epmds = {hosts[name]: self._name_server(name, environment) for name in (names if hub else names[:1])}
+        if hub is not None:
+            environment = environment | {"RABBITMQ_USE_LONGNAME": "true"}
+            self._use_addresses([*hosts.values()], ports)
         members: list[RabbitMqMember] = []
         for place, (name, port, asking_port) in enumerate(zip(names, ports, asking_ports, strict=True)):
             folder = (self._around.nodes_dir / name).absolute()
             own = {
-                "RABBITMQ_NODENAME": f"{name}@{HOST}",
+                "RABBITMQ_NODENAME": erlang_name(name, hosts[name]),
+                "ERL_EPMD_ADDRESS": hosts[name],
                 "RABBITMQ_CONFIG_FILE": str(folder / CONFIGURATION),
                 "RABBITMQ_CONF_ENV_FILE": "/dev/null",
                 "RABBITMQ_ADVANCED_CONFIG_FILE": str(self._home.absolute() / ADVANCED),
@@ -186,15 +194,31 @@ class RabbitMqTarget(StoreTarget):
                 "RABBITMQ_DIST_PORT": str(peer_ports[place]),
                 "RUNNING_UNDER_SYSTEMD": "true",  # without a shell above it
             }
-            command = [program, "-eval", ANSWERING % asking_port, *self._arguments]
+            command = [program, "-eval", ANSWERING % (asking_port, hosts[name].replace(".", ", ")), *self._arguments]
             member = self._new_member(
                 RabbitMqMember, place + 1, port, peer_ports[place], command, env=environment | own
             )
+            member.host = hosts[name]
+            member.probing = partial(hub.inside, hub.PROBES) if hub else nullcontext
             member.asking_port = asking_port
             member.leaderships = self._leaderships
             member.first = members[0] if members else None
             members.append(member)
         return members
+
+    def _name_server(self, member: str, env: Mapping[str, str]) -> Node:
+        """A server registers only with an epmd on its own host, so each namespace needs one."""
+        command = [NAME_SERVER, "-port", str(self._epmd_port), "-address", self._around.host_of(member)]
+        folder = self._home / member if self._around.hub else self._home
+        return self._around.beside(member).node(NodeSpec(self._home.name, command, directory=folder, env=env))
+
+    def _use_addresses(self, hosts: Sequence[str], ports: Sequence[int]) -> None:
+        """Point the client links, or else the clients, at the nodes' namespaces."""
+        if self._link_plans:
+            pairs = zip(self._link_plans, hosts, strict=True)
+            self._link_plans = [plan._replace(upstream_host=host) for plan, host in pairs]
+        else:
+            self.address = "amqp://" + ",".join(f"{host}:{port}" for host, port in zip(hosts, ports, strict=True))
 
 
 def _is_taken(connection: NodeConnection, message: KvRequest) -> bool:
