@@ -220,6 +220,7 @@ KINDS_LEFT_OUT = {
     "kill-compacting": "it is for a known bug of another store (plans/pysyncobj-compaction.toml)",
     "command": "it is for clusters that run already",
     "mode": "a cluster has no F00D server",
+    "reject": "it needs a packet network, and this cluster uses the proxy",
     "rpc-errors": "a cluster has no WebSocket server",
     "kill-child": "its nodes have no child processes",
     "signal": "for a node without children it is `term`",
