@@ -1,5 +1,6 @@
 """Servers that a signal does not reach: the target's command is only a client of them, as with `docker compose up`."""
 
+import os
 from contextlib import suppress
 
 import psutil
@@ -22,6 +23,9 @@ def survives(victim: Member) -> bool:
 
 
 def _listens(pid: int, port: int) -> bool:
+    with suppress(OSError):
+        if not os.path.samefile(f"/proc/{pid}/ns/net", "/proc/self/ns/net"):
+            return True  # psutil sees no sockets there, and the namespace has no other programs
     with suppress(psutil.NoSuchProcess):
         sockets = psutil.Process(pid).net_connections("tcp")
         return any(one.status == psutil.CONN_LISTEN and one.laddr and one.laddr[1] == port for one in sockets)
