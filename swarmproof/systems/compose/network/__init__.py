@@ -1,0 +1,1 @@
+"""Network faults between containers, applied by a sidecar in the network namespace of each."""
