@@ -7,7 +7,7 @@ from typing import Annotated
 
 import typer
 
-from swarmproof.new.protocol import write_cluster, write_protocol, write_store
+from swarmproof.new.protocol import NewFilesError, write_cluster, write_protocol, write_store
 
 app = typer.Typer(name="new", no_args_is_help=True)
 
@@ -59,7 +59,10 @@ def _list_files(name: str, folder: Path, written: Sequence[tuple[Path, str]], hi
 
 @app.command()
 def plan(
-    locustfile: Annotated[Path, typer.Argument(metavar="LOCUSTFILE", help="Any locustfile; it is not changed.")],
+    locustfile: Annotated[
+        Path | None,
+        typer.Argument(metavar="[FILE]", help="A locustfile or a compose file; by default those in this folder."),
+    ] = None,
     command: Annotated[
         str | None, typer.Option("--command", "-c", metavar="COMMAND", help="The command that starts the server.")
     ] = None,
@@ -73,13 +76,44 @@ def plan(
 ) -> None:
     """Generate a plan for a locustfile that starts the server, kills it once, and checks two thresholds.
 
+    Without --command, a compose file in this folder or beside the locustfile provides the services.
+
     Example: `swarmproof new plan locustfile.py --command "python3 server.py --port 8000"`
     """
-    from swarmproof.new.plan import write_plan
+    from swarmproof.new.plan import USUAL_LOCUSTFILE, write_plan
 
-    write_plan(locustfile, command, host, output)
-    if command is None:
-        typer.echo(f"{output}: the lines that start and kill your server are commented out; fill in its command")
-    else:
-        typer.echo(f"{output}: starts your server, kills it under load, and checks the result")
+    if not _write_compose_plan(locustfile, command, host, output):
+        write_plan(locustfile or Path(USUAL_LOCUSTFILE), command, host, output)
+        if command is None:
+            typer.echo(f"{output}: the lines that start and kill your server are commented out; fill in its command")
+        else:
+            typer.echo(f"{output}: starts your server, kills it under load, and checks the result")
     typer.echo(f"now: swarmproof run {shlex.quote(str(output))}")
+
+
+def _write_compose_plan(given: Path | None, command: str | None, host: str | None, output: Path) -> bool:
+    """False if no compose file applies. A locustfile still gets its plan if the one beside it cannot be used."""
+    from swarmproof.new import compose
+    from swarmproof.new.plan import write_new
+
+    file: Path | None
+    if given is not None and given.suffix in compose.SUFFIXES:
+        if command:
+            raise NewFilesError(f"{given} starts the services; omit --command")
+        file, locustfile = given, None
+    else:
+        file, locustfile = compose.find_file((given or output).parent, Path()), given
+    if file is None or command or (locustfile and not (locustfile.suffix == ".py" and locustfile.is_file())):
+        return False
+    try:
+        texts = compose.texts_for(file, locustfile, host, output)
+    except NewFilesError as error:
+        if locustfile is None:
+            raise
+        typer.echo(f"the compose file is not used: {error}", err=True)
+        return False
+    for path, text in texts.items():
+        write_new(path, text)
+        what = f"starts a copy of {file}, kills a service under load, and checks the result"
+        typer.echo(f"{path}: {what if path == output else 'requests /; add your own requests'}")
+    return True

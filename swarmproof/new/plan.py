@@ -10,6 +10,7 @@ from swarmproof.new.protocol import NewFilesError
 from swarmproof.plan.for_locustfile import LOCUSTFILE_SUFFIX, toml_text
 
 DEFAULT_PORT: Final = 8000
+USUAL_LOCUSTFILE: Final = "locustfile.py"
 #: In a command, the surest first: `--port 8000`, `-p8000`, `:8000`, or a word of its own that is no number of workers.
 _PORTS: Final = (r"port[ =](\d{2,5})\b", r"-p ?(\d{2,5})\b", r":(\d{2,5})(?=\s|$)", r"(?<=\s)(\d{4,5})(?=\s|$)")
 #: Those that are sure enough to overrule --host: not `--db-port 5432`, `redis://cache:6379` or `--timeout 5000`.
@@ -19,7 +20,7 @@ _OWN_PORTS: Final = (
     r"\s(?:-b|-S|--?bind|--?listen|--?addr|runserver)[ =]\S*:(\d{2,5})(?=\s|$)",
     r"(?:^|\s)[^-\s]\S*\s+(\d{4,5})(?=\s|$)",
 )
-_THIS_MACHINE: Final = ("localhost", "127.0.0.1", "::1")
+THIS_MACHINE: Final = ("localhost", "127.0.0.1", "::1")
 
 _TARGET: Final = """\
 [[target]]
@@ -50,7 +51,7 @@ run_time = "30s"
 [thresholds]
 {limits}
 """
-_LIMITS: Final = {
+LIMITS: Final = {
     True: '"p99 before faults" = "< 500ms"\n"fail_ratio after faults" = "< 1%"',
     False: 'p99 = "< 500ms"\nfail_ratio = "< 1%"',
 }
@@ -58,7 +59,11 @@ _LIMITS: Final = {
 
 def write_plan(locustfile: Path, command: str | None, host: str | None, output: Path) -> None:
     """Errors: NewFilesError, and then nothing was written."""
-    text = plan_text(locustfile, command, host, output.parent)
+    write_new(output, plan_text(locustfile, command, host, output.parent))
+
+
+def write_new(output: Path, text: str) -> None:
+    """Errors: NewFilesError, also if it exists."""
     try:
         with output.open("x", encoding="utf-8") as file:
             file.write(text)
@@ -72,7 +77,7 @@ def plan_text(locustfile: Path, command: str | None, host: str | None, folder: P
     """Without a command, its server and the kill are comments. Errors: NewFilesError."""
     if locustfile.suffix != LOCUSTFILE_SUFFIX:
         raise NewFilesError(f"{locustfile} is not a locustfile: its name must end with {LOCUSTFILE_SUFFIX}")
-    told = host or _host_in(locustfile) or f"http://127.0.0.1:{_port_in(command or '') or DEFAULT_PORT}"
+    told = host or host_in(locustfile) or f"http://127.0.0.1:{_port_in(command or '') or DEFAULT_PORT}"
     told = told.replace("{port}", str(DEFAULT_PORT))
     try:
         if command and not host:
@@ -87,10 +92,10 @@ def plan_text(locustfile: Path, command: str | None, host: str | None, folder: P
     return _PLAN.format(
         title=toml_text(f"{locustfile.name}, its server killed once" if command else locustfile.name),
         target=target if command else _commented(target),
-        locustfile=toml_text(_seen_from(folder, locustfile)),
+        locustfile=toml_text(seen_from(folder, locustfile)),
         host=toml_text(told),
         fault=_FAULT if command else _commented(_FAULT),
-        limits=_LIMITS[bool(command)],
+        limits=LIMITS[bool(command)],
     )
 
 
@@ -98,13 +103,13 @@ def _commented(text: str) -> str:
     return "".join(f"# {line}\n" for line in text.splitlines())
 
 
-def _seen_from(folder: Path, locustfile: Path) -> str:
+def seen_from(folder: Path, locustfile: Path) -> str:
     """A path that is valid relative to the plan's folder."""
     path, folder = locustfile.resolve(), folder.resolve()
     return str(path.relative_to(folder) if path.is_relative_to(folder) else path)
 
 
-def _host_in(locustfile: Path) -> str | None:
+def host_in(locustfile: Path) -> str | None:
     """The `host = "..."` of the first class that has one; the file is read, not run."""
     try:
         tree = ast.parse(locustfile.read_bytes(), str(locustfile))
@@ -123,7 +128,7 @@ def _host_in(locustfile: Path) -> str | None:
 def _at_home(host: str, port: int | None) -> str:
     """The locustfile's host, but on this machine, where the command starts the server. Raises ValueError."""
     split = urlsplit(host)
-    if split.hostname in _THIS_MACHINE and port in (None, split.port):
+    if split.hostname in THIS_MACHINE and port in (None, split.port):
         return host
     return f"http://127.0.0.1:{port or DEFAULT_PORT}{split.path.rstrip('/')}"
 
