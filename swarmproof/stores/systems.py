@@ -29,6 +29,8 @@ FRAMES: Final = "frames"
 PEER_FRAMES: Final = "peer frames"
 #: Its network faults act on IP packets, not on proxied connections.
 PACKETS: Final = "packets"
+#: It runs in containers, whose CPU time can be limited.
+CPU_QUOTA: Final = "cpu quota"
 #: Its leader reports how many writes are in flight.
 IN_FLIGHT: Final = "in flight"
 #: Its nodes simulate the disk errors that a control file names.

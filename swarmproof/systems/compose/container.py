@@ -7,7 +7,7 @@ import re
 import threading
 import time
 from collections.abc import Callable
-from contextlib import suppress
+from contextlib import AbstractContextManager, nullcontext, suppress
 from http.client import HTTPException, HTTPResponse
 from pathlib import Path
 from signal import Signals
@@ -46,8 +46,8 @@ class Container:
         self.before: list[str] = []
         self.log_path = directory / LOG_NAME
         self.on_death: Callable[[Node, str], None] | None = None
-        #: Called after each start, which may have changed its addresses.
-        self.on_start: list[Callable[[Container], None]] = []
+        #: Wraps each `start`, which may change its addresses.
+        self.around_start: Callable[[], AbstractContextManager[None]] = nullcontext
         self.end_signal = Signals.SIGTERM
         self.grace_s = DEFAULT_GRACE_S
         self.starts = self.started_ns = 0
@@ -133,7 +133,7 @@ class Container:
         return False
 
     def start(self) -> None:
-        with self._lock:
+        with self.around_start(), self._lock:
             if self.pid is not None:  # its restart policy came first
                 return
             if self._closed.is_set():
@@ -144,8 +144,6 @@ class Container:
                 started()
             except EngineError as error:
                 raise TargetNotStarted(f"cannot start {self.name}: {error}") from error
-        for callback in list(self.on_start):
-            callback(self)
 
     def prepare_start(self) -> Callable[[], None]:
         """Subscribe to its output, so that none is missed. Call the result once it has been started."""

@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping, Set
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
+from functools import partial
 from typing import Any, NamedTuple
 
 from swarmproof.network.packets import Impairment, PacketCounts, Route, total
@@ -55,6 +56,8 @@ class ContainerNetwork:
         self._is_closed = False
         self._changed = threading.Condition()
         self._pool = ThreadPoolExecutor(4, "sidecar")
+        for name, container in containers.items():
+            container.around_start = partial(self._around_start, name)
 
     @property
     def endpoints(self) -> Set[str]:
@@ -103,7 +106,7 @@ class ContainerNetwork:
             return _counts_of(fault)
 
     @contextmanager
-    def starting(self, name: str) -> Iterator[None]:
+    def _around_start(self, name: str) -> Iterator[None]:
         """Wraps each start of a container. During a fault they take turns, since one end must guard the route."""
         try:
             with self._changed:
