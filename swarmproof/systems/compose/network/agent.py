@@ -104,7 +104,9 @@ class Agent:
         for address, peer in self._peers.items():
             for owner in peer.impairments:
                 now = total(peer.impairer.counts(owner).values())
-                counts.append((owner, peer.name, [a - b for a, b in zip(now, self._reported[address, owner], strict=True)]))
+                counts.append(
+                    (owner, peer.name, [a - b for a, b in zip(now, self._reported[address, owner], strict=True)])
+                )
                 self._reported[address, owner] = now
         once_per_owner = {owner: name for owner, name, _ in counts}
         counts.extend((owner, name, PacketCounts(overflowed=overflow)) for owner, name in once_per_owner.items())
