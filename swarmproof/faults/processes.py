@@ -127,7 +127,9 @@ class Term(EndsTheProcess):
             raise NoEffect("; ".join(missed))
 
     def window_s(self, injection: Injection) -> float:
-        return injection.value(EXIT_WITHIN) if EXIT_WITHIN.name in injection.options else self.effect_within_s
+        if EXIT_WITHIN.name in injection.options:
+            return injection.value(EXIT_WITHIN)
+        return self.effect_within_s + max((member.stop_grace_s for member in injection.members), default=0.0)
 
     def inject_one(self, victim: Member) -> None:
         signal_to(victim, victim.process.end_signal, ends_it=True)

@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from graphlib import CycleError, TopologicalSorter
 
 from swarmproof.plan.errors import Place, PlacedError
-from swarmproof.targets.references import Reference, broken_pattern, line_of_key, references_in
+from swarmproof.targets.references import Reference, broken_pattern, inner_ports_in, line_of_key, references_in
 from swarmproof.targets.tables import TargetTable
 
 #: For each target's name, the names of the targets that it waits for.
@@ -58,7 +58,22 @@ class Graph:
             if reason := self._why_unknown(*reference):
                 message = f"unknown reference {reference}: {reason} (write {{{reference}}} for the literal text)"
                 raise error(message, str(reference), line_of_key(text, ".".join(reference)))
-        return found
+        try:
+            for table in self._tables.values() if place[0] == "load" else ():
+                table.check_address(text)
+            return found + [reference for reference in inner_ports_in(text) if self._publish(*reference, text)]
+        except ValueError as problem:
+            raise PlacedError(str(problem), place) from problem
+
+    def _publish(self, name: str, port: str, text: str) -> bool:
+        """Whether `{name:port}` refers to a container. Errors: ValueError."""
+        containers = [one for one, owner in self._owners.items() if self._tables[owner].has_inner_ports]
+        written = f"{{{name}:{port}}}"
+        if name in containers:
+            self._tables[self._owners[name]].publish(name, int(port))
+        elif containers and (text == written or f"//{written}" in text or f"@{written}" in text):
+            raise ValueError(f"unknown reference {written}: there is no service {name!r}; {_choices(name, containers)}")
+        return name in containers
 
     def owner(self, reference: Reference) -> str:
         """The target that it refers to: `app` for `{app1.port}`."""
@@ -69,6 +84,8 @@ class Graph:
             return f"there is no target {name!r}; {_choices(name, self._fields)}"
         if field in self._fields[name]:
             return ""
+        if self._tables[self._owners[name]].has_inner_ports:
+            return f"the address of a container is {{{name}:PORT}}, with the port on which it listens"
         if not self._fields[name]:
             return f"{name} has no field {field!r}, because it has no port; pass it {{port}}, or set its `port`"
         instances = [one for one, owner in self._owners.items() if owner == name and field in self._fields[one]]

@@ -98,15 +98,16 @@ class Plan(BaseModel):
 
     @model_validator(mode="after")
     def _names_are_unique(self, info: ValidationInfo) -> "Plan":
-        names = [target.name or target.kind for target in self.target]
-        for name in names:
-            if names.count(name) > 1:
-                raise ValueError(f"two targets are called {name!r}; give one of them another `name`")
         for number, table in enumerate(self.target):
             try:
                 table.read_files((info.context or {}).get("folder") or Path())
             except ValueError as error:
                 raise PlacedError(str(error), ("target", number, "files")) from error
+        self.target.extend([part for table in self.target for part in table.parts() if part not in self.target])
+        names = [target.name or target.kind for target in self.target]
+        for name in names:
+            if names.count(name) > 1:
+                raise ValueError(f"two targets are called {name!r}; give one of them another `name`")
         self.check_references()
         aims = Aims(self.target)
         aims.check_names()
@@ -217,6 +218,11 @@ def load_plan(name_or_path: str) -> tuple[str, Plan, str]:
         raise PlanError(
             f"there is no plan {name_or_path!r}; the built-in plans are: {', '.join(built_in)} "
             "(or give the path of a TOML file)"
+        )
+    if path.suffix in (".yml", ".yaml") and re.search(r"^(services|include):", read_plan_text(path), re.MULTILINE):
+        raise PlanError(
+            f"{path} is a compose file, not a plan; run `swarmproof new plan` in its folder, or write a plan with a "
+            f'[[target]] of kind = "compose" and file = "{path.name}"'
         )
     text = text_for_locustfile(path.name) if path.suffix == LOCUSTFILE_SUFFIX else read_plan_text(path)
     return path.stem, parse_plan(text, str(path), path.parent), text

@@ -373,6 +373,7 @@ class Session:
             raise HarnessFailed(problem)
         clusters = [target for target in self._supervisor.targets if len(target.members) > 1]
         redundant = {member.process for target in clusters for member in target.members}
+        redundant |= {one.process for target in self._supervisor.targets for one in target.members if one.recovers}
         for child, sentence in self._supervisor.deaths:
             if child not in redundant:
                 raise HarnessFailed(sentence)

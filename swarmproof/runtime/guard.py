@@ -64,9 +64,10 @@ class Guard:
         cwd: Path | None = None,
         user: str | None = None,
         leaves: bool = False,
+        stdin: int = subprocess.DEVNULL,
         within: Callable[[], contextlib.AbstractContextManager[None]] = contextlib.nullcontext,
     ) -> ProcessTree:
-        """Start `command` in a session of its own (pgid == pid), stdout and stderr to `output`, stdin empty.
+        """Start `command` in a session of its own (pgid == pid), stdout and stderr to `output`.
 
         `env` is added to our environment. With `user` it runs as that user if we are root, and as ours if not. OSError
         when there is no such user, or when the system refuses another process. `leaves`: what it has
@@ -86,7 +87,7 @@ class Guard:
                 with theirs, within():
                     root = subprocess.Popen(
                         [*SCRIPT_PYTHON, *script],
-                        stdin=subprocess.DEVNULL,
+                        stdin=stdin,
                         stdout=output,
                         stderr=subprocess.STDOUT,
                         env=environment,

@@ -71,6 +71,16 @@ class Member(ABC):
         """Where it keeps its data; None where it has none, or nobody knows."""
         return None
 
+    @property
+    def stop_grace_s(self) -> float:
+        """If a request to stop it is followed by SIGKILL, after how long; otherwise 0."""
+        return 0.0
+
+    @property
+    def recovers(self) -> bool:
+        """Whether its own restart policy applied to its last crash."""
+        return False
+
     @abstractmethod
     def start(self, timeout_s: float = READY_WITHIN_S) -> None:
         """Start the process (again) and wait until it answers. Errors: TargetError."""

@@ -1,4 +1,4 @@
-"""References in the texts of a plan: `{NAME.FIELD}` of a target, and a command's own `{port}` and `{data}`."""
+"""References in a plan: `{NAME.FIELD}`, a container's `{NAME:PORT}`, and a command's own `{port}` and `{data}`."""
 
 import re
 from collections.abc import Callable, Collection, Iterator, Mapping
@@ -14,6 +14,7 @@ _VARIABLES: Final = ("self", "args", "env")
 _NODE_KEYS: Final = ("n", "name", "host", "port")
 _BRACES: Final = re.compile(
     r"""\$\{+[\w.-]*\} | \{\{(?!port\})(?P<escaped>[\w.-]+)\}\} | \{(?P<key>[\w.-]+)\}
+    | (?<![${])\{(?P<inner>[\w.-]+:[1-9]\d{0,8})\}
     | (?<!\$)\{(?!(?:self|args|env)\.)(?P<list>[\w.-]+\.nodes):
       (?=[^}]{0,1000}\{[\w.-]+\})  # without a placeholder it is a format specification
       (?P<pattern>(?: [^{}] | \{(?: [^{}] | \{[^{}]*+\} )*+\} )*+)\}""",
@@ -74,6 +75,11 @@ def references_in(text: str, names: Collection[str]) -> list[Reference]:
     return [reference for key in keys_in(text) if (reference := _reference(key, names))]
 
 
+def inner_ports_in(text: str) -> list[Reference]:
+    """Each `{NAME:PORT}`. Unless NAME is a container, it is ordinary text, such as a format specification."""
+    return [Reference(*found["inner"].split(":")) for found in _BRACES.finditer(text) if found["inner"]]
+
+
 def expand(
     text: str, targets: Mapping[str, Referable], own: Mapping[str, str] | None = None, quote: Callable[[str], str] = str
 ) -> str:
@@ -81,6 +87,9 @@ def expand(
     values = own or {}
 
     def replace(found: re.Match[str]) -> str:
+        if key := found["inner"]:
+            known = (target.references() for target in targets.values())
+            return next((quote(fields[key]) for fields in known if key in fields), found[0])
         if key := found["escaped"]:
             return f"{{{key}}}" if key in values or _reference(key, targets) else found[0]
         key = found["key"] or found["list"] or ""

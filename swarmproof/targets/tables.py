@@ -91,6 +91,21 @@ class TargetTableBase(BaseModel):
     def read_files(self, folder: Path) -> None:
         """Read `file_templates`, relative to the plan's folder. Errors: ValueError."""
 
+    def parts(self) -> "Sequence[TargetTableBase]":
+        """Further targets that its files define, such as the services of a compose file."""
+        return ()
+
+    @property
+    def has_inner_ports(self) -> bool:
+        """Whether `{NAME:PORT}` refers to it."""
+        return False
+
+    def publish(self, name: str, port: int) -> None:
+        """The plan uses `{name:port}`, so its target must have that key in `references()`. Errors: ValueError."""
+
+    def check_address(self, text: str) -> None:
+        """Errors: ValueError if the load would miss the target by using an address in this text."""
+
     def file_templates(self) -> list[tuple[str, str]]:
         """(path, text) for each file that may contain references."""
         return []

@@ -31,8 +31,9 @@ def _find(_path: str) -> tuple[str, ...]:
     for command in (("docker", "compose"), ("docker-compose",)):
         with suppress(OSError, subprocess.SubprocessError):
             done = _run([*command, "version", "--short"])
-            if done.returncode == 0 and (found := re.match(r"v?(\d+)\.(\d+)\S*", done.stdout)):
-                if (int(found[1]), int(found[2])) >= MIN_VERSION:
+            if done.returncode == 0:
+                found = re.match(r"v?(\d+)\.(\d+)\S*", done.stdout)  # some distributions' builds say "dev"
+                if not found or (int(found[1]), int(found[2])) >= MIN_VERSION:
                     return command
                 problem = f"`{' '.join(command)}` has version {found[0]}"
     raise ValueError(f"{problem}; install Docker Compose {MIN_VERSION[0]}.{MIN_VERSION[1]} or later")
@@ -63,12 +64,24 @@ def read_model(
     return dict(json.loads(done.stdout))
 
 
+def read_variables(folder: Path, env: Mapping[str, str], model: Model) -> dict[str, str]:
+    """The variables from which `secrets` take their values. Compose is asked, since it also reads `.env`."""
+    names = [entry["environment"] for entry in model.get("secrets", {}).values() if entry.get("environment")]
+    if not names:
+        return {}
+    probe = json.dumps({"services": {"probe": {"image": "unused", "environment": dict.fromkeys(names)}}})
+    options = ["--project-name=swarmproof", f"--project-directory={folder}", "--file=-", "config", "--format=json"]
+    done = _run([*find_compose(), *options], probe, cwd=folder, env={**os.environ, **env})
+    values = json.loads(done.stdout)["services"]["probe"].get("environment", {})
+    return {name: literal(value) for name, value in values.items() if value}
+
+
 def literal(text: str) -> str:
     """A text of the model, in which each `$` is doubled."""
     return text.replace("$$", "$")
 
 
-def _run(command: Sequence[str], **more: Any) -> "subprocess.CompletedProcess[str]":
+def _run(command: Sequence[str], text: str = "", **more: Any) -> "subprocess.CompletedProcess[str]":
     return subprocess.run(
-        command, stdin=subprocess.DEVNULL, capture_output=True, errors="replace", timeout=_WITHIN_S, check=False, **more
+        command, input=text, capture_output=True, errors="replace", timeout=_WITHIN_S, check=False, **more
     )

@@ -100,6 +100,11 @@ class Container:
         with self._lock:
             return self._exited.is_set() and not self._restart_is_due
 
+    @property
+    def was_signalled(self) -> bool:
+        """Whether an exit now would be the result of a signal of ours."""
+        return time.monotonic() < self._signalled_until
+
     def pids(self) -> list[int]:
         return []
 
@@ -281,7 +286,7 @@ class Container:
             self._code, self.ended_ns = code, ended_ns
             is_crash = not self._closed.is_set() and (code is None or not self._end_is_wanted)
             restarts = self._restart_is_due = is_crash and self._policy_applies()
-            if is_crash and (code is None or time.monotonic() > self._signalled_until):
+            if is_crash and (code is None or not self.was_signalled):
                 self.recovers = restarts
             self._exited.set()
             reported, starts = self._reported, self.starts
@@ -294,7 +299,7 @@ class Container:
             self._restart(starts, (ended_ns - self.started_ns) / 1e9)
 
     def _policy_applies(self) -> bool:
-        if self._code is None or time.monotonic() < self._signalled_until:
+        if self._code is None or self.was_signalled:
             return False
         return self._restarts < self._policy.attempts and (self._code != 0 or self._policy.after_success)
 

@@ -1,0 +1,137 @@
+"""Its [[target]] table, and the tables that it adds to the plan: one for each service."""
+
+import re
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Final, Literal, Self
+from weakref import WeakValueDictionary
+
+from pydantic import Field, PrivateAttr, model_validator
+
+from swarmproof.runtime.guard import Guard
+from swarmproof.systems.compose.cli import read_model, read_variables
+from swarmproof.systems.compose.definition import Definition, Service
+from swarmproof.systems.compose.isolation import differences
+from swarmproof.systems.compose.stack import Stack
+from swarmproof.systems.compose.target import ServiceTarget
+from swarmproof.targets.base import Context, Target
+from swarmproof.targets.tables import Duration, Environment, PathText, TargetTableBase
+
+_LOCAL_ADDRESS: Final = re.compile(
+    r"(?:(\w+)://)?(?<![\w.])(?:(?:[\w.-]+\.)?localhost|127\.0\.0\.1|0\.0\.0\.0|\[::1\])(?::(\d+))?(?![\w.:-])"
+)
+_DEFAULT_PORTS: Final = {"http": "80", "https": "443", "ws": "80", "wss": "443"}
+#: The tables of one compose file share a stack within each supervisor.
+_stacks: WeakValueDictionary[tuple[Definition, Guard], Stack] = WeakValueDictionary()
+
+
+class ComposeTable(TargetTableBase):
+    """The services of a compose file, in a project of their own. `{SERVICE:PORT}` is the address of an inner port."""
+
+    kind: Literal["compose"]
+    file: PathText | None = None
+    """The compose file, relative to the plan. Default: the one beside the plan, with its override file."""
+    files: list[PathText] = Field([], max_length=64)
+    """Several compose files; later ones override earlier ones."""
+    profiles: list[str] = Field([])
+    """The profiles to enable."""
+    services: list[str] = Field([])
+    """Start only these services and their dependencies."""
+    jobs: list[str] = Field([])
+    """One-shot services that must exit with code 0 before the load starts."""
+    env: Environment = Field({})
+    """Values for the `${VARIABLES}` of the compose file."""
+    ready_within: Duration = Field(120.0, gt=0)
+    """How long each container may take from its start until it is ready."""
+
+    _definition: Definition | None = PrivateAttr(None)
+
+    @model_validator(mode="after")
+    def _consistent(self) -> Self:
+        if self.file and self.files:
+            raise ValueError("give `file` or `files`, not both")
+        if self.clock or self.links:
+            raise ValueError("`clock` and `links` do not apply to containers")
+        if chosen := sorted(self.env.keys() & {"DOCKER_HOST", "DOCKER_CONTEXT"}):
+            raise ValueError(f"env cannot select the engine; set {chosen[0]} in your shell")
+        return self
+
+    @property
+    def definition(self) -> Definition:
+        self.read_files(Path())  # a table that is not part of a plan has not read them yet
+        assert self._definition is not None
+        return self._definition
+
+    def read_files(self, folder: Path) -> None:
+        if self._definition is None:
+            files = [self.file] if self.file else self.files
+            model = read_model(folder, files, self.profiles, self.env, self.services)
+            home = ((folder / files[0]).parent if files else folder).absolute()
+            variables = read_variables(home, self.env, model)
+            self._definition = Definition(model, home, {**self.env, **variables}, self.jobs)
+
+    def parts(self) -> Sequence[TargetTableBase]:
+        services = [one for one in self.definition.services.values() if not one.is_job]
+        return [ServiceTable.of(self, one.name, [one]) for one in services]
+
+    @property
+    def member_names(self) -> list[str]:
+        return []
+
+    @property
+    def reference_fields(self) -> tuple[str, ...]:
+        return ()
+
+    def check_address(self, text: str) -> None:
+        for found in _LOCAL_ADDRESS.finditer(text):
+            for service in self.definition.services.values():
+                if inner := service.real_ports.get(found[2] or _DEFAULT_PORTS.get(found[1], "")):
+                    own = f"{{{next(iter(service.instances))}:{inner}}}"
+                    raise ValueError(f"{found[0]} is the address of your real stack; the run's own is {own}")
+
+    def warnings(self, faults: Mapping[str, str]) -> list[str]:
+        return list(differences(self.definition))
+
+    def build(self, context: Context) -> Stack:
+        key = (self.definition, context.guard)
+        stack = _stacks.get(key) or Stack(self.name or self.kind, self.definition, context, self.ready_within)
+        return _stacks.setdefault(key, stack)
+
+
+class ServiceTable(TargetTableBase):
+    """One service. It is derived from the compose file, and never written in a plan."""
+
+    _whole: ComposeTable = PrivateAttr()
+    _services: Sequence[Service] = PrivateAttr()
+
+    @classmethod
+    def of(cls, whole: ComposeTable, name: str, services: Sequence[Service]) -> Self:
+        table = cls.model_construct(kind=whole.kind, name=name, depends_on=[whole.name or whole.kind])
+        table._whole, table._services = whole, services
+        return table
+
+    @property
+    def member_names(self) -> list[str]:
+        return [name for service in self._services for name in service.instances]
+
+    @property
+    def reference_fields(self) -> tuple[str, ...]:
+        return ()
+
+    @property
+    def instance_fields(self) -> Mapping[str, tuple[str, ...]]:
+        return {name: () for name in self.member_names if name != self.name}
+
+    @property
+    def has_inner_ports(self) -> bool:
+        return True
+
+    def publish(self, name: str, port: int) -> None:
+        service = next((one for one in self._services if name in one.instances), None)
+        if service is None:
+            example = f"{{{self.member_names[0]}:{port}}}"
+            raise ValueError(f"{name} has several containers; use a proxy in front of them, or one, such as {example}")
+        service.use_port(port)
+
+    def build(self, context: Context) -> Target:
+        return ServiceTarget(self._services[0].name, self._whole.build(context))

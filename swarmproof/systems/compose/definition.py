@@ -1,0 +1,115 @@
+"""The user's services, checked and summarized. The resolved file stays in memory."""
+
+import math
+from collections.abc import Collection, Mapping
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+from swarmproof.redaction import remember, remember_secret
+from swarmproof.systems.compose import mounts, policy
+from swarmproof.systems.compose.cli import Model, literal
+from swarmproof.systems.compose.container import RestartPolicy
+
+STARTED: Final = "service_started"
+COMPLETED: Final = "service_completed_successfully"
+_MAX_SECRET_CHARS: Final = 8 * 1024
+
+
+class Service:
+    def __init__(self, name: str, model: Model) -> None:
+        entry = model["services"][name]
+        self.name = name
+        count = _replicas(entry)
+        #: Container name -> its service in the run's project. A port can only be pinned for a service of one replica.
+        self.instances = {
+            name if count == 1 else f"{name}{number}": name if number == 1 else f"{name}-replica-{number}"
+            for number in range(1, count + 1)
+        }
+        self.needs: dict[str, str] = {
+            other: how.get("condition", STARTED)
+            for other, how in entry.get("depends_on", {}).items()
+            if other in model["services"]
+        }
+        self.policy = _restart_policy(entry)
+        self.can_publish = any(not (model["networks"][one] or {}).get("internal") for one in entry.get("networks", ()))
+        ports = entry.get("ports", ()) if self.can_publish else ()
+        #: (inner port, protocol) of what the file publishes.
+        self.declared = list(dict.fromkeys((int(one["target"]), one.get("protocol", "tcp")) for one in ports))
+        #: The real stack's port on this machine -> the inner port.
+        self.real_ports = {str(one["published"]): int(one["target"]) for one in ports if one.get("published")}
+        #: The inner ports that the plan refers to.
+        self.used: list[int] = []
+        self.is_job = False
+
+    @property
+    def ports(self) -> list[tuple[int, str]]:
+        """What the run publishes, those that the plan uses first."""
+        used = [[one for one in self.declared if one[0] == port] or [(port, "tcp")] for port in self.used]
+        return list(dict.fromkeys([*(one for group in used for one in group), *self.declared]))
+
+    def use_port(self, port: int) -> None:
+        """Errors: ValueError."""
+        if not 0 < port < 65536:
+            raise ValueError("a port is a number from 1 to 65535")
+        if not self.can_publish:
+            raise ValueError(f"{self.name} cannot publish a port: it has a `network_mode`, or only internal networks")
+        if port not in self.used:
+            self.used.append(port)
+
+
+class Definition:
+    """Errors: ValueError, which lists everything that cannot be isolated."""
+
+    def __init__(self, model: Model, folder: Path, env: Mapping[str, str], jobs: Collection[str] = ()) -> None:
+        model = {**model, "services": {name: one for name, one in model.get("services", {}).items() if _replicas(one)}}
+        self.model, self.folder, self.env = model, folder, env
+        if refused := [*policy.refusals(model), *mounts.refusals(model)]:
+            raise ValueError(
+                f"the compose file cannot be isolated from your real stack: {'; '.join(refused)}. Change that in an "
+                "override file (`files`), or select other `services`"
+            )
+        _remember_secrets(model, env)
+        self.copied = mounts.replaced_folders(model)
+        self.services = {name: Service(name, model) for name in model["services"]}
+        if not self.services:
+            raise ValueError("the compose file has no service to start; does it need `profiles`?")
+        awaited = [name for one in self.services.values() for name, how in one.needs.items() if how == COMPLETED]
+        for name in (*jobs, *awaited):
+            self.service(name, "jobs").is_job = True
+        names = [name for one in self.services.values() for name in {*one.instances, *one.instances.values()}]
+        if twice := sorted(name for name in names if names.count(name) > 1):
+            raise ValueError(f"{twice[0]} is the name of both a service and a replica; rename the service")
+
+    def service(self, name: str, key: str) -> Service:
+        if name not in self.services:
+            raise ValueError(f"{key}: the compose file has no service {name!r}; it has: {', '.join(self.services)}")
+        return self.services[name]
+
+
+def _replicas(entry: Model) -> int:
+    return int(entry.get("scale", (entry.get("deploy") or {}).get("replicas", 1)))
+
+
+def _restart_policy(entry: Model) -> RestartPolicy:
+    condition, _, attempts = str(entry.get("restart", "no")).partition(":")
+    if given := (entry.get("deploy") or {}).get("restart_policy"):
+        condition, attempts = given.get("condition", "any"), given.get("max_attempts")
+    if condition not in ("always", "any", "on-failure", "unless-stopped"):
+        return RestartPolicy()
+    return RestartPolicy(int(attempts or 0) or math.inf, after_success=condition != "on-failure")
+
+
+def _remember_secrets(model: Model, env: Mapping[str, str]) -> None:
+    for entry in model["services"].values():
+        for variables in (entry.get("environment"), entry.get("build", {}).get("args")):
+            remember({"env": {name: literal(value) for name, value in (variables or {}).items() if value}})
+        for words in (entry.get("command"), entry.get("entrypoint"), entry.get("healthcheck", {}).get("test")):
+            remember([literal(word) for word in words or ()])
+    for entry in model.get("secrets", {}).values():
+        text = env.get(entry.get("environment", ""), "")
+        with suppress(KeyError, OSError), open(literal(entry["file"]), errors="replace") as file:
+            text = file.read(_MAX_SECRET_CHARS)
+        remember(text)
+        for line in text.splitlines():
+            remember_secret(line.strip())

@@ -1,0 +1,116 @@
+"""Derives the run's own project from the user's, so that the two share nothing that can be changed."""
+
+from collections.abc import Iterator, Mapping
+from copy import deepcopy
+from typing import Final
+
+from swarmproof.systems.compose import policy
+from swarmproof.systems.compose.cli import Model
+from swarmproof.systems.compose.definition import STARTED, Definition, Service
+from swarmproof.systems.compose.mounts import source_of
+from swarmproof.targets.base import LOOPBACK
+
+#: Container name -> inner port -> port on loopback.
+Ports = Mapping[str, Mapping[int, int]]
+
+_NETWORK_KEYS: Final = ("enable_ipv4", "internal")
+_NETWORK_OPTIONS: Final = ("com.docker.network.driver.mtu", "com.docker.network.bridge.enable_icc")
+_LOGGING: Final = {"driver": "json-file", "options": {"max-size": "10m"}}
+_HOST_NAMES: Final = ("host-gateway", "host.docker.internal")
+
+
+def copy_volume(number: int) -> str:
+    return f"swarmproof-copy-{number}"
+
+
+def isolate(definition: Definition, project: str, labels: Mapping[str, str], ports: Ports) -> Model:
+    """A complete compose file. Every name in it begins with `project`, and every object has the labels."""
+    model = definition.model
+
+    def own(name: str) -> Model:
+        return {"name": f"{project}_{name}", "labels": dict(labels)}
+
+    volumes = {name: own(name) | _volume(entry or {}) for name, entry in model.get("volumes", {}).items()}
+    volumes |= {copy_volume(number): own(copy_volume(number)) for number in range(len(definition.copied))}
+    images, services = _built_images(model, project), {}
+    for service in definition.services.values():
+        for instance, key in service.instances.items():
+            entry = services[key] = _service(definition, service, ports[instance]) | {"labels": dict(labels)}
+            entry["image"] = images.get(service.name) or entry["image"]
+            if (build := entry.pop("build", None)) and key == service.name:
+                entry["build"] = _without(build, policy.BUILD_DROPPED) | {"labels": dict(labels)}
+    return {
+        "name": project,
+        "services": services,
+        "networks": {name: own(name) | _network(entry or {}) for name, entry in model.get("networks", {}).items()},
+        "volumes": volumes,
+        **{section: model[section] for section in ("configs", "secrets") if section in model},
+    }
+
+
+def differences(definition: Definition) -> Iterator[str]:
+    """Where isolation may change how the services behave, and where it ends."""
+    model = definition.model
+    for name, entry in model.get("volumes", {}).items():
+        if entry and not _volume(entry) and (entry.get("external") or entry.get("driver_opts")):
+            yield f"the volume {name} is replaced by an empty one for this run"
+    for name, entry in model.get("networks", {}).items():
+        if entry and any(entry.get(key) for key in ("external", "ipam", "enable_ipv6")):
+            yield f"the network {name} is replaced by a private IPv4 network with another subnet"
+    for name, entry in model["services"].items():
+        if any(host in str(entry) for host in _HOST_NAMES):
+            yield f"{name} is configured to connect to this machine; what it reaches there is not isolated"
+
+
+def _built_images(model: Model, project: str) -> dict[str, str]:
+    """Service -> image, also for a service that names the image which another one builds."""
+    services, built, by_tag = model["services"], {}, {}
+    for number, (name, entry) in enumerate(services.items()):
+        if "build" in entry:
+            built[name] = f"{project}-{number}"
+            for tag in filter(None, (entry.get("image"), *entry["build"].get("tags", ()))):
+                by_tag[tag.removesuffix(":latest")] = built[name]
+    used = {name: by_tag.get(entry.get("image", "").removesuffix(":latest"), "") for name, entry in services.items()}
+    return used | built
+
+
+def _service(definition: Definition, service: Service, ports: Mapping[int, int]) -> Model:
+    given = deepcopy(definition.model["services"][service.name])
+    entry = _without(given, policy.DROPPED) | {"logging": _LOGGING, "pull_policy": "never"}
+    entry["deploy"] = {"resources": (given.get("deploy") or {}).get("resources", {})}
+    entry["depends_on"] = {name: {"condition": STARTED} for name in service.needs}  # `Stack` awaits the conditions
+    entry["volumes"] = [_mount(definition, mount) for mount in given.get("volumes", ())]
+    entry["ports"] = [
+        {"host_ip": LOOPBACK, "published": str(ports[port]), "target": port, "protocol": protocol}
+        for port, protocol in service.ports
+    ]
+    for name, endpoint in entry.get("networks", {}).items():
+        aliases = [service.name, given.get("container_name"), *(endpoint or {}).get("aliases", ())]
+        entry["networks"][name] = {**(endpoint or {}), "aliases": list(dict.fromkeys(filter(None, aliases)))}
+    return entry
+
+
+def _mount(definition: Definition, mount: Model) -> Model:
+    if mount["type"] != "bind":
+        return mount
+    source = source_of(mount)
+    if source in definition.copied:
+        volume = {"type": "volume", "source": copy_volume(definition.copied.index(source)), "volume": {"nocopy": True}}
+        return volume | {"target": mount["target"], "read_only": bool(mount.get("read_only"))}
+    # Without its options: `z` would relabel the user's files, and propagation would pass mounts to this machine.
+    return {"type": "bind", "source": str(source).replace("$", "$$"), "target": mount["target"], "read_only": True}
+
+
+def _volume(entry: Model) -> Model:
+    options = entry.get("driver_opts", {})
+    is_memory = options.get("type") == options.get("device") == "tmpfs" and "bind" not in options.get("o", "")
+    return {"driver_opts": options} if is_memory else {}
+
+
+def _network(entry: Model) -> Model:
+    options = {key: value for key, value in entry.get("driver_opts", {}).items() if key in _NETWORK_OPTIONS}
+    return {key: entry[key] for key in _NETWORK_KEYS if key in entry} | {"driver_opts": options}
+
+
+def _without(entry: Model, keys: frozenset[str]) -> Model:
+    return {key: value for key, value in entry.items() if key not in keys and not key.startswith("x-")}

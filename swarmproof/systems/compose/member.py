@@ -1,0 +1,103 @@
+"""One container of a service, and when it is ready."""
+
+import time
+from collections.abc import Mapping
+
+from swarmproof.redaction import redact
+from swarmproof.runtime.errors import TargetNotReady, TargetNotStarted
+from swarmproof.runtime.node import State
+from swarmproof.systems.compose.container import POLL_S, Container
+from swarmproof.systems.compose.definition import Service
+from swarmproof.systems.compose.engine import EngineError
+from swarmproof.systems.compose.inspection import listeners, stays_open
+from swarmproof.targets.base import LOOPBACK, Member
+
+#: Without a health check or a port, a container is ready when it has run this long.
+RUNNING_FOR_S = 1.0
+_CHECK_OUTPUT_CHARS = 200
+
+
+class ContainerMember(Member):
+    """`ports`: inner port -> port on loopback."""
+
+    process: Container
+
+    def __init__(self, container: Container, service: Service, ports: Mapping[int, int], ready_within_s: float) -> None:
+        self.name, self.process, self.service, self.ports = container.name, container, service, ports
+        self.ready_within_s = ready_within_s
+
+    @property
+    def stop_grace_s(self) -> float:
+        return self.process.grace_s
+
+    @property
+    def recovers(self) -> bool:
+        return self.process.recovers
+
+    @property
+    def has_completed(self) -> bool:
+        """Whether it has done its work as a one-shot job. A service without a port may turn out to be one."""
+        may_be_job = self.service.is_job or not self.ports
+        return may_be_job and self.process.has_ended and self.process.exit_code == 0
+
+    def addresses(self) -> dict[str, str]:
+        """The values of references such as `{web:8080}`."""
+        return {f"{self.name}:{inner}": f"{LOOPBACK}:{outer}" for inner, outer in self.ports.items()}
+
+    def start(self, timeout_s: float | None = None) -> None:
+        self.process.start()
+        began = time.monotonic()
+        while not self.is_ready(time.monotonic() - began):
+            time.sleep(POLL_S)
+
+    def answers(self) -> bool:
+        try:
+            return not self._unmet()
+        except EngineError:
+            return False
+
+    def is_ready(self, waited_s: float) -> bool:
+        """Errors: TargetError if it has failed, or the time is up."""
+        container = self.process
+        has_ended = container.has_ended
+        if self.has_completed:
+            return True
+        if has_ended:
+            verb = "failed" if self.service.is_job else "did not start"
+            raise TargetNotStarted(container.with_log(f"{self.name} {verb}: it {container.describe_end()}"))
+        unmet = "it has not finished" if self.service.is_job else self._unmet()
+        if unmet and waited_s > self.ready_within_s:
+            again = f", and was started {container.starts} times" if container.recovers else ""
+            message = f"{self.name} was not ready within {self.ready_within_s:g} s (ready_within): {unmet}{again}"
+            raise TargetNotReady(container.with_log(message))
+        return not unmet
+
+    def _unmet(self) -> str:
+        """Why it is not ready; empty if it is."""
+        container = self.process
+        state = container.inspect()["State"]
+        if container.state is not State.RUNNING or state["Status"] != "running":
+            return "it is not running"
+        if (health := state.get("Health")) and health["Status"] != "healthy":
+            if not health.get("Log"):
+                return "its health check has not run yet"
+            last = health["Log"][-1]
+            output = " ".join(redact(last["Output"]).split())[-_CHECK_OUTPUT_CHARS:]
+            return f"its health check exits with code {last['ExitCode']}" + (f" ({output})" if output else "")
+        tcp = [port for port, protocol in self.service.ports if protocol == "tcp"]
+        if used := [port for port in tcp if port in self.service.used]:
+            return next(filter(None, (self._closed(port, state["Pid"]) for port in used)), "")
+        if health:
+            return ""
+        if tcp:  # one is enough: the others may be for a debugger
+            closed = [self._closed(port, state["Pid"]) for port in tcp]
+            return closed[0] if all(closed) else ""
+        return "" if time.monotonic_ns() - container.started_ns > RUNNING_FOR_S * 1e9 else "it has only just started"
+
+    def _closed(self, port: int, pid: int) -> str:
+        found = listeners(self.process.id, pid)
+        if stays_open(self.ports[port]) if found is None else found.get(port):
+            return ""
+        if found and port in found:
+            return f"it listens on port {port} only at the container's own 127.0.0.1, not at 0.0.0.0"
+        return f"it does not listen on port {port}"

@@ -1,0 +1,123 @@
+"""Has Docker Compose build, create and start the run's project."""
+
+import json
+import os
+import threading
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from pathlib import Path
+
+from swarmproof.runtime.errors import TargetNotStarted
+from swarmproof.runtime.guard import Guard
+from swarmproof.runtime.process import TAIL_LINES
+from swarmproof.systems.compose import logs
+from swarmproof.systems.compose.cleanup import RUN_LABEL
+from swarmproof.systems.compose.cli import Model, find_compose
+from swarmproof.systems.compose.container import POLL_S
+from swarmproof.systems.compose.definition import Definition
+from swarmproof.systems.compose.engine import Engine
+from swarmproof.systems.compose.isolation import copy_volume
+from swarmproof.systems.compose.mounts import archive
+
+_SERVICE_LABEL = "com.docker.compose.service"
+
+
+class Project:
+    """`model` is the isolated one. Errors: TargetError."""
+
+    def __init__(self, model: Model, definition: Definition, engine: Engine, guard: Guard, log_path: Path) -> None:
+        self.name: str = model["name"]
+        self.cancelled = threading.Event()
+        #: Whether a request may still be in progress at the engine, because its client was killed.
+        self.was_interrupted = False
+        self.log_path = log_path
+        self._model, self._definition, self._engine, self._guard = model, definition, engine, guard
+
+    def provide_images(self) -> Iterator[str]:
+        """Yields a line before each slow step. A present image is never pulled, since that could move its tag."""
+        services = self._model["services"]
+        for name, entry in services.items():
+            if not (image := entry["image"]).startswith(self.name) and not self._engine.has_image(image):
+                problem = f"the image {image} of {name} is missing"
+                if self._definition.model["services"][name].get("pull_policy") == "never":
+                    raise TargetNotStarted(f"{problem}, and its pull_policy is `never`; build or pull it first")
+                yield f"pulling {image}"
+                only = {key: entry[key] for key in ("image", "platform") if key in entry}
+                self._run(f"{problem} and cannot be pulled", {"services": {name: only}}, "pull", "--quiet")
+        if built := ", ".join(name for name, entry in services.items() if "build" in entry):
+            yield f"building {built}"
+            self._run(f"cannot build {built}", self._model, "build")
+
+    def create(self) -> dict[str, str]:
+        """Returns the id of each service's container."""
+        self._run("cannot create the containers", self._model, "create", "--no-build")
+        found = self._engine.call("GET", "/containers/json", all=True, filters={"label": [f"{RUN_LABEL}={self.name}"]})
+        return {one["Labels"].get(_SERVICE_LABEL): one["Id"] for one in found}
+
+    def copy_folders(self, labels: Mapping[str, str]) -> None:
+        """Through a container that mounts nothing else, and never runs."""
+        image = next(iter(self._model["services"].values()))["image"]
+        for number, folder in enumerate(self._definition.copied):
+            if not folder.exists():
+                continue
+            name = copy_volume(number)
+            host = {"Binds": [f"{self._model['volumes'][name]['name']}:/{name}:nocopy"], "NetworkMode": "none"}
+            options = {"Image": image, "Cmd": ["unused"], "Labels": dict(labels), "HostConfig": host}
+            path = f"/containers/{self._engine.call('POST', '/containers/create', options)['Id']}"
+            self._engine.call("PUT", f"{path}/archive", self._chunks(folder, name), path_="/")
+            self._engine.call("DELETE", path, v=True)
+
+    def start(self, services: list[str]) -> None:
+        options = ("--detach", "--no-deps", "--no-recreate", "--no-build")
+        self._run(f"cannot start {', '.join(services)}", self._model, "up", *options, "--", *services)
+
+    def check_cancelled(self) -> None:
+        if self.cancelled.is_set():
+            raise TargetNotStarted("the start of the containers was cancelled")
+
+    def _chunks(self, folder: Path, name: str) -> Iterator[bytes]:
+        try:
+            for chunk in archive(folder, name):
+                self.check_cancelled()
+                yield chunk
+        except OSError as error:
+            raise TargetNotStarted(f"cannot copy {error.filename or folder} for the run: {error.strerror}") from error
+
+    def _run(self, failure: str, model: Model, *arguments: str) -> None:
+        """The model goes through a pipe, because it holds secrets."""
+        self.check_cancelled()
+        self.log_path.parent.mkdir(parents=True, exist_ok=True)
+        self.log_path.touch()
+        offset, folder = self.log_path.stat().st_size, self._definition.folder
+        options = ["--ansi=never", f"--project-name={self.name}", f"--project-directory={folder}", "--file=-"]
+        env = {**self._definition.env, **self._engine.environment}
+        (its_input, our_output), (our_input, its_output) = os.pipe(), os.pipe()
+        threading.Thread(target=_write, args=(our_output, json.dumps(model).encode()), daemon=True).start()
+        copier = threading.Thread(target=self._copy, args=(our_input,), daemon=True)
+        copier.start()
+        try:
+            command = [*find_compose(), *options, *arguments]
+            tree = self._guard.spawn(command, stdin=its_input, output=its_output, env=env, cwd=folder)
+        finally:
+            os.close(its_input)
+            os.close(its_output)
+        while tree.poll() is None:
+            if self.cancelled.wait(POLL_S):
+                self.was_interrupted = True
+                tree.end()
+                tree.wait()
+        self._guard.release(tree)
+        copier.join()
+        self.check_cancelled()
+        if tree.poll() != 0:
+            lines = logs.tail(self.log_path, offset).splitlines()[-TAIL_LINES:]
+            raise TargetNotStarted(f"{failure}: Docker Compose failed; {logs.quoted(lines, self.log_path)}")
+
+    def _copy(self, descriptor: int) -> None:
+        with open(descriptor, "rb") as output:
+            logs.copy_redacted(((1, data) for data in iter(output.read1, b"")), self.log_path)
+
+
+def _write(descriptor: int, data: bytes) -> None:
+    with suppress(BrokenPipeError), open(descriptor, "wb") as pipe:
+        pipe.write(data)

@@ -1,0 +1,34 @@
+"""One service of a compose file as a target. Its stack starts and removes the containers."""
+
+from collections.abc import Mapping, Sequence
+
+from swarmproof.systems.compose.member import ContainerMember
+from swarmproof.systems.compose.stack import Stack
+from swarmproof.targets.base import MemberRow, Target
+
+
+class ServiceTarget(Target):
+    kind = "compose"
+    _members: Sequence[ContainerMember]
+
+    def __init__(self, name: str, stack: Stack) -> None:
+        self.name, self.stack = name, stack
+        self._members = [member for member in stack.instances.values() if member.service.name == name]
+        self.address = _address(self._members)
+
+    def references(self) -> Mapping[str, str]:
+        return {key: value for member in self._members for key, value in member.addresses().items()}
+
+    def start(self) -> None:
+        pass
+
+    def stop(self) -> None:
+        pass
+
+    def rows(self) -> list[MemberRow]:
+        return [row._replace(address=_address([one])) for row, one in zip(super().rows(), self._members, strict=True)]
+
+
+def _address(members: Sequence[ContainerMember]) -> str:
+    firsts = [next(iter(member.addresses().values())) for member in members if member.ports]
+    return f"{members[0].service.ports[0][1]}://{','.join(firsts)}" if firsts else ""
