@@ -1,7 +1,7 @@
 """Its [[target]] table, and the tables that it adds to the plan: one for each service."""
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping, Sequence, Set
 from pathlib import Path
 from typing import Final, Literal, Self
 from weakref import WeakValueDictionary
@@ -9,13 +9,19 @@ from weakref import WeakValueDictionary
 from pydantic import Field, PrivateAttr, model_validator
 
 from swarmproof.runtime.guard import Guard
+from swarmproof.stores.systems import LEADER, PEER_LINKS
+from swarmproof.systems.command.config import Commands
+from swarmproof.systems.command.node_lists import check_patterns
+from swarmproof.systems.command.steps import STEP_WITHIN_S
 from swarmproof.systems.compose.cli import read_model, read_variables
+from swarmproof.systems.compose.cluster import ClusterSettings, ComposeCluster
 from swarmproof.systems.compose.definition import Definition, Service
 from swarmproof.systems.compose.isolation import differences
 from swarmproof.systems.compose.stack import Stack
 from swarmproof.systems.compose.target import ServiceTarget
 from swarmproof.targets.base import Context, Target
-from swarmproof.targets.tables import Duration, Environment, PathText, TargetTableBase
+from swarmproof.targets.own_cluster import ELECTED_WITHIN_S, LeaderKey
+from swarmproof.targets.tables import Duration, Environment, PathText, Port, TargetTableBase
 
 _LOCAL_ADDRESS: Final = re.compile(
     r"(?:(\w+)://)?(?<![\w.])(?:(?:[\w.-]+\.)?localhost|127\.0\.0\.1|0\.0\.0\.0|\[::1\])(?::(\d+))?(?![\w.:-])"
@@ -43,7 +49,22 @@ class ComposeTable(TargetTableBase):
     """Values for the `${VARIABLES}` of the compose file."""
     ready_within: Duration = Field(120.0, gt=0)
     """How long each container may take from its start until it is ready."""
+    nodes: list[str] = Field([], max_length=25)
+    """The services that form a cluster, for selectors such as `leader`. That target is called `cluster`."""
+    port: Port | None = None
+    """With `nodes`: the inner port for clients. Default: the first that each of them publishes."""
+    host: str = "tcp://{nodes}"
+    """With `nodes`: the cluster's address for clients."""
+    init: Commands = Field([])
+    """With `nodes`: a command, or several, to run once on this machine when all services are ready."""
+    init_within: Duration = Field(STEP_WITHIN_S, gt=0)
+    """Timeout of each `init` command."""
+    leader: LeaderKey = None
+    """With `nodes`: `"log:REGEX"`, a command that exits with 0 at the leader, or `false`. Default: ask the nodes."""
+    leader_within: Duration = Field(ELECTED_WITHIN_S, gt=0)
+    """How long to wait for the first leader."""
 
+    _cluster: ClusterSettings | None = PrivateAttr(None)
     _definition: Definition | None = PrivateAttr(None)
 
     @model_validator(mode="after")
@@ -54,6 +75,14 @@ class ComposeTable(TargetTableBase):
             raise ValueError("`clock` and `links` do not apply to containers")
         if chosen := sorted(self.env.keys() & {"DOCKER_HOST", "DOCKER_CONTEXT"}):
             raise ValueError(f"env cannot select the engine; set {chosen[0]} in your shell")
+        for key in () if self.nodes else ("port", "host", "init", "init_within", "leader", "leader_within"):
+            if getattr(self, key) != type(self).model_fields[key].default:
+                raise ValueError(f'`{key}` applies to a cluster; name its services, such as nodes = ["db1", "db2"]')
+        if len(set(self.nodes)) < len(self.nodes):
+            raise ValueError("`nodes` names a service twice")
+        if "{nodes" not in self.host:
+            raise ValueError('`host` must list the nodes, as in "redis://{nodes}"')
+        check_patterns("host", self.host)
         return self
 
     @property
@@ -69,10 +98,21 @@ class ComposeTable(TargetTableBase):
             home = ((folder / files[0]).parent if files else folder).absolute()
             variables = read_variables(home, self.env, model)
             self._definition = Definition(model, home, {**self.env, **variables}, self.jobs)
+            ports = self._definition.client_ports(self.nodes, self.port)
+            self._cluster = ClusterSettings(
+                ports, self.host, self.init, self.init_within, self.leader, self.leader_within, folder.absolute()
+            )
+
+    @property
+    def cluster(self) -> ClusterSettings:
+        assert self._cluster is not None
+        return self._cluster
 
     def parts(self) -> Sequence[TargetTableBase]:
-        services = [one for one in self.definition.services.values() if not one.is_job]
-        return [ServiceTable.of(self, one.name, [one]) for one in services]
+        services = {name: one for name, one in self.definition.services.items() if not one.is_job}
+        nodes = [services.pop(name) for name in self.nodes]
+        cluster = [NodesTable.of(self, f"{self.name}-cluster" if self.name else "cluster", nodes)] if nodes else []
+        return [*cluster, *(ServiceTable.of(self, name, [one]) for name, one in services.items())]
 
     @property
     def member_names(self) -> list[str]:
@@ -135,3 +175,30 @@ class ServiceTable(TargetTableBase):
 
     def build(self, context: Context) -> Target:
         return ServiceTarget(self._services[0].name, self._whole.build(context))
+
+
+class NodesTable(ServiceTable):
+    """The services named in `nodes`."""
+
+    @property
+    def cluster_size(self) -> int:
+        return len(self.member_names)
+
+    def names_among(self, tables: Sequence[TargetTableBase]) -> list[str]:
+        return self.member_names
+
+    @property
+    def capabilities(self) -> Set[str]:
+        return super().capabilities | ({PEER_LINKS} if self._whole.leader is False else {PEER_LINKS, LEADER})
+
+    @property
+    def reference_fields(self) -> tuple[str, ...]:
+        return ("url", "address", "host", "port", "nodes")
+
+    def templates(self) -> list[tuple[str, str]]:
+        leader = self._whole.leader
+        words = leader if isinstance(leader, list) else [leader] if isinstance(leader, str) else []
+        return [*(("init", word) for step in self._whole.init for word in step), *(("leader", word) for word in words)]
+
+    def build(self, context: Context) -> Target:
+        return ComposeCluster(self.name or self.kind, self._whole.build(context), context, self._whole.cluster)

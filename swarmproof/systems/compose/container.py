@@ -58,7 +58,7 @@ class Container:
         self._lock = threading.RLock()
         self._exited, self._closed = threading.Event(), threading.Event()
         self._reported = threading.Event()
-        self._pid = self._log_offset = 0
+        self._pid = self.log_offset = 0
         self._code: int | None = None
         self._cause = ""
         self._has_terminal = self._paused = self._end_is_wanted = self._restart_is_due = False
@@ -126,7 +126,7 @@ class Container:
         return f"exited with code {self._code}"
 
     def last_lines(self, count: int = TAIL_LINES) -> list[str]:
-        return logs.tail(self.log_path, self._log_offset).splitlines()[-count:]
+        return logs.tail(self.log_path, self.log_offset).splitlines()[-count:]
 
     def with_log(self, message: str) -> str:
         lines = self.last_lines() or logs.tail(self.log_path).splitlines()[-TAIL_LINES:]
@@ -154,7 +154,7 @@ class Container:
         """Subscribe to its output, so that none is missed. Call the result once it has been started."""
         self.directory.mkdir(parents=True, exist_ok=True)
         self.log_path.touch()
-        self._log_offset = self.log_path.stat().st_size
+        self.log_offset = self.log_path.stat().st_size
         path, began_ns = f"/containers/{self.id}", time.monotonic_ns()
         output = self.engine.open("POST", f"{path}/attach", timeout_s=None, stream=True, stdout=True, stderr=True)
         copier = threading.Thread(target=self._copy, args=(output,), name=f"log-{self.name}", daemon=True)
@@ -248,7 +248,7 @@ class Container:
 
     def wait_for_line(self, pattern: re.Pattern[str], timeout_s: float) -> re.Match[str]:
         what = f"write a line like {pattern.pattern!r} to its log"
-        return self.wait_until(lambda: pattern.search(logs.tail(self.log_path, self._log_offset)), timeout_s, what)
+        return self.wait_until(lambda: pattern.search(logs.tail(self.log_path, self.log_offset)), timeout_s, what)
 
     def wait_for_exit(self, timeout_s: float | None = None) -> bool:
         return not self.starts or self._exited.wait(timeout_s)

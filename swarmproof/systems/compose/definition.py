@@ -81,6 +81,18 @@ class Definition:
         if twice := sorted(name for name in names if names.count(name) > 1):
             raise ValueError(f"{twice[0]} is the name of both a service and a replica; rename the service")
 
+    def client_ports(self, nodes: Collection[str], port: int | None) -> dict[str, int]:
+        """For each container of these services, the inner port that is published for the cluster's clients."""
+        ports: dict[str, int] = {}
+        for service in (self.service(name, "nodes") for name in nodes):
+            if service.is_job:
+                raise ValueError(f"nodes: {service.name} is a one-shot job")
+            if not port and not service.declared:
+                raise ValueError(f"nodes: {service.name} publishes no port; set `port` to the one on which it listens")
+            service.use_port(inner := port or service.declared[0][0])
+            ports |= dict.fromkeys(service.instances, inner)
+        return ports
+
     def service(self, name: str, key: str) -> Service:
         if name not in self.services:
             raise ValueError(f"{key}: the compose file has no service {name!r}; it has: {', '.join(self.services)}")

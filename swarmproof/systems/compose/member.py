@@ -56,6 +56,11 @@ class ContainerMember(Member):
         except EngineError:
             return False
 
+    def listens(self) -> bool:
+        """On all TCP ports that the plan uses."""
+        pid, used = self.process.pid, [port for port in self.service.used if (port, "tcp") in self.service.ports]
+        return pid is not None and not any(self._closed(port, pid) for port in used)
+
     def is_ready(self, waited_s: float) -> bool:
         """Errors: TargetError if it has failed, or the time is up."""
         container = self.process
