@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 
 from swarmproof.faults.catalogue import CATALOGUE
+from swarmproof.faults.fault import has_own_network
 from swarmproof.faults.preconditions import Victim, check_fit, needed_disk, needed_links, no_route
 from swarmproof.faults.schedule import FaultMistake, FaultSpec
 from swarmproof.faults.selection import Service, resolve
@@ -47,6 +48,9 @@ class Aims:
         check_fit(fault.spec(), [_victim(table) for table in hit], _victim(clusters[0]) if len(clusters) == 1 else None)
         if node is not None and node in hit[0].companions:
             self._check_companion(fault, node)
+        if self.links_for(fault) and all(has_own_network(table.capabilities) for table in hit):
+            self._check_neighbours(fault.spec(), hit, node)
+            return
         if self.links_for(fault) and not any({"port", "nodes"} & set(table.reference_fields) for table in hit):
             raise FaultMistake(
                 f"{fault.kind} {fault.target}: {_name(hit[0])} has no known port; for the connections that it makes, "
@@ -97,12 +101,30 @@ class Aims:
         """The target that the `from` of a checked fault names."""
         return self._targets[resolve(self._services, f"all of {spec.source}")[0][0]]
 
-    def _check_source(self, spec: FaultSpec, table: TargetTable, node: str | None) -> None:
-        """Errors: FaultMistake unless the source gets the address of `node`, or of any node of `table`."""
+    def _resolve_source(self, spec: FaultSpec) -> tuple[int, str | None]:
         try:
             (place, *_), instance = resolve(self._services, f"all of {spec.source}")
         except NoSuchTarget as error:
             raise FaultMistake(f"{spec.what}: {error}") from error
+        return place, instance
+
+    def _check_neighbours(self, spec: FaultSpec, hit: Sequence[TargetTable], node: str | None) -> None:
+        """Errors: FaultMistake unless the selected containers share a network with the other side."""
+        others = [table for table in self._targets if hit != [table] or len(table.member_names) > 1]
+        if spec.source:
+            place, instance = self._resolve_source(spec)
+            others = [self._targets[place]]
+            if others == hit and (instance == node or len(hit[0].member_names) == 1):
+                raise FaultMistake(f"{spec.what}: `from` must name another service than {spec.source}")
+        if not any(table.own_networks & other.own_networks for table in hit for other in others):
+            raise FaultMistake(
+                f"{spec.what}: {node or _name(hit[0])} shares no network of its compose file with "
+                f"{spec.source or 'another service'}; network faults act only between such services"
+            )
+
+    def _check_source(self, spec: FaultSpec, table: TargetTable, node: str | None) -> None:
+        """Errors: FaultMistake unless the source gets the address of `node`, or of any node of `table`."""
+        place, instance = self._resolve_source(spec)
         if self._targets[place] is table:
             raise FaultMistake(f"{spec.what}: `from` must name another service than {_name(table)}")
         referred = routes_of(self._targets).get(instance or self._services[place].nodes[0], set())

@@ -83,7 +83,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         self._control: ControlServer | None = None
         self._closed = False
         try:
-            needs_links = any(table.link_kinds for table in tables)
+            needs_links = any(table.link_kinds and not table.own_networks for table in tables)
             self.link_control = network(self.guard, run.nodes_dir, self._on_death) if needs_links else None
             around = Context(self.guard, run.nodes_dir, self._on_death, self.link_control, users, self._on_action)
             self._hub = private.create_hub(around) if private else None

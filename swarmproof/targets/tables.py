@@ -124,6 +124,11 @@ class TargetTableBase(BaseModel):
         return SYSTEMS[self.kind].capabilities
 
     @property
+    def own_networks(self) -> Set[str]:
+        """The container networks that it is on. Network faults act between targets that share one."""
+        return frozenset()
+
+    @property
     def reference_fields(self) -> tuple[str, ...]:
         """The keys of its target's `references()`."""
         return ("url", "host", "port")

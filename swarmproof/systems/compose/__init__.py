@@ -1,5 +1,7 @@
 """The services of a compose file as targets."""
 
-from swarmproof.stores.systems import System
+from swarmproof.stores.systems import CPU_QUOTA, PACKETS, System
 
-COMPOSE = System(table=f"{__name__}.config:ComposeTable", capabilities=frozenset(), scenarios=(), protocol="")
+COMPOSE = System(
+    table=f"{__name__}.config:ComposeTable", capabilities=frozenset({CPU_QUOTA, PACKETS}), scenarios=(), protocol=""
+)

@@ -58,6 +58,7 @@ class ComposeCluster(OwnCluster):
             for number, (instance, port) in enumerate(settings.ports.items(), 1)
         ]
         self._count, self._links = len(self._members), frozenset()
+        self.packet_network = stack.network
         self._cancelled = threading.Event()
         self._targets: Mapping[str, Referable] = {}
         self.address = self._url(self._members)

@@ -166,6 +166,10 @@ class ServiceTable(TargetTableBase):
     def has_inner_ports(self) -> bool:
         return True
 
+    @property
+    def own_networks(self) -> Set[str]:
+        return {f"{self._whole.name}/{network}" for service in self._services for network in service.networks}
+
     def publish(self, name: str, port: int) -> None:
         service = next((one for one in self._services if name in one.instances), None)
         if service is None:
@@ -174,7 +178,12 @@ class ServiceTable(TargetTableBase):
         service.use_port(port)
 
     def build(self, context: Context) -> Target:
-        return ServiceTarget(self._services[0].name, self._whole.build(context))
+        return ServiceTarget(self._services[0].name, self._stack(context))
+
+    def _stack(self, context: Context) -> Stack:
+        stack = self._whole.build(context)
+        stack.has_network_faults |= bool(self.link_kinds)
+        return stack
 
 
 class NodesTable(ServiceTable):
@@ -201,4 +210,4 @@ class NodesTable(ServiceTable):
         return [*(("init", word) for step in self._whole.init for word in step), *(("leader", word) for word in words)]
 
     def build(self, context: Context) -> Target:
-        return ComposeCluster(self.name or self.kind, self._whole.build(context), context, self._whole.cluster)
+        return ComposeCluster(self.name or self.kind, self._stack(context), context, self._whole.cluster)

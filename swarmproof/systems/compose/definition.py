@@ -32,6 +32,7 @@ class Service:
             if other in model["services"]
         }
         self.policy = _restart_policy(entry)
+        self.networks: list[str] = list(entry.get("networks", ()))
         self.can_publish = any(not (model["networks"][one] or {}).get("internal") for one in entry.get("networks", ()))
         ports = entry.get("ports", ()) if self.can_publish else ()
         #: (inner port, protocol) of what the file publishes.

@@ -5,7 +5,6 @@ import shlex
 import sys
 import threading
 import time
-from collections.abc import Callable
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -18,6 +17,7 @@ from swarmproof.systems.compose.definition import STARTED, Definition, Service
 from swarmproof.systems.compose.engine import find_engine
 from swarmproof.systems.compose.isolation import isolate
 from swarmproof.systems.compose.member import ContainerMember
+from swarmproof.systems.compose.network.control import ContainerNetwork
 from swarmproof.systems.compose.project import Project
 from swarmproof.targets.base import Context, Target
 
@@ -34,8 +34,8 @@ class Stack(Target):
         self.project = f"swarmproof-{secrets.token_hex(6)}"
         #: Whatever has these is removed with the project.
         self.labels = cleanup.labels_for(self.project)
-        #: Called before the containers are removed.
-        self.on_stop: list[Callable[[], None]] = []
+        #: Whether the plan has any, so that the sidecars must work before the load starts.
+        self.has_network_faults = False
         self._definition, self._around = definition, around
         self.instances = {
             instance: self._member(instance, service, ready_within_s)
@@ -43,6 +43,7 @@ class Stack(Target):
             for instance in service.instances
         }
         self.containers = {instance: member.process for instance, member in self.instances.items()}
+        self.network = ContainerNetwork(self.engine, self.containers, self.labels)
         ports = {instance: member.ports for instance, member in self.instances.items()}
         model = isolate(definition, self.project, self.labels, ports)
         self._compose = Project(model, definition, self.engine, self.guard, around.nodes_dir / name / LOG_NAME)
@@ -59,6 +60,8 @@ class Stack(Target):
             try:
                 self._create()
                 self._start_in_order()
+                if self.has_network_faults:
+                    self.network.prepare()
             except BaseException:
                 self.stop()
                 raise
@@ -72,7 +75,7 @@ class Stack(Target):
             if self._exists:
                 for container in self.containers.values():
                     container.close()
-                for step in (self._remove, *self.on_stop):
+                for step in (self._remove, self.network.close):
                     steps.callback(step)
 
     def _remove(self) -> None:

@@ -13,6 +13,7 @@ class ServiceTarget(Target):
 
     def __init__(self, name: str, stack: Stack) -> None:
         self.name, self.stack = name, stack
+        self.packet_network = stack.network
         self._members = [member for member in stack.instances.values() if member.service.name == name]
         self.address = _address(self._members)
 
