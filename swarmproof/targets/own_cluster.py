@@ -23,7 +23,7 @@ from swarmproof.targets import role_server
 from swarmproof.targets.base import READY_WITHIN_S
 from swarmproof.targets.cluster import ClusterMember, ClusterTarget
 from swarmproof.targets.kv_client import CALL_TIMEOUT_S, KvConnection, KvUnavailable, NodeConnection, NodeStatus
-from swarmproof.targets.leader_watch import ANSWER_WITHIN_S, ClusterWatch, Leadership
+from swarmproof.targets.leader_watch import ANSWER_WITHIN_S, ClusterWatch
 from swarmproof.targets.role_sources import (
     LOG,
     HelperSource,
@@ -103,6 +103,19 @@ class _RoleConnection(NodeConnection):
         raise KvUnavailable("this connection only reports the role")
 
 
+class _ProcessWatch(ClusterWatch):
+    """Discards a node's status as soon as its process is killed, restarted or paused, not only at the next poll."""
+
+    def __init__(self, members: Sequence[OwnMember], sources: Sequence[Source], roles: Roles) -> None:
+        self._processes = {member.node_id: member.process for member in members}
+        pairs = zip(members, sources, strict=True)
+        super().__init__({member.node_id: _RoleConnection(member, source, roles).open for member, source in pairs})
+
+    def status(self, node: int, since_ns: int = 0) -> NodeStatus | None:
+        process = self._processes[node]
+        return super().status(node, max(since_ns, process.started_ns)) if process.state is State.RUNNING else None
+
+
 class OwnCluster(ClusterTarget):
     """Subclasses start the nodes, and then call `_find_leader`. They need not call `ClusterTarget.__init__`."""
 
@@ -131,21 +144,12 @@ class OwnCluster(ClusterTarget):
     def _make_members(self) -> Sequence[OwnMember]:
         return self._members
 
-    def leader(self) -> Leadership | None:
-        """The watch may not have noticed yet that its process was killed, restarted or paused."""
-        if (found := super().leader()) is None:
-            return None
-        process = self.member_of(found.node).process
-        return found if process.state is State.RUNNING and process.started_ns <= found.since_ns else None
-
     def start_watching(self) -> ClusterWatch:
         if self.watch is None:
             self._roles, self._sources = Roles(), self._choose_sources()
-            pairs = zip(self._members, self._sources, strict=True)
-            connect = {one.node_id: _RoleConnection(one, source, self._roles).open for one, source in pairs}
             hub = self._around.hub
             with hub.inside(hub.PROBES) if hub else nullcontext():  # where no fault separates it from the nodes
-                self.watch = ClusterWatch(connect)
+                self.watch = _ProcessWatch(self._members, self._sources, self._roles)
         return self.watch
 
     def stop(self) -> None:

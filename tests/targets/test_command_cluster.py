@@ -1,0 +1,197 @@
+"""A command with `nodes`, with real processes."""
+
+import json
+import random
+import subprocess
+import sys
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from swarmproof.faults.selection import choose
+from swarmproof.network.namespaces.availability import why_unavailable
+from swarmproof.plan.errors import PlanError
+from swarmproof.plan.schema import parse_plan
+from swarmproof.plan.toml import dump_toml
+from swarmproof.records.faults import read_faults
+from swarmproof.records.run_directory import RUN_JSON, RunDirectory
+from swarmproof.runtime.errors import NoSuchTarget, TargetError
+from swarmproof.systems.command.config import CommandTable
+from tests.running.test_applications import RUN, supervisor, wait_for
+
+NODE = [sys.executable, "-IS", str(Path(__file__).with_name("lock_node.py")), "{name}"]
+CLUSTER = {"nodes": 3, "command": [*NODE, "{host}", "{port}"], "init": "touch joined"}
+LOCUSTFILE = """
+import socket
+from swarmproof import StoreUser
+from swarmproof.stores.store import Standing
+
+class Lines(StoreUser):
+    def on_start(self):
+        self.mode = "rw"
+
+    def connect(self, node):
+        return socket.create_connection((node.host, node.port)).makefile(self.mode)
+
+    def append(self, key, value):
+        print(key, value, file=self.connection, flush=True)
+        line = self.connection.readline()
+        if not line.endswith("\\n"):
+            raise ConnectionError("closed")
+        return line.strip()
+
+    def get(self, key):
+        return self.append(key, "")[1:] or None
+
+    def standing(self):
+        return Standing(self.append("role", "") == "1", 0, 0)
+"""
+
+
+def plan(network: str = "", **keys: Any) -> str:
+    load = {"locustfile": "lines.py", "users": 2, "rate": 40, "run_time": "5s"}
+    fault = {"kind": "kill", "target": "leader", "at": "1s", "restart_after": "1s"}
+    tables = {"target": [{"kind": "command", **CLUSTER, **keys}], "load": load, "fault": [fault]}
+    return dump_toml(({"network": network} if network else {}) | tables)
+
+
+def run(folder: Path, network: str = "", users: str = LOCUSTFILE, **keys: Any) -> subprocess.CompletedProcess[str]:
+    if network and (reason := why_unavailable()):
+        pytest.skip(reason)
+    (folder / "lines.py").write_text(users)
+    (folder / "plan.toml").write_text(plan(network, **keys))
+    return subprocess.run(RUN, cwd=folder, capture_output=True, text=True, timeout=180, check=False)
+
+
+@pytest.mark.parametrize("leader", [r"log:{name} leads term (\d+)", "log:leads", "cat leader | grep -qx $ME"])
+def test_the_leader_is_the_holder_of_the_lock(tmp_path: Path, leader: str) -> None:
+    with supervisor(tmp_path, db={**CLUSTER, "leader": leader, "env": {"ME": "{name}"}}) as running:
+        running.start()
+        (cluster,), terms = running.clusters, []
+        for _ in range(2):
+            terms.append(cluster.wait_for_leader(60).term)
+            (member,) = choose(running.targets, "leader", random.Random(1)).members
+            assert member.name == (tmp_path / "leader").read_text()
+            member.process.pause()
+            assert cluster.leader() is None
+            member.process.kill()
+            assert cluster.member_of(cluster.wait_for_leader(60).node) is not member
+            member.start()
+            wait_for(lambda: sorted(row.role for row in cluster.rows()) == ["follower", "follower", "leader"])
+        assert terms == ([10, 20] if "term" in leader else [1, 2])
+
+
+def test_placeholders_and_references(tmp_path: Path) -> None:
+    (tmp_path / "conf").write_text(
+        '{"own": {port2}, "others": [{others:{"{name}": {port2}}}], "as is": "{{nodes}} ${n}"}'
+    )
+    command = ["sh", "-c", 'cp {files}/conf {data}; exec "$@"', "-", *CLUSTER["command"]]
+    init = "sh -c 'echo {nodes:{n}={port}} >> joined'"
+    db = {
+        "nodes": 3,
+        "command": command,
+        "init": init,
+        "files": ["conf"],
+        "leader": "log:leads",
+        "host": "x://{nodes}/d",
+    }
+    app = {"command": "sh -c 'echo {db.url} {db.port} {db.nodes:{name}}; sleep 99'", "ready": "log:n3"}
+    with supervisor(tmp_path, app=app, db=db) as running:
+        running.start()
+        nodes = {node.name: node for node in running.clusters[0].members}
+        seen = {name: json.loads((node.data / "conf").read_text()) for name, node in nodes.items()}
+        assert len({*(one["own"] for one in seen.values()), *(node.port for node in nodes.values())}) == 6
+        assert seen["db-n2"]["others"] == [{name: seen[name]["own"]} for name in ("db-n1", "db-n3")]
+        assert seen["db-n2"]["as is"] == "{nodes} ${n}"
+        ports = [node.port for node in nodes.values()]
+        assert (tmp_path / "joined").read_text() == "1={},2={},3={}\n".format(*ports)
+        url = "x://127.0.0.1:{},127.0.0.1:{},127.0.0.1:{}/d".format(*ports)
+        leader = nodes[(tmp_path / "leader").read_text()]
+        assert running.targets[0].members[0].process.last_lines() == [f"{url} {leader.port} db-n1,db-n2,db-n3"]
+
+
+@pytest.mark.parametrize("nodes", [1, pytest.param(25, marks=pytest.mark.extended)])
+def test_a_cluster_without_a_leader(tmp_path: Path, nodes: int) -> None:
+    with supervisor(tmp_path, db={**CLUSTER, "nodes": nodes}) as running:
+        running.start()
+        assert len(choose(running.targets, "majority", random.Random(1)).members) == nodes // 2 + 1
+        with pytest.raises(NoSuchTarget):
+            choose(running.targets, "leader", random.Random(1))
+
+
+@pytest.mark.parametrize(
+    ("keys", "message"),
+    [
+        ({"init": "sh -c 'echo no $0; exit 4' quorum"}, "`init`.*code 4.*no quorum"),
+        ({"init": [], "leader": "log:leads", "leader_within": 0.1, "ready": "log:init"}, "no leader.*waiting for init"),
+        ({"leader": "./missing {port}"}, "`leader`.*127.*missing"),
+        pytest.param({"leader": "true", "leader_within": 5}, "several.*db-n1, db-n2", marks=pytest.mark.extended),
+    ],
+)
+def test_a_failed_start_says_why_and_leaves_nothing(tmp_path: Path, keys: dict[str, Any], message: str) -> None:
+    with supervisor(tmp_path, db=CLUSTER | keys) as running:
+        with pytest.raises(TargetError, match=message):
+            running.start()
+        assert [member.process.pid for member in running.targets[0].members] == [None] * 3
+
+
+@pytest.mark.parametrize(
+    "keys",
+    [
+        *({"nodes": count} for count in (0, 26)),
+        *({"leader": value} for value in (True, False, "", [], 1, "log:", "log:(", "x {nobody.port}")),
+        *({"command": text} for text in ("x {nodes:{host} {port}}", "x {others:a}")),
+        {"instances": 2},
+        {"port": 9000},
+        {"init": "a && b"},
+    ],
+    ids=str,
+)
+def test_bad_keys_are_refused(keys: dict[str, Any]) -> None:
+    assert parse_plan(plan(), "plan")
+    with pytest.raises(PlanError):
+        parse_plan(plan(**keys), "plan")
+
+
+@pytest.mark.parametrize(
+    ("command", "init", "expected"),
+    [
+        ("x {others}", [], True),
+        ("x {others:{host}:{port2}} {nodes}", "join {nodes}", True),
+        ("x {others}", "join {nodes}", False),
+        ("x {others} {nodes:{port2}}", [], False),
+        ("x {others:{host}}", [], False),
+        ("x {port}", "join {others}", False),
+    ],
+)
+def test_the_proxy_serves_only_peers_that_cannot_bypass_it(command: str, init: Any, expected: bool) -> None:
+    assert CommandTable(kind="command", nodes=3, command=command, init=init).proxies_peers is expected
+
+
+@pytest.mark.parametrize("network", ["", pytest.param("namespaces", marks=pytest.mark.extended)])
+def test_the_users_standing_finds_the_leader(tmp_path: Path, network: str) -> None:
+    done = run(tmp_path, network)
+    assert done.returncode in (0, 2), done.stdout + done.stderr
+    records = RunDirectory.open(tmp_path / "runs" / "latest")
+    (fault,) = read_faults(records)
+    assert "leads term 10" in (records.nodes_dir / fault.chosen / "log").read_text()
+    assert fault.after["leader"] == (tmp_path / "leader").read_text()
+    assert fault.figures["new_leader_s"] >= 0.3
+    assert sorted(records.read_json(RUN_JSON)["final_reads"]["command"]["nodes"]) == ["n1", "n2", "n3"]
+
+
+@pytest.mark.extended
+def test_a_leader_fault_needs_a_way_to_find_the_leader(tmp_path: Path) -> None:
+    done = run(tmp_path, users=LOCUSTFILE.replace("def standing", "def other"))
+    assert done.returncode == 3
+    assert "standing()" in done.stderr
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("ready", ["tcp", "log:init"])
+def test_a_program_bound_to_loopback_in_a_namespace(tmp_path: Path, ready: str) -> None:
+    done = run(tmp_path, "namespaces", command=[*NODE, "127.0.0.1", "{port}"], ready=ready)
+    assert done.returncode == 3
+    assert "{host}" in done.stderr
+    assert "waiting for init" in done.stderr

@@ -1,0 +1,47 @@
+"""From the claims of nodes to roles and terms."""
+
+from pathlib import Path
+
+import pytest
+
+from swarmproof.targets.kv_client import NodeStatus
+from swarmproof.targets.role_sources import LogSource, log_pattern
+from swarmproof.targets.roles import Roles
+
+# Each step: node, start of its process, claimed term (None: it follows), line of its log, term it then leads (or 0).
+CASES = {
+    "deposed": [(1, 1, 4, 9, 4), (2, 1, 5, 9, 5), (2, 2, None, 9, 0), (1, 1, 4, 9, 0), (1, 1, 4, 20, 0)],
+    "old line seen late": [(2, 1, 5, 9, 5), (1, 1, 4, 9, 0), (1, 1, 6, 20, 6)],
+    "log without terms": [(1, 1, 0, 9, 1), (2, 1, 0, 9, 2), (1, 1, 0, 9, 0), (1, 1, 0, 20, 3), (1, 1, 0, 30, 3)],
+    "terms begin again": [(1, 1, 7, 9, 7), (2, 2, 1, 9, 8), (3, 2, 2, 9, 9), (2, 2, 1, 9, 0)],
+    "taken back": [
+        (1, 1, 0, None, 1),
+        (2, 1, 0, None, 2),
+        (1, 1, 0, None, 0),
+        (2, 1, None, None, 0),
+        (1, 1, 0, None, 3),
+    ],
+    "one failed call": [(1, 1, 0, None, 1), (1, 1, None, None, 0), (1, 1, 0, None, 1)],
+    "restarted": [(1, 1, 0, None, 1), (1, 2, 0, None, 2)],
+}
+
+
+@pytest.mark.parametrize("case", CASES)
+def test_only_the_newest_claim_leads(case: str) -> None:
+    roles = Roles()
+    for node, start, term, line, expected in CASES[case]:
+        found = roles.judge(node, start, NodeStatus("follower" if term is None else "leader", term or 0), line)
+        assert (found.term if found.role == "leader" else 0) == expected
+
+
+def test_a_log_counts_whole_lines_of_the_current_process(tmp_path: Path) -> None:
+    path, start = tmp_path / "log", [0]
+    source = LogSource(path, log_pattern(r"log:(won|leads) term (\d+)$"), lambda: start[0])
+    assert source.ask().role == "follower"
+    with path.open("ab", buffering=0) as log:
+        log.write(b"\xff" * 200_000 + b"\nleads term 1")
+        assert source.ask().role == "follower"
+        log.write(b"2\r\n")
+        assert source.ask()[:2] == ("leader", 12)
+        start[0] = log.tell()
+    assert source.ask().role == "follower"
