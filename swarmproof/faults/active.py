@@ -147,6 +147,7 @@ class ActiveFault:
     def _inject(self) -> None:
         record, members = self.record, self.choice.members
         record.chosen = ", ".join(member.name for member in members) or record.target
+        self._fault.before_injection(self._injection)
         missed = self._fault.await_moment(members)
         if missed:
             record.error = missed

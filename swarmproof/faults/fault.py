@@ -131,6 +131,9 @@ class Fault:
     def __init_subclass__(cls) -> None:
         keep_released_interface(cls)
 
+    def before_injection(self, injection: Injection) -> None:
+        """Slow preparations, which do not count as part of the fault. Errors: NoEffect, TargetError."""
+
     def await_moment(self, victims: Sequence[Member]) -> str | None:
         """Wait for the moment to inject it; what to say when it did not come. Most kinds are injected at once."""
         return None

@@ -49,6 +49,10 @@ class _LinkFault(_NetworkFault):
     needs_links = PEER_LINKS
     effect_within_s = 3.0  # a heartbeat passes every 50 ms; a loaded machine takes its time
 
+    def before_injection(self, injection: Injection) -> None:
+        if (network := self._packet_network(injection)) is not None:
+            network.prepare()
+
     def inject(self, injection: Injection) -> None:
         if (network := self._packet_network(injection)) is not None:
             self._on_packets(injection, network).apply()

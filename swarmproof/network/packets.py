@@ -54,6 +54,9 @@ class PacketNetwork(Protocol):
     def endpoints(self) -> Set[str]:
         """The names that routes may use."""
 
+    def prepare(self) -> None:
+        """Do whatever would make the next `apply` slow."""
+
     def apply(self, owner: int, impairments: Mapping[Route, Impairment], seed: int = 0) -> None:
         """Impair these routes until `withdraw`. Called once per owner."""
 

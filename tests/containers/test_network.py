@@ -213,7 +213,9 @@ def test_only_a_namespace_of_its_own_gets_a_sidecar(containers, python_image, tm
 
 def limit(container, owner, cpus):
     choice = SimpleNamespace(members=[SimpleNamespace(name=container.name, process=container)])
-    return Injection(owner, choice, {"cpus": cpus}, (), None, None, random.Random(0), None, ())
+    injection = Injection(owner, choice, {"cpus": cpus}, (), None, None, random.Random(0), None, ())
+    CpuLimit().before_injection(injection)
+    return injection
 
 
 @pytest.mark.parametrize("name", ["a", "c"])

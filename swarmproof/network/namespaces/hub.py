@@ -92,6 +92,9 @@ class Hub:
         self.add(name)
         return LocalRuntime(self._guard, partial(self.inside, name))
 
+    def prepare(self) -> None:
+        """The hub is always ready."""
+
     def apply(self, owner: int, impairments: Mapping[Route, Impairment], seed: int = 0) -> None:
         if unknown := {name for route in impairments for name in route} - self.endpoints:
             raise TargetError(f"{min(unknown)} has no network namespace")

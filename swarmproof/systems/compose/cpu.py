@@ -10,7 +10,6 @@ from swarmproof.faults.fault import Fault, Injection, NoEffect, names_of, not_ru
 from swarmproof.faults.options import Option
 from swarmproof.stores import systems
 from swarmproof.systems.compose.container import Container
-from swarmproof.systems.compose.engine import EngineError
 from swarmproof.targets.base import Member
 
 MIN_CPUS, MAX_CPUS = 0.01, 1024
@@ -64,23 +63,27 @@ class CpuLimit(Fault):
         self._quotas: WeakKeyDictionary[Container, _Quota] = WeakKeyDictionary()
         self._lock = threading.Lock()
 
+    def before_injection(self, injection: Injection) -> None:
+        """The engine can take a second to report the counts."""
+        containers = [_running_container(member) for member in injection.members]
+        injection.memory["before"] = {one: (one.starts, _throttled_periods(one)) for one in containers}
+
     def inject(self, injection: Injection) -> None:
         cpus = injection.value(CPUS)
-        before = injection.memory["before"] = {}
+        limited = injection.memory["limited"] = []
         with self._lock:
             for container in [_running_container(member) for member in injection.members]:
                 quota = self._quotas.setdefault(container, _Quota(container.inspect()["HostConfig"]))
                 if 0 < quota.own_cpus <= cpus:
                     raise NoEffect(f"{container.name} already has a limit of {quota.own_cpus:g} cores; use fewer cpus")
-                before[container] = None
+                limited.append(container)
                 quota.limits[injection.owner] = cpus
                 quota.update(container)
-                before[container] = container.starts, _throttled_periods(container)
 
     def evidence(self, injection: Injection) -> Sequence[str | None]:
         cpus = injection.value(CPUS)
         return [
-            f"{name} is throttled at {cpus:g} cores" if periods else None
+            f"{name} is throttled at {cpus:g} cores (throttled periods: {periods})" if periods else None
             for name, periods in _throttled_since(injection).items()
         ]
 
@@ -91,14 +94,11 @@ class CpuLimit(Fault):
         return f"it never needed more than {injection.value(CPUS):g} cores; use fewer cpus, or more load"
 
     def end(self, injection: Injection) -> str:
-        periods = 0
-        with suppress(EngineError):
-            periods = sum(_throttled_since(injection).values())
         with self._lock, ExitStack() as updates:  # all of them, even if one fails
-            for container in injection.memory.pop("before", ()):
+            for container in injection.memory.pop("limited", ()):
                 del self._quotas[container].limits[injection.owner]
                 updates.callback(self._quotas[container].update, container)
-        return f"; throttled in {periods} scheduler periods in total" if periods > 1 else ""
+        return ""
 
     def healed(self, members: Sequence[Member]) -> str:
         return f"the CPU quota of {names_of(members)} is restored"
@@ -115,9 +115,8 @@ def _running_container(member: Member) -> Container:
 def _throttled_since(injection: Injection) -> dict[str, int]:
     """A restart keeps the limit, and resets the count."""
     return {
-        container.name: max(0, _throttled_periods(container) - (before[1] if before[0] == container.starts else 0))
-        for container, before in injection.memory.get("before", {}).items()
-        if before is not None
+        container.name: max(0, _throttled_periods(container) - (periods if starts == container.starts else 0))
+        for container, (starts, periods) in injection.memory["before"].items()
     }
 
 
