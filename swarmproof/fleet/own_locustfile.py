@@ -4,6 +4,7 @@ A class keeps its host (and path) if a target listens there or the plan has none
 """
 
 import json
+import re
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
@@ -48,6 +49,10 @@ def suit(environment: Any, told: Told, refuse: Callable[[str], None]) -> None:
     for host in {environment.host or one.host for one in environment.user_classes if _is_http(one)}:
         if host and "://" not in host:
             refuse(f"the host {host} has no scheme: write http://{host}")
+        elif host and re.match(r"https?://([\w.]+:\d+,)+[\w.]+:\d+(/|$)", host):
+            refuse(
+                f'an HTTP user takes one address, not {host}; in [load] set host = "http://{{NAME.host}}:{{NAME.port}}"'
+            )
     if not (worker or told.has_end or environment.shape_class):
         refuse("the locustfile has no load shape and no run time is set; set one, such as -t 60s")
     if environment.shape_class and not worker and environment.web_ui is None and environment.parsed_options.run_time:
@@ -71,7 +76,9 @@ def _set_hosts(environment: Any, addresses: Sequence[str], links: Mapping[int, i
     nodes = known.union(*map(_ports_of, addresses)) - {None}
     for user_class in environment.user_classes:
         ports = _ports_of(user_class.host or "")
-        if port_of(user_class.host or "") in known or (len(ports) > 1 and ports <= nodes):
+        places = _places_of(user_class.host or "")
+        is_listed = places and places <= _places_of(" ".join(addresses))  # also in a network namespace
+        if is_listed or port_of(user_class.host or "") in known or (len(ports) > 1 and ports <= nodes):
             user_class.host = through_links(user_class.host, links)
         elif addresses:
             user_class.host = _for_http(addresses[0]) if _is_http(user_class) else addresses[0]
@@ -79,6 +86,10 @@ def _set_hosts(environment: Any, addresses: Sequence[str], links: Mapping[int, i
     if len(hosts) == 1:
         (environment.host,) = hosts
         environment.parsed_options.host = environment.host
+
+
+def _places_of(text: str) -> set[str]:
+    return set(re.findall(r"(?<=[/@,])(?!127\.)[\d.]+:\d+", text))
 
 
 def _ports_of(host: str) -> set[int | None]:

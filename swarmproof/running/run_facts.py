@@ -20,6 +20,7 @@ from swarmproof.stores.advice import open_advice
 from swarmproof.stores.systems import SYSTEMS
 from swarmproof.targets.base import Target
 from swarmproof.targets.cluster import ClusterTarget
+from swarmproof.targets.own_cluster import OwnCluster
 from swarmproof.targets.tables import StoreTable
 
 PACKAGES = ("swarmproof", "locust", "gevent", "msgpack", "websockets", "numpy")
@@ -81,7 +82,8 @@ def facts_at_start(
 def _limits(schedule: Sequence[ScheduledFault], targets: Sequence[Target]) -> list[str]:
     """What this run cannot check. How a program syncs is unknown only for the user's own."""
     limits = [limit for target in targets for limit in target.limits()]
-    own = [member for target in targets if not isinstance(target, ClusterTarget) for member in target.members]
+    programs = [one for one in targets if isinstance(one, OwnCluster) or not isinstance(one, ClusterTarget)]
+    own = [member for target in programs for member in target.members]
     if any(member.disk is not None for member in own) and any(fault.spec.kind == power.POWER for fault in schedule):
         limits += power.LIMITS
     return limits

@@ -20,7 +20,6 @@ from swarmproof.runtime.own_python import own_environment, own_program
 from swarmproof.runtime.process import LocalRuntime
 from swarmproof.stores.systems import LEADER
 from swarmproof.targets import role_server
-from swarmproof.targets.base import READY_WITHIN_S
 from swarmproof.targets.cluster import ClusterMember, ClusterTarget
 from swarmproof.targets.kv_client import CALL_TIMEOUT_S, KvConnection, KvUnavailable, NodeConnection, NodeStatus
 from swarmproof.targets.leader_watch import ANSWER_WITHIN_S, ClusterWatch
@@ -37,6 +36,7 @@ from swarmproof.targets.roles import Roles
 
 ELECTED_WITHIN_S: Final = 30.0
 LEADER_FORMS: Final = "'log:REGEX', or a command that exits with 0 at the leader"
+_LOADED_WITHIN_S: Final = 120.0  # for the imports of a locustfile
 _POLL_S: Final = 0.05
 _SHOWN_NODES: Final = 3
 
@@ -152,14 +152,24 @@ class OwnCluster(ClusterTarget):
                 self.watch = _ProcessWatch(self._members, self._sources, self._roles)
         return self.watch
 
-    def stop(self) -> None:
+    def cancel_start(self) -> None:
+        self._end_helper()
+
+    def _end_helper(self) -> None:
         if self._helper is not None:
             self._helper.kill()
+
+    def stop(self) -> None:
+        self._end_helper()
         super().stop()
 
     @property
     def _reads_logs(self) -> bool:
         return isinstance(self.leader_key, str) and self.leader_key.startswith(LOG)
+
+    def limits(self) -> list[str]:
+        unknown = self._users_error and not self.has_leader
+        return [f"the roles of the nodes of {self.name}: {self._users_error}"] if unknown else []
 
     def _choose_sources(self) -> Sequence[Source]:
         key, members, protocol = self.leader_key, self._members, connection_class_for(self.address)
@@ -215,7 +225,7 @@ class OwnCluster(ClusterTarget):
         hub = self._around.hub
         self._helper = helper = (hub.runtime(hub.PROBES) if hub else LocalRuntime(self._around.guard)).create(spec)
         helper.start()
-        if port := int(helper.wait_for_line(role_server.READY_LINE, READY_WITHIN_S)[1]):
+        if port := int(helper.wait_for_line(role_server.READY_LINE, _LOADED_WITHIN_S)[1]):
             return [HelperSource(port, member.node_id) for member in self._members]
         helper.kill()
         return ()

@@ -14,6 +14,7 @@ from swarmproof.network.namespaces.availability import why_unavailable
 from swarmproof.plan.errors import PlanError
 from swarmproof.plan.schema import parse_plan
 from swarmproof.plan.toml import dump_toml
+from swarmproof.records.existing_clusters import read_clusters
 from swarmproof.records.faults import read_faults
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.runtime.errors import NoSuchTarget, TargetError
@@ -174,6 +175,7 @@ def test_the_users_standing_finds_the_leader(tmp_path: Path, network: str) -> No
     done = run(tmp_path, network)
     assert done.returncode in (0, 2), done.stdout + done.stderr
     records = RunDirectory.open(tmp_path / "runs" / "latest")
+    assert not read_clusters(records)  # it was not taken for an existing cluster
     (fault,) = read_faults(records)
     assert "leads term 10" in (records.nodes_dir / fault.chosen / "log").read_text()
     assert fault.after["leader"] == (tmp_path / "leader").read_text()

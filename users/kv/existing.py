@@ -239,9 +239,12 @@ def _is_supervised(environment: Any) -> bool:
 
 def _kinds_started_at(host: Host, environment: Any) -> set[str]:
     """The kinds of the supervisor's targets that listen at this host."""
-    if not _is_supervised(environment) or any(name not in _LOCAL for name, _ in host.addresses):
+    if not _is_supervised(environment):
         return set()
     facts = RunDirectory(Path(own_option(environment.parsed_options, "run_dir"))).read_json(RUN_JSON) or {}
+    isolated = " ".join(one["address"] for one in facts.get("targets", ()) if one.get("packet_network"))
+    if not {name for name, _ in host.addresses} <= {*_LOCAL, *re.findall(r"([\d.]+):\d", isolated)}:
+        return set()
     ports = {str(port) for _, port in host.addresses}
     return {one["kind"] for one in facts.get("targets", ()) if ports & set(re.findall(r":(\d+)", one["address"]))}
 

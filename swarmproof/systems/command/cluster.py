@@ -74,7 +74,7 @@ class CommandCluster(CommandTarget, OwnCluster):
     def _address(self) -> str:
         first, nodes = self._instances[0], self._references["nodes"]
         url = self._url(first, self._instances)
-        is_one_node = url == self._url(first, [first]) and not url.startswith("http")
+        is_one_node = url == self._url(first, [first])
         return url.replace(f"{first.client_host}:{first.client_port}", nodes) if is_one_node else url
 
     def _url(self, one: Instance, nodes: Sequence[Instance], *, linked: bool = True) -> str:

@@ -134,6 +134,7 @@ class CommandTarget(Target):
 
     def cancel_start(self) -> None:
         self._cancelled.set()
+        super().cancel_start()
 
     def stop(self) -> None:
         self.cancel_start()
