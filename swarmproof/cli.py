@@ -80,7 +80,7 @@ def main() -> None:
 
 def _command_line() -> None:
     has_plan = sys.argv[1:2] == ["up"] and any(word.endswith(".toml") for word in sys.argv)
-    if (sys.argv[1:2] == ["run"] or has_plan) and not {"-h", "--help"} & set(sys.argv):
+    if (sys.argv[1:2] in (["run"], ["election-test"]) or has_plan) and not {"-h", "--help"} & set(sys.argv):
         import_supervisor()
     from swarmproof.targets.tables import with_home
 

@@ -96,11 +96,26 @@ def election_test(
         str | None, typer.Option(metavar="P,P,P", help="The nodes' ports; by default 9001-9003, or free ones.")
     ] = None,
     keep: Annotated[Path | None, typer.Option(metavar="DIR", help="Keep the nodes' logs and data in DIR.")] = None,
+    plan: Annotated[
+        str | None, typer.Argument(metavar="[PLAN]", help="Test this plan's cluster, with its users.")
+    ] = None,
+    within: Annotated[
+        float | None,
+        typer.Option(parser=_duration(0.01, 600), help="With PLAN: seconds allowed for the election (default 5)."),
+    ] = None,
 ) -> None:
-    """Start three Raft nodes, kill the leader, and check that a new one is elected and no data is lost.
+    """Kill the leader of three Raft nodes or of a plan's cluster; check that another is elected and no data is lost.
 
     Example: `swarmproof election-test`
     """
+    if plan is not None:
+        if ports is not None:
+            raise typer.BadParameter("a plan sets its own ports", param_hint="--ports")
+        from swarmproof.acceptance.plan_election import plan_election_test
+
+        raise typer.Exit(plan_election_test(plan, say, root=keep or Path("runs"), within_s=within))
+    if within is not None:
+        raise typer.BadParameter("it needs a PLAN", param_hint="--within")
     from swarmproof.acceptance.election_test import election_test as run_test
 
     raise typer.Exit(0 if run_test(write, ports=_ports(ports), directory=keep) else EXIT_INVALID)

@@ -48,7 +48,7 @@ def cluster(name: _Name = "cluster", directory: _Directory = None) -> None:
     Example: `swarmproof new cluster my_raft`
     """
     folder = directory or Path(name)
-    _list_files(name, folder, write_cluster(name, folder), "a quick check: swarmproof election-test plan.toml")
+    _list_files(name, folder, write_cluster(name, folder), "only the election: swarmproof election-test plan.toml")
 
 
 def _list_files(name: str, folder: Path, written: Sequence[tuple[Path, str]], hint: str = _RUN_TESTS) -> None:
