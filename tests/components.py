@@ -10,6 +10,7 @@ from typing import Any, NoReturn
 import pytest
 
 from swarmproof.disks.disk import why_unavailable
+from swarmproof.network.namespaces import availability
 from swarmproof.runtime.errors import TargetError, TargetNotStarted
 from swarmproof.systems.mysql.galera_programs import find_mariadb
 from swarmproof.systems.nats.target import find_nats
@@ -21,6 +22,7 @@ from swarmproof.targets.clocks import clock_library
 #: program -> the distribution package that has it (.ci/run and .ci/stores install these)
 PACKAGES = {
     "etcd": "etcd-server",
+    "mongod": "mongodb of conda-forge",
     "patroni": "patroni",
     "chromium": "chromium",
     "promtool": "prometheus",
@@ -60,6 +62,12 @@ def require_disks() -> None:
         pytest.skip(reason)
     if reason:
         _miss(reason)
+
+
+def require_namespaces() -> None:
+    """Skips the test on a machine that forbids network namespaces."""
+    if reason := availability.why_unavailable():
+        pytest.skip(reason)
 
 
 def require_clocks() -> None:

@@ -14,6 +14,7 @@ users.py       their locustfile
 live.py        runs one of them
 harness.py     the processes and files of a real run
 ledgers/       the same comparison for ledgers and invariants, with an application as the server
+clusters/      the same for command clusters and compose files, whose nodes also log the effect of each fault
 
 `make test` runs a sample of the offline matrix, the properties and the real runs. `make soak-truth` runs everything.
 """

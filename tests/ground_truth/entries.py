@@ -62,8 +62,11 @@ WORKLOADS = {
     "lock": Workload("linearizable", (), ("linearizable", "sequential")),
 }
 
-#: The test server is itself the target of kind "command". Every other kind is a service behind it.
+#: The test server is itself the target of kind "command". Every other kind of TARGET_KINDS is a service behind it.
 COMMAND, SERVER, CLUSTER = "command", "server", "cluster"
+COMPOSE = "compose"
+#: These kinds run the test server as several nodes; see clusters/.
+OWN_NODES = (COMMAND, COMPOSE)
 TARGET_KINDS = {
     "command": COMMAND,
     "envelope": SERVER,

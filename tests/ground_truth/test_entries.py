@@ -11,10 +11,11 @@ from swarmproof.plan.schema import TARGET_KINDS
 from swarmproof.users.store.base import KEYS
 from swarmproof.users.store.workloads import WORKLOADS
 from tests.ground_truth import cases, entries, store, truth
+from tests.ground_truth.clusters.live import CASES as CLUSTER_CASES
 from tests.ground_truth.simulation import Simulation
 
 INDEPENDENT = ("store", "server", "truth", "entries", "expected")
-INDEPENDENT += ("ledgers.cases", "ledgers.application", "ledgers.truth")
+INDEPENDENT += ("ledgers.cases", "ledgers.application", "ledgers.truth", "clusters.node")
 
 
 def test_every_workload_has_an_entry_and_a_real_run() -> None:
@@ -27,7 +28,8 @@ def test_every_claim_has_an_entry_and_a_workload_that_decides_it() -> None:
 
 
 def test_every_target_kind_has_an_entry_and_a_real_run() -> None:
-    assert set(TARGET_KINDS) == set(entries.TARGET_KINDS) == {case.target for case in cases.CASES} - {cases.EXTERNAL}
+    assert set(TARGET_KINDS) == {*entries.TARGET_KINDS, *(case.target for case in CLUSTER_CASES)}
+    assert set(entries.TARGET_KINDS) == {case.target for case in cases.CASES} - {cases.EXTERNAL}
 
 
 def test_real_runs_cover_every_possible_pair() -> None:

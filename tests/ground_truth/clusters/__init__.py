@@ -1,0 +1,6 @@
+"""The comparison for targets that run a user's own nodes: command clusters and compose files.
+
+node.py       the store as three nodes that log each other's heartbeats (standard library only)
+live.py       the cases, their plans, and one real run
+test_runs.py  verdict, losses and the effect of each fault against the nodes' logs
+"""

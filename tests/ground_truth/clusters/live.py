@@ -1,0 +1,99 @@
+"""Runs three nodes as a command cluster or from a compose file, with one fault."""
+
+import json
+import sys
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from tests.containers import images
+from tests.ground_truth.entries import COMMAND, OWN_NODES
+from tests.ground_truth.harness import DEADLINE_S, Harness, json_lines, table
+from tests.ground_truth.live import USERS
+from tests.ground_truth.store import HEALTHY, LOSES
+from tests.ground_truth.truth import Truth
+from tests.leftovers import await_nothing_left
+from tests.processes import ROOT
+
+NODES = ("n1", "n2", "n3")
+MODULE = "tests.ground_truth.clusters.node"
+CONTAINER_PORT = 7000
+
+#: Name -> the fault, and the directions (sender, receiver) in which it must interrupt the heartbeats.
+FAULTS = {
+    "partition": ({"kind": "partition", "target": "n1"}, {(1, 2), (2, 1), (1, 3), (3, 1)}),
+    "pair": ({"kind": "partition", "target": "n1", "from": "n3"}, {(1, 3), (3, 1)}),
+    "one-way": ({"kind": "partition-out", "target": "n2"}, {(2, 1), (2, 3)}),
+    "kill": ({"kind": "kill", "target": "n3"}, {(1, 3), (3, 1), (2, 3), (3, 2)}),
+}
+
+
+class Case(NamedTuple):
+    target: str
+    fault: str
+    behaviour: str
+
+
+CASES = [
+    Case(target, fault, behaviour)
+    for target in OWN_NODES
+    for fault, behaviour in [
+        ("partition", LOSES),
+        ("partition", HEALTHY),
+        ("pair", HEALTHY),
+        ("one-way", LOSES),
+        ("kill", LOSES),
+    ]
+]
+
+
+class Outcome(NamedTuple):
+    truth: Truth
+    heartbeats: list[dict[str, Any]]
+    fault: dict[str, Any]
+    verdict: dict[str, Any]
+    exit_code: int
+
+
+class ClusterRun(Harness):
+    def outcome(self, case: Case) -> Outcome:
+        (self._folder / "scenario.py").write_text(
+            "from tests.ground_truth import users\n\nclass Client(users.Store):\n    pass\n"
+        )
+        target, host = self._commands(case) if case.target == COMMAND else self._containers(case)
+        (self._folder / "plan.toml").write_text(
+            "[evidence]\nwrites_before_kill = 0\n"  # at this rate there may be none in the last 100 ms
+            + table("[[target]]", kind=case.target, **target)
+            + table("[load]", locustfile="scenario.py", users=USERS, run_time=10, host=host)
+            + table("[load.options]", keys=4, **{"catch-up": 2})
+            + table("[[fault]]", **FAULTS[case.fault][0], at=2, for_=2)
+        )
+        code = self._start("main", "swarmproof", "run", "plan.toml").wait(DEADLINE_S)
+        await_nothing_left(self._mark)
+        lines = [line for name in NODES for line in (self._run / "nodes" / name / "log").read_text().splitlines()]
+        log = [json.loads(line) for line in lines if line.startswith('{"event"')]
+        return Outcome(
+            Truth(log, self._json("run.json")["load"]["end_ns"]),
+            [entry for entry in log if entry["event"] == "heartbeat"],
+            json_lines(self._run / "faults.jsonl")[-1],
+            self._json("verdict.json"),
+            code,
+        )
+
+    def _commands(self, case: Case) -> tuple[dict[str, Any], str]:
+        command = [sys.executable, "-m", MODULE, case.behaviour, "{n}", "{host}", "{nodes}"]
+        return {"nodes": len(NODES), "command": command, "cwd": str(ROOT)}, ""
+
+    def _containers(self, case: Case) -> tuple[dict[str, Any], str]:
+        addresses = [f"{name}:{CONTAINER_PORT}" for name in NODES]
+        shared = {
+            "image": images.python(),
+            "working_dir": "/app",
+            "volumes": [f"{Path(__file__).parents[1]}:/app/tests/ground_truth:ro"],
+            "healthcheck": {"test": f"netstat -ltn | grep -q :{CONTAINER_PORT}", "interval": "1s", "retries": 60},
+        }
+        services = {
+            name: shared | {"command": f"python -m {MODULE} {case.behaviour} {number} 0.0.0.0 {','.join(addresses)}"}
+            for number, name in enumerate(NODES, 1)
+        }
+        (self._folder / "compose.yaml").write_text(json.dumps({"services": services}))
+        return {}, "tcp://" + ",".join(f"{{{address}}}" for address in addresses)
