@@ -8,8 +8,8 @@ nodes = sys.argv[1].split(",")
 config = {
     "_id": "rs",
     "members": [{"_id": number, "host": node} for number, node in enumerate(nodes)],
-    # The defaults, 10 s and 2 s, would need a longer partition.
-    "settings": {"electionTimeoutMillis": 2000, "heartbeatIntervalMillis": 500},
+    # A quick failover keeps the run short. Without chaining, secondaries replicate only from the current primary.
+    "settings": {"electionTimeoutMillis": 2000, "heartbeatIntervalMillis": 500, "chainingAllowed": False},
 }
 with MongoClient(nodes[0], directConnection=True) as first:
     first.admin.command("replSetInitiate", config)

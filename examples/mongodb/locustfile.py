@@ -2,6 +2,7 @@
 
 import os
 
+from locust import constant
 from pymongo import MongoClient
 from pymongo.errors import NotPrimaryError, ServerSelectionTimeoutError
 
@@ -13,6 +14,8 @@ NOT_PRIMARY = (10107, 13435, 13436)
 
 
 class Mongo(StoreUser):
+    wait_time = constant(0.05)
+
     def connect(self, node):
         # swarmproof chooses the node and records each attempt, so the driver must neither route nor retry.
         return MongoClient(

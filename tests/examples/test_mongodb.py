@@ -1,0 +1,73 @@
+"""The MongoDB example: its verdicts, and its count of lost writes against mongod's own account of the rollback."""
+
+import json
+import shutil
+from collections import Counter
+from pathlib import Path
+
+import pytest
+
+from swarmproof import RunResult
+from tests.components import require, require_namespaces
+from tests.examples.cluster_runs import EXAMPLES, log_of, losses_of, run_example
+from tests.verdicts import code_of_run
+
+pytestmark = pytest.mark.stores
+
+RUNS = 10
+
+
+def run(plan: str, out: Path) -> RunResult:
+    require("mongod")
+    require_namespaces()
+    result = run_example(EXAMPLES / "mongodb" / f"{plan}.toml", out)
+    for data in result.directory.glob("nodes/*/data"):
+        shutil.rmtree(data)  # hundreds of megabytes of preallocated journal
+    return result
+
+
+def rolled_back(result: RunResult) -> int:
+    """The writes that the nodes undid. Some may never have been acknowledged."""
+    lines = [line for node in ("n1", "n2", "n3") for line in log_of(result, node).splitlines()]
+    by_term: Counter[int] = Counter()
+    for summary in (json.loads(line)["attr"] for line in lines if '"rollbackCommandCounts"' in line):
+        counts, term = Counter(summary["rollbackCommandCounts"]), summary["lastOptimeRolledBack"]["t"]
+        # After the heal a secondary may copy the same writes, and then undo them too.
+        by_term[term] = max(by_term[term], counts["insert"] + counts["update"])
+    return by_term.total()
+
+
+def agrees_with_mongod(result: RunResult) -> bool:
+    return 0 <= rolled_back(result) - losses_of(result)["lost"] <= result.total.unknown
+
+
+def test_w1_loses_what_the_old_primary_rolls_back(tmp_path: Path) -> None:
+    result = run("w1", tmp_path)
+    assert (result.verdict, result.exit_code) == ("invalid", 1), result.output
+    assert losses_of(result)["lost"] > 0
+    assert agrees_with_mongod(result)
+
+
+def test_majority_loses_nothing(tmp_path: Path) -> None:
+    result = run("majority", tmp_path)
+    assert code_of_run(result.exit_code, result.directory) == 0, result.output
+    assert losses_of(result)["acknowledged"] > losses_of(result)["lost"] == 0
+    assert agrees_with_mongod(result)
+
+
+@pytest.fixture(scope="module")
+def misses() -> Counter[str]:
+    return Counter()
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize(("plan", "verdict", "may_miss"), [("w1", "invalid", 1), ("majority", "valid", 0)])
+@pytest.mark.parametrize("number", range(1, RUNS + 1))
+def test_the_verdicts_repeat(
+    tmp_path: Path, misses: Counter[str], *, number: int, plan: str, verdict: str, may_miss: int
+) -> None:
+    result = run(plan, tmp_path)
+    print(f"{plan} {number}: lost {losses_of(result)['lost']}, rolled back {rolled_back(result)};", result)
+    misses[plan] += result.verdict != verdict
+    assert result.verdict == verdict or misses[plan] <= may_miss, result.output
+    assert agrees_with_mongod(result)
