@@ -183,7 +183,8 @@ class ActiveFault:
             record.effect_ns = time.monotonic_ns() if self._fault.hits_members else record.requested_ns
             if self._fault.is_gradual:
                 record.figures["exit_s"] = round((record.effect_ns - record.requested_ns) / 1e9, 4)
-            if self._fault.is_gradual or self._fault.dates_from_injection or self._injection.acts_at_once:
+            was_earlier = self._injection.acts_at_once or any(one.is_observed_late for one in self.choice.members)
+            if self._fault.is_gradual or self._fault.dates_from_injection or was_earlier:
                 record.effect_ns = record.requested_ns
             record.was_checked = not self._injection.memory.get("unseen_effect", False)
         else:

@@ -151,7 +151,7 @@ class Pause(Signal):
 
     def observed(self, victim: Member) -> str | None:
         is_paused = victim.process.is_stopped_by_kernel() and not survives(victim)
-        return f"{victim.name} is paused (SIGSTOP)" if is_paused else None
+        return f"{victim.name} is paused ({victim.paused_by})" if is_paused else None
 
     def heal(self, victim: Member) -> None:
         victim.process.resume()

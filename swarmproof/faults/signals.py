@@ -41,7 +41,9 @@ class _ToMainProcess(EndsTheProcess):
         number = signal_for(injection, member)
         # Asked first, because a handler may ignore the signal from then on.
         if member.process.delivery_of(number) is Delivery.IGNORED:
-            raise NoEffect(f"the main process of {member.name} ignores {number.name}")
+            if not self._kills_later(injection, member):
+                raise NoEffect(f"the main process of {member.name} ignores {number.name}")
+            injection.memory.setdefault("ignoring", set()).add(member)
         injection.may_exit.add(member)
         if not member.process.signal_main(number):
             raise NoEffect(not_running(member))
@@ -49,6 +51,8 @@ class _ToMainProcess(EndsTheProcess):
 
     def _received(self, injection: Injection, member: Member) -> str | None:
         number = signal_for(injection, member)
+        if member in injection.memory.get("ignoring", ()):
+            return f"the main process of {member.name} ignores {number.name}, so SIGKILL follows"
         delivery = member.process.delivery_of(number)
         if delivery in (Delivery.PENDING, Delivery.UNKNOWN) and member.process.family():
             injection.memory["undelivered"] = f"the delivery of {number.name} is {delivery.value}"
@@ -57,7 +61,7 @@ class _ToMainProcess(EndsTheProcess):
 
     def _exits(self, injection: Injection, member: Member) -> bool:
         """Wait for the exit that the signal may cause."""
-        within_s = DRAIN_WITHIN_S if self._should_exit(injection, member) else SURVIVES_AFTER_S
+        within_s = (member.stop_grace_s or DRAIN_WITHIN_S) if self._should_exit(injection, member) else SURVIVES_AFTER_S
         if EXIT_WITHIN.name in injection.options:
             within_s = injection.value(EXIT_WITHIN)
         while not member.process.wait_for_exit(POLL_S):
@@ -70,7 +74,10 @@ class _ToMainProcess(EndsTheProcess):
         return True
 
     def _should_exit(self, injection: Injection, member: Member) -> bool:
-        return signal_for(injection, member) in STOP_SIGNALS
+        return signal_for(injection, member) in (*STOP_SIGNALS, member.process.end_signal)
+
+    def _kills_later(self, injection: Injection, member: Member) -> bool:
+        return False
 
 
 class SendSignal(_ToMainProcess):
@@ -141,6 +148,10 @@ class RollingRestart(_ToMainProcess):
                 spared = f", so the restart stopped before {names_of(rest)}" if (rest := members[done + 1 :]) else ""
                 raise NoEffect(f"{member.name} did not come back{spared}: {error}") from error
             injection.may_exit.discard(member)
+
+    def _kills_later(self, injection: Injection, member: Member) -> bool:
+        """Many containers ignore their stop signal, and every real deployment of them ends with SIGKILL."""
+        return member.stop_grace_s > 0 and self._should_exit(injection, member)
 
     def _replace(self, injection: Injection, member: Member) -> None:
         process, cluster = member.process, injection.choice.cluster

@@ -1,11 +1,14 @@
-"""Removes what carries a run's label, and nothing else. After a SIGKILL the guard runs it as a program."""
+"""Removes what a run has created, and nothing else. After a SIGKILL the guard runs it as a program."""
 
 import os
+import re
 import socket
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from datetime import datetime
+from pathlib import Path
 from typing import Final
 
 import psutil
@@ -18,6 +21,7 @@ OWNER_LABEL: Final = "swarmproof.owner"
 QUIET_S: Final = 2.0
 _WITHIN_S: Final = 50.0
 _AGAIN_S: Final = 0.1
+_BUILD_STEP: Final = re.compile(r"^ ---> (Running in )?([0-9a-f]{12})\s*$", re.MULTILINE)
 
 
 def labels_for(project: str) -> dict[str, str]:
@@ -37,6 +41,18 @@ def remove_project(engine: Engine, project: str, quiet_s: float = 0.0) -> None:
             raise EngineError(f"cannot remove all that has the label {RUN_LABEL}={project}: {[*problems, *paths][0]}")
         if problems or not paths:
             time.sleep(_AGAIN_S)
+
+
+def remove_build_steps(engine: Engine, log: Path, since: float) -> None:
+    """Without BuildKit, each step of a build leaves an unlabelled image, and a failed one also a container."""
+    steps = _BUILD_STEP.findall(log.read_text("utf-8", "replace")) if log.exists() else []
+    for is_container, name in reversed(dict.fromkeys(steps)):
+        path = f"/{'containers' if is_container else 'images'}/{name}"
+        with suppress(EngineError, ValueError):
+            found = engine.call("GET", f"{path}/json")
+            is_named = found.get("RepoTags") or found.get("RepoDigests")
+            if not is_named and datetime.fromisoformat(found["Created"]).timestamp() >= since:  # else it is cached
+                engine.call("DELETE", path, force=bool(is_container), v=True, noprune=True)
 
 
 def remove_abandoned(engine: Engine) -> None:
@@ -74,7 +90,7 @@ def _remove(engine: Engine, path: str) -> str:
         with suppress(EngineError):  # with cgroups v1, a frozen process cannot die
             engine.call("POST", f"{path}/unpause")
     try:
-        engine.call("DELETE", path, force=True, v=True)
+        engine.call("DELETE", path, force=True, v=True, noprune=True)  # an image's parent may be the user's
     except EngineError as error:
         return str(error)
     return ""
@@ -82,3 +98,4 @@ def _remove(engine: Engine, path: str) -> str:
 
 if __name__ == "__main__":
     remove_project(Engine(sys.argv[1]), sys.argv[2], QUIET_S)
+    remove_build_steps(Engine(sys.argv[1]), Path(sys.argv[3]), float(sys.argv[4]))

@@ -42,6 +42,7 @@ class Container:
     def __init__(self, name: str, engine: Engine, directory: Path, policy: RestartPolicy) -> None:
         self.name, self.engine, self.directory = name, engine, directory
         self.id = ""
+        self.has_health_check = False
         self.command = [name]
         self.before: list[str] = []
         self.log_path = directory / LOG_NAME
@@ -69,6 +70,7 @@ class Container:
         config = self.inspect()["Config"]
         self.command = [config["Image"]]  # its arguments may hold resolved secrets
         self._has_terminal = config["Tty"]
+        self.has_health_check = (config.get("Healthcheck") or {}).get("Test") not in (None, [], ["NONE"])
         if config.get("StopTimeout") is not None:
             self.grace_s = float(config["StopTimeout"])
         name = str(config.get("StopSignal") or "TERM").upper().removeprefix("SIG")

@@ -119,6 +119,8 @@ def _remember_secrets(model: Model, env: Mapping[str, str]) -> None:
             remember({"env": {name: literal(value) for name, value in (variables or {}).items() if value}})
         for words in (entry.get("command"), entry.get("entrypoint"), entry.get("healthcheck", {}).get("test")):
             remember([literal(word) for word in words or ()])
+    for entry in model.get("configs", {}).values():
+        remember(literal(entry.get("content", "")))
     for entry in model.get("secrets", {}).values():
         text = env.get(entry.get("environment", ""), "")
         with suppress(KeyError, OSError), open(literal(entry["file"]), errors="replace") as file:

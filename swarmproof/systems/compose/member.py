@@ -21,6 +21,8 @@ class ContainerMember(Member):
     """`ports`: inner port -> port on loopback."""
 
     process: Container
+    is_observed_late = True
+    paused_by = "its container is frozen"
 
     def __init__(self, container: Container, service: Service, ports: Mapping[int, int], ready_within_s: float) -> None:
         self.name, self.process, self.service, self.ports = container.name, container, service, ports
@@ -36,8 +38,8 @@ class ContainerMember(Member):
 
     @property
     def has_completed(self) -> bool:
-        """Whether it has done its work as a one-shot job. A service without a port may turn out to be one."""
-        may_be_job = self.service.is_job or not self.ports
+        """Whether it has done its work as a one-shot job. One without ports or a health check may turn out to be one."""
+        may_be_job = self.service.is_job or not (self.ports or self.process.has_health_check)
         return may_be_job and self.process.has_ended and self.process.exit_code == 0
 
     def addresses(self) -> dict[str, str]:

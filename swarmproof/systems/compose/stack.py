@@ -47,7 +47,9 @@ class Stack(Target):
         ports = {instance: member.ports for instance, member in self.instances.items()}
         model = isolate(definition, self.project, self.labels, ports)
         self._compose = Project(model, definition, self.engine, self.guard, around.nodes_dir / name / LOG_NAME)
-        self._cleanup = shlex.join([sys.executable, "-m", cleanup.__name__, self.engine.socket_path, self.project])
+        self._since = time.time()
+        arguments = [self.engine.socket_path, self.project, self._compose.log_path.absolute(), self._since]
+        self._cleanup = shlex.join([sys.executable, "-m", cleanup.__name__, *map(str, arguments)])
         self._lock = threading.RLock()  # `stop` must not overtake a start that is still creating things
         self._exists = False
 
@@ -80,6 +82,7 @@ class Stack(Target):
 
     def _remove(self) -> None:
         cleanup.remove_project(self.engine, self.project, cleanup.QUIET_S if self._compose.was_interrupted else 0.0)
+        cleanup.remove_build_steps(self.engine, self._compose.log_path, self._since)
         self._exists = False
         self.guard.run_when_killed(self._cleanup, _IMPORT_ROOT, wanted=False)
         for container in self.containers.values():
@@ -121,6 +124,8 @@ class Stack(Target):
         for member in self.instances.values():
             member.process.on_death = self._on_death
             member.is_ready(0.0)  # an exit since the last probe was not reported
+            if member.has_completed and not member.service.is_job:
+                self._on_death(member.process, "")
 
     def _may_start(self, service: Service, started: set[str], ready: set[str]) -> bool:
         return all(

@@ -1,0 +1,139 @@
+"""What a run would share with the user's real stack is isolated or refused. No engine is needed."""
+
+import io
+import json
+import os
+import tarfile
+
+import pytest
+
+from swarmproof.plan.errors import PlanError
+from swarmproof.plan.schema import load_plan, parse_plan
+from swarmproof.redaction.known import forget
+from swarmproof.systems.compose import config
+from swarmproof.systems.compose.definition import Definition
+from swarmproof.systems.compose.engine import EngineError, find_engine
+from swarmproof.systems.compose.isolation import isolate
+from swarmproof.systems.compose.logs import copy_redacted
+from swarmproof.systems.compose.mounts import archive
+from swarmproof.targets.references import Fields, expand
+
+
+def model(service, **sections):
+    web = {"image": "app", "networks": {"default": None}, **service}
+    return {"services": {"web": web}, "networks": {"default": {}}, **sections}
+
+
+def bind(source, **more):
+    return {"type": "bind", "source": str(source), "target": "/mnt", **more}
+
+
+@pytest.mark.parametrize(
+    ("key", "value"),
+    [
+        *((key, "host") for key in ("network_mode", "pid", "ipc", "uts", "cgroup", "userns_mode")),
+        *((key, "container:real") for key in ("network_mode", "pid", "ipc")),
+        *((key, True) for key in ("privileged", "use_api_socket", "key_of_a_later_version")),
+        ("network_mode", "bridge"),
+        ("volumes_from", ["container:real"]),
+        ("external_links", ["real"]),
+        ("devices", [{"source": "/dev/example"}]),
+        ("cap_add", ["NET_ADMIN", "SYS_TIME"]),
+        ("security_opt", ["seccomp=unconfined"]),
+        ("provider", {"type": "cloud"}),
+        ("post_start", [{"command": ["true"], "privileged": True}]),
+        ("build", {"network": "host"}),
+        ("deploy", {"resources": {"reservations": {"devices": [{"count": 1}]}}}),
+        ("networks", {"default": {"ipv4_address": "192.0.2.1"}}),
+    ],
+)
+def test_a_shared_setting_is_refused_by_its_path(tmp_path, key, value):
+    with pytest.raises(ValueError, match=rf"services\.web\.{key}"):
+        Definition(model({key: value}), tmp_path, {})
+
+
+@pytest.mark.parametrize("source", ["folder", "folder/pipe", "link"])
+def test_a_special_file_is_refused_even_if_read_only(tmp_path, source):
+    (tmp_path / "folder").mkdir()
+    os.mkfifo(tmp_path / "folder/pipe")
+    (tmp_path / "link").symlink_to("folder/pipe")
+    with pytest.raises(ValueError, match=r"services\.web\.volumes"):
+        Definition(model({"volumes": [bind(tmp_path / source, read_only=True)]}), tmp_path, {})
+    with pytest.raises(ValueError, match=r"secrets\.key\.file"):
+        Definition(model({}, secrets={"key": {"file": str(tmp_path / source)}}), tmp_path, {})
+
+
+def test_no_name_of_the_real_stack_remains(tmp_path):
+    (tmp_path / "file").touch()
+    service = {
+        "image": "REAL",
+        "build": {"context": ".", "tags": ["REAL:1"], "cache_to": ["REAL"]},
+        "labels": {"traefik.http.routers": "REAL"},
+        "logging": {"driver": "REAL"},
+        "pull_policy": "always",
+        "scale": 2,
+        "ports": [{"target": 80, "published": "REAL"}],
+        "volumes": [bind(tmp_path), bind(tmp_path / "REAL"), bind(tmp_path / "file", bind={"selinux": "REAL"})],
+    }
+    shared = {"name": "REAL", "external": True, "driver_opts": {"device": "REAL"}}
+    given = model(service, name="REAL", volumes={"data": shared}, networks={"default": {**shared, "ipam": "REAL"}})
+    own = isolate(Definition(given, tmp_path, {}), "run", {"mark": "1"}, {"web1": {80: 1}, "web2": {80: 2}})
+    assert not any(word in json.dumps(own) for word in ("REAL", "external", "always"))
+    assert all(
+        one["labels"] == {"mark": "1"} for key in ("services", "networks", "volumes") for one in own[key].values()
+    )
+    assert [one["ports"][0]["published"] for one in own["services"].values()] == ["1", "2"]
+    mounts = [(one["type"], one["read_only"]) for one in own["services"]["web"]["volumes"]]
+    assert mounts == [("volume", False), ("volume", False), ("bind", True)]
+
+
+def test_a_copy_has_files_and_links_but_no_pipes(tmp_path):
+    (tmp_path / "file").write_bytes(data := bytes(range(251)) * 3000)
+    (tmp_path / "link").symlink_to("..")
+    os.mkfifo(tmp_path / "pipe")
+    with tarfile.open(fileobj=io.BytesIO(b"".join(archive(tmp_path, "copy")))) as copy:
+        assert sorted(copy.getnames()) == ["copy", "copy/file", "copy/link"]
+        assert copy.extractfile("copy/file").read() == data
+
+
+def test_a_secret_split_between_chunks_is_hidden(tmp_path, request):
+    request.addfinalizer(forget)
+    Definition(model({"environment": {"DB_PASSWORD": "hunter2$$Xy9"}}), tmp_path, {})
+    copy_redacted([(1, b"got hunt"), (2, b"other\n"), (1, b"er2$Xy9")], tmp_path / "log")
+    assert (tmp_path / "log").read_text() == "other\ngot ***\n"
+
+
+def test_a_remote_or_absent_engine_is_an_error(tmp_path):
+    with pytest.raises(EngineError, match="another machine"):
+        find_engine({"DOCKER_HOST": "ssh://example.invalid"})
+    with pytest.raises(EngineError, match="no container engine"):
+        find_engine({"DOCKER_HOST": f"unix://{tmp_path}/none"}).ping()
+
+
+@pytest.mark.parametrize(
+    ("host", "hint"),
+    [
+        ("localhost:8080", "{web:80}"),
+        ("{webb:80}", "'web'"),
+        ("{web.host}", "{web:PORT}"),
+        ("{web:70000}", "65535"),
+    ],
+)
+def test_a_host_that_would_miss_the_run_is_refused(monkeypatch, tmp_path, host, hint):
+    monkeypatch.setattr(config, "read_model", lambda *_: model({"ports": [{"target": 80, "published": "8080"}]}))
+    plan = '[[target]]\nkind = "compose"\n[load]\nlocustfile = "users.py"\nhost = "http://%s"'
+    assert parse_plan(plan % "{web:81}", "plan", tmp_path).target[-1].name == "web"
+    with pytest.raises(PlanError) as refused:
+        parse_plan(plan % host, "plan", tmp_path)
+    assert hint in str(refused.value)
+
+
+def test_only_the_ports_of_containers_are_replaced():
+    targets = {"web": Fields({"web:80": "127.0.0.1:5"})}
+    assert expand("{web:80} ${web:80} {width:80}", targets) == "127.0.0.1:5 ${web:80} {width:80}"
+
+
+def test_a_compose_file_is_not_a_plan(tmp_path):
+    (tmp_path / "docker-compose.yml").write_text("services:\n  web: {image: app}\n")
+    with pytest.raises(PlanError, match="swarmproof new plan"):
+        load_plan(str(tmp_path / "docker-compose.yml"))
