@@ -62,6 +62,7 @@ class Container:
         self._pid = self.log_offset = 0
         self._code: int | None = None
         self._cause = ""
+        self._meter: inspection.Meter | None = None
         self._has_terminal = self._paused = self._end_is_wanted = self._restart_is_due = False
         self._signalled_until = 0.0
 
@@ -111,12 +112,9 @@ class Container:
         return []
 
     def usage(self) -> Usage | None:
-        if self.pid is None:
+        if self.pid is None or self._meter is None:
             return Usage()
-        with suppress(EngineError):
-            options = {"stream": False, "one-shot": True}
-            return inspection.usage_from(self.engine.call("GET", f"/containers/{self.id}/stats", **options) or {})
-        return None
+        return self._meter.latest
 
     def describe_end(self) -> str:
         if not self._exited.is_set():
@@ -166,6 +164,7 @@ class Container:
             with self._lock:
                 self._pid = self.inspect()["State"]["Pid"]
                 self._exited, self._reported = threading.Event(), threading.Event()
+                self._meter = inspection.Meter(self.engine, self.id, self._exited)
                 self._paused = self._end_is_wanted = self._restart_is_due = False
                 self._cause, self._signalled_until = "", 0.0
                 self.starts, self.started_ns = self.starts + 1, began_ns

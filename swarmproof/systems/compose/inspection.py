@@ -1,9 +1,12 @@
 """What can be seen of the processes in a container: their signal masks, listening ports and resource use."""
 
 import ipaddress
+import json
 import socket
 import struct
+import threading
 from contextlib import suppress
+from http.client import HTTPException
 from pathlib import Path, PurePath
 from signal import Signals
 from typing import Any, Final
@@ -87,7 +90,25 @@ def stays_open(port: int) -> bool:
     return False
 
 
-def usage_from(stats: dict[str, Any]) -> Usage | None:
+class Meter:
+    """Follows the statistics of one start. A single request would block until the engine's next sample."""
+
+    def __init__(self, engine: Engine, container: str, exited: threading.Event) -> None:
+        self.latest: Usage | None = None
+        threading.Thread(target=self._follow, args=(engine, container, exited), name="stats", daemon=True).start()
+
+    def _follow(self, engine: Engine, container: str, exited: threading.Event) -> None:
+        path = f"/containers/{container}/stats"
+        with (
+            suppress(EngineError, OSError, HTTPException, ValueError),
+            engine.open("GET", path, timeout_s=None) as lines,
+        ):
+            while not exited.is_set():
+                self.latest = _usage(json.loads(lines.readline())) or self.latest
+        self.latest = None
+
+
+def _usage(stats: dict[str, Any]) -> Usage | None:
     """Memory is counted as by `docker stats`: without the page cache that can be reclaimed."""
     cpu_ns = stats.get("cpu_stats", {}).get("cpu_usage", {}).get("total_usage")
     if not cpu_ns:
