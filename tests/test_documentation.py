@@ -26,7 +26,10 @@ def test_every_link_leads_somewhere(path: Path) -> None:
 
 
 @pytest.mark.parametrize("path", DOCUMENTS, ids=lambda path: path.name)
-def test_every_plan_is_valid(path: Path, tmp_path: Path) -> None:
+def test_every_plan_is_valid(path: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    services = {name: {"image": name, "networks": {"default": None}} for name in ("web", "db")}
+    model = {"services": services, "networks": {"default": {}}}
+    monkeypatch.setattr("swarmproof.systems.compose.config.read_model", lambda *_: model)  # Compose may be missing
     for text in _blocks(path, "nginx"):
         (tmp_path / "nginx.conf").write_text(text)
     for text in _blocks(path, "toml"):

@@ -38,7 +38,7 @@ class ContainerMember(Member):
 
     @property
     def has_completed(self) -> bool:
-        """Whether it has finished as a one-shot job. A service without ports or a health check may turn out to be one."""
+        """Whether it has finished as a one-shot job. Any service without ports or a health check may be one."""
         may_be_job = self.service.is_job or not (self.ports or self.process.has_health_check)
         return may_be_job and self.process.has_ended and self.process.exit_code == 0
 
