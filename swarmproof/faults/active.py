@@ -165,7 +165,9 @@ class ActiveFault:
             record.elapsed_s = round((record.requested_ns - self._load_start_ns) / 1e9, 3)
         self._write()  # known before it happens: a harness that dies now leaves a trace
         self._fault.inject(self._injection)
-        window_s = self._fault.window_s(self._injection)
+        lag_s = max((member.observation_lag_s for member in self.choice.members), default=0.0)
+        exit_lag_s = lag_s if self._fault.is_deadly else 0.0
+        window_s = self._fault.window_s(self._injection) + exit_lag_s
         deadline = time.monotonic() + window_s
         seen: list[str | None] = []
         while time.monotonic() < deadline:
@@ -173,7 +175,7 @@ class ActiveFault:
             if all(seen):
                 break
             if self._heal_now.is_set():  # not by its time: the load is over, or somebody heals it
-                deadline = min(deadline, time.monotonic() + self._fault.effect_within_s)
+                deadline = min(deadline, time.monotonic() + self._fault.effect_within_s + exit_lag_s)
             time.sleep(LOOK_AGAIN_S)
         self._injected_at = time.monotonic()
         record.observed = "; ".join(text for text in seen if text)
@@ -183,8 +185,7 @@ class ActiveFault:
             record.effect_ns = time.monotonic_ns() if self._fault.hits_members else record.requested_ns
             if self._fault.is_gradual:
                 record.figures["exit_s"] = round((record.effect_ns - record.requested_ns) / 1e9, 4)
-            was_earlier = self._injection.acts_at_once or any(one.is_observed_late for one in self.choice.members)
-            if self._fault.is_gradual or self._fault.dates_from_injection or was_earlier:
+            if self._fault.is_gradual or self._fault.dates_from_injection or self._injection.acts_at_once or lag_s:
                 record.effect_ns = record.requested_ns
             record.was_checked = not self._injection.memory.get("unseen_effect", False)
         else:

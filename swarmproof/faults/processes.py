@@ -95,7 +95,7 @@ class Kill(EndsTheProcess):
         with cut_off_first(injection, injection.value(CUT_LINKS)):
             super().inject(injection)
             for member in injection.choice.members:  # what is left of it must not reach anybody either
-                member.process.wait_for_exit(KILL_WITHIN_S)
+                member.process.wait_for_exit(KILL_WITHIN_S + member.observation_lag_s)
 
     def evidence(self, injection: Injection) -> Sequence[str | None]:
         gone = super().evidence(injection)

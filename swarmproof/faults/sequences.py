@@ -45,7 +45,7 @@ class RollingKill(EndsTheProcess):
                 return f"; {len(done)} of {len(members)} were killed in turn"
             if member is not members[0]:
                 self.inject_one(member)
-                if not member.process.wait_for_exit(KILL_WITHIN_S):
+                if not member.process.wait_for_exit(KILL_WITHIN_S + member.observation_lag_s):
                     raise NoEffect(f"{member.name} did not exit")
                 injection.wait(injection.heal_after_s if injection.heal_after_s is not None else DEFAULT_DOWN_S)
                 if injection.is_abandoned():

@@ -61,8 +61,8 @@ class Member(ABC):
     survives_disk_errors: ClassVar[bool] = True
     #: Which files of its data are its log: what it was told last is in that which was written last.
     logs: ClassVar[str] = "**/*"
-    #: Whether a signal acts long before that can be observed, so that a fault is dated at its request.
-    is_observed_late: ClassVar[bool] = False
+    #: How late its exit may be reported. If not 0, faults are dated at their request.
+    observation_lag_s: ClassVar[float] = 0.0
     paused_by: ClassVar[str] = "SIGSTOP"
     #: Its wall clock, if faults are to set that.
     clock: NodeClock | None = None

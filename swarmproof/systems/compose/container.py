@@ -20,6 +20,8 @@ from swarmproof.systems.compose import inspection, logs
 from swarmproof.systems.compose.engine import Engine, EngineError, frames
 
 POLL_S: Final = 0.05
+#: A busy engine takes seconds.
+EXIT_REPORTED_WITHIN_S: Final = 20.0
 DEFAULT_GRACE_S: Final = 10.0
 # Docker's restart delay doubles from the first to the longest, and is reset once a container has run for a while.
 _FIRST_DELAY_S, _LONGEST_DELAY_S, _STABLE_S = 0.1, 60.0, 10.0
@@ -187,7 +189,7 @@ class Container:
 
     def kill(self) -> None:
         self.signal(Signals.SIGKILL, ends_it=True)
-        self.wait_for_exit(KILL_WITHIN_S)
+        self.wait_for_exit(EXIT_REPORTED_WITHIN_S)
 
     def pause(self) -> None:
         if self.state is State.RUNNING and self._request("pause"):

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from swarmproof.redaction import redact
 from swarmproof.runtime.errors import TargetNotReady, TargetNotStarted
 from swarmproof.runtime.node import State
-from swarmproof.systems.compose.container import POLL_S, Container
+from swarmproof.systems.compose.container import EXIT_REPORTED_WITHIN_S, POLL_S, Container
 from swarmproof.systems.compose.definition import Service
 from swarmproof.systems.compose.engine import EngineError
 from swarmproof.systems.compose.inspection import listeners, stays_open
@@ -21,7 +21,7 @@ class ContainerMember(Member):
     """`ports`: inner port -> port on loopback."""
 
     process: Container
-    is_observed_late = True
+    observation_lag_s = EXIT_REPORTED_WITHIN_S
     paused_by = "its container is frozen"
 
     def __init__(self, container: Container, service: Service, ports: Mapping[int, int], ready_within_s: float) -> None:
