@@ -42,7 +42,7 @@ _SHOWN_NODES: Final = 3
 
 
 def _leader_key(value: object) -> object:
-    words = value if isinstance(value, list) else [value]
+    words: list[Any] = value if isinstance(value, list) else [value]
     if value is None or value is False:
         return value
     if not words or not all(isinstance(word, str) and "\0" not in word for word in words) or not words[0].strip():
