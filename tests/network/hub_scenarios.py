@@ -49,12 +49,9 @@ def pending(receiver):
     return found
 
 
-class Scenarios:
-    def __init__(self, guard, directory):
-        self.directory, self.deaths = directory, queue.Queue()
-        self.hub = Hub(guard, directory, lambda node, message: self.deaths.put(node))
-        for name in "abc":
-            self.hub.add(name)
+class Traffic:
+    def __init__(self, hub):
+        self.hub = hub
 
     def bound(self, name, kind=socket.SOCK_STREAM):
         if name == CLIENTS:
@@ -91,6 +88,14 @@ class Scenarios:
             sender.send(b"x")
         self.hub.counts(0)  # the detour handles earlier packets before it answers
         return len(pending(receiver))
+
+
+class Scenarios(Traffic):
+    def __init__(self, guard, directory):
+        self.directory, self.deaths = directory, queue.Queue()
+        super().__init__(Hub(guard, directory, lambda node, message: self.deaths.put(node)))
+        for name in "abc":
+            self.hub.add(name)
 
     def check_a_cut_affects_only_its_route(self):
         routes = (*ROUTES, BA, Route("a", "c"), Route(PROBES, "a"), Route("a", PROBES))

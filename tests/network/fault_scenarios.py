@@ -1,0 +1,68 @@
+"""Injects each fault of its arguments through a supervisor, and prints which datagrams were lost, as JSON."""
+
+import itertools
+import json
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from swarmproof.faults.schedule import parse_fault
+from swarmproof.network.packets import Route
+from swarmproof.plan.networks import choose_network
+from swarmproof.plan.schema import parse_plan
+from swarmproof.records.run_directory import RunDirectory
+from swarmproof.running.private_network import enter_if_chosen
+from swarmproof.running.supervisor import Supervisor
+from tests.network.hub_scenarios import Traffic
+
+PLAN = """
+network = "namespaces"
+load = {locustfile = "raft_kv", run_time = "9s"}
+target = [
+    {kind = "command", name = "db", nodes = 3, command = "sh -c 'sleep 300' {host}:{port}", ready = "log:^"},
+    {kind = "command", name = "app", command = "sh -c 'sleep 300' {db.nodes}", ready = "log:^"},
+]
+"""
+IDLE = "partition n1 for 0.1s"
+
+
+def observe(engine, traffic, text):
+    routes = [Route(*pair) for pair in itertools.permutations([*traffic.hub.endpoints, traffic.hub.PROBES], 2)]
+
+    def sweep():
+        return [">".join(route) for route in routes if text != IDLE and not traffic.delivered(route, 1)]
+
+    lost = []
+    with ThreadPoolExecutor() as pool:
+        injected = pool.submit(engine.inject_spec, parse_fault(f"{text} @0s"))
+        while not injected.done():
+            lost += sweep()
+            time.sleep(0.01)
+    lost += sweep()
+    engine.heal()
+    while engine.active():
+        time.sleep(0.01)
+    record = injected.result()
+    return {
+        "lost": lost,
+        "after": sweep(),
+        "took_effect": record.took_effect,
+        "chosen": record.chosen,
+        **record.figures,
+    }
+
+
+def main(directory, *faults):
+    plan = parse_plan(PLAN, "plan")
+    choice = choose_network(plan)
+    private = enter_if_chosen(plan, choice, print)
+    with Supervisor(RunDirectory(Path(directory)), choice.tables, seed=1, say=print, private=private) as supervisor:
+        supervisor.start()
+        traffic = Traffic(supervisor.targets[0].packet_network)
+        seen = {text: observe(supervisor.engine, traffic, text) for text in faults}
+    print(json.dumps(seen))
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
