@@ -1,6 +1,7 @@
 """Each fault's routes and recorded counts, against datagrams sent between all endpoints."""
 
 import json
+import os
 import subprocess
 import sys
 from pathlib import Path
@@ -38,7 +39,8 @@ def test_faults_affect_exactly_their_routes_and_count_every_packet(tmp_path):
     if reason := why_unavailable():
         pytest.skip(reason)
     command = [sys.executable, "-m", fault_scenarios.__name__, str(tmp_path), IDLE, *EXPECTED]
-    output = subprocess.check_output(command, cwd=Path(__file__).parents[2], text=True, timeout=150)
+    env = {**os.environ, "OPENBLAS_NUM_THREADS": "1"}  # a process with threads cannot enter a user namespace
+    output = subprocess.check_output(command, env=env, cwd=Path(__file__).parents[2], text=True, timeout=150)
     print(output)
     seen = json.loads(output.splitlines()[-1])
     assert not seen[IDLE]["took_effect"]
