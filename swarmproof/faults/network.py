@@ -132,8 +132,8 @@ class _Cut(_LinkFault):
             routes = [route for route, directions in between.items() if directions & set(self.directions)]
         else:
             routes = [Route(*pair) for pair in self._silenced(injection) if set(pair) <= network.endpoints]
-            sides = injection.memory["words"]
-        return PacketEffect(injection, network, dict.fromkeys(routes, self.impairment), f"traffic is cut ({sides})")
+            sides = injection.memory["words"].replace(";", ", while")  # a semicolon separates observations
+        return PacketEffect(injection, network, dict.fromkeys(routes, self.impairment), f"cut {sides}")
 
     def _inject_by_proxy(self, injection: Injection) -> None:
         if source := injection.options.get(FROM.name):

@@ -88,7 +88,7 @@ class PacketEffect:
             counts = total(routes.values())
             self._injection.figures.update({f"packets_{fate}": count for fate, count in counts._asdict().items()})
             if any(counts):
-                self._injection.report(f"in total {describe(counts)}")
+                self._injection.report(f"{self._label}: {describe(counts)} in total")
 
     def _counts(self) -> PacketCounts:
         return total(self._network.counts(self._injection.owner).values())

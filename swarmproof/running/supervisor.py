@@ -82,6 +82,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         self._records_lock = threading.Lock()
         self._control: ControlServer | None = None
         self._closed = False
+        self._hub = None
         try:
             needs_links = any(table.link_kinds and not table.own_networks for table in tables)
             self.link_control = network(self.guard, run.nodes_dir, self._on_death) if needs_links else None
@@ -92,6 +93,8 @@ class Supervisor(AbstractContextManager["Supervisor"]):
             self.history = SupervisorHistory(run)
             self._commands = Commands(self.guard, run.nodes_dir, folder)
         except BaseException:
+            if self._hub is not None:
+                self._hub.stop()
             self.guard.close()
             raise
         self.engine = self._new_engine(PROBE_KEY)

@@ -5,7 +5,6 @@ import json
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
 from swarmproof.faults.schedule import parse_fault
 from swarmproof.network.packets import Route
@@ -57,7 +56,8 @@ def main(directory, *faults):
     plan = parse_plan(PLAN, "plan")
     choice = choose_network(plan)
     private = enter_if_chosen(plan, choice, print)
-    with Supervisor(RunDirectory(Path(directory)), choice.tables, seed=1, say=print, private=private) as supervisor:
+    run = RunDirectory.create(directory, "packets")
+    with Supervisor(run, choice.tables, seed=1, say=print, private=private) as supervisor:
         supervisor.start()
         traffic = Traffic(supervisor.targets[0].packet_network)
         seen = {text: observe(supervisor.engine, traffic, text) for text in faults}
