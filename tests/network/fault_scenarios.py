@@ -2,18 +2,18 @@
 
 import itertools
 import json
+import socket
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 
 from swarmproof.faults.schedule import parse_fault
-from swarmproof.network.packets import Route
 from swarmproof.plan.networks import choose_network
 from swarmproof.plan.schema import parse_plan
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.running.private_network import enter_if_chosen
 from swarmproof.running.supervisor import Supervisor
-from tests.network.hub_scenarios import Traffic
+from tests.network.hub_scenarios import Traffic, pending
 
 PLAN = """
 network = "namespaces"
@@ -26,11 +26,15 @@ target = [
 IDLE = "partition n1 for 0.1s"
 
 
-def observe(engine, traffic, text):
-    routes = [Route(*pair) for pair in itertools.permutations([*traffic.hub.endpoints, traffic.hub.PROBES], 2)]
-
+def observe(engine, hub, sockets, text):
     def sweep():
-        return [">".join(route) for route in routes if text != IDLE and not traffic.delivered(route, 1)]
+        stamp, pairs = time.monotonic_ns(), [] if text == IDLE else itertools.permutations(sockets, 2)
+        sent = {f"{a}>{b} {stamp}": (sockets[a], sockets[b]) for a, b in pairs}
+        for message, (sender, receiver) in sent.items():
+            sender.sendto(message.encode(), receiver.getsockname())
+        hub.counts(0)  # the detour handles earlier packets before it answers
+        arrived = {data.decode() for receiver in sockets.values() for data in pending(receiver)}
+        return [message.split()[0] for message in sent.keys() - arrived]
 
     lost = []
     with ThreadPoolExecutor() as pool:
@@ -59,8 +63,9 @@ def main(directory, *faults):
     run = RunDirectory.create(directory, "packets")
     with Supervisor(run, choice.tables, seed=1, say=print, private=private) as supervisor:
         supervisor.start()
-        traffic = Traffic(supervisor.targets[0].packet_network)
-        seen = {text: observe(supervisor.engine, traffic, text) for text in faults}
+        hub = supervisor.targets[0].packet_network
+        sockets = {name: Traffic(hub).bound(name, socket.SOCK_DGRAM) for name in (*hub.endpoints, hub.PROBES)}
+        seen = {text: observe(supervisor.engine, hub, sockets, text) for text in faults}
     print(json.dumps(seen))
 
 

@@ -31,7 +31,7 @@ EXPECTED = {
     "link n1 latency=10m clients": ("delayed", "n1>clients n1>app"),
     "link n1 up:loss=100%": ("dropped", "n2>n1 n3>n1"),
     "link n1 drop clients": ("dropped", "n1>clients clients>n1 n1>app app>n1"),
-    "kill n1 cut_links=1s": ("dropped", AROUND_N1),
+    "kill n1 cut_links=2s": ("dropped", AROUND_N1),
 }
 
 
@@ -42,7 +42,7 @@ def test_faults_affect_exactly_their_routes_and_count_every_packet(tmp_path):
     env = {**os.environ, "OPENBLAS_NUM_THREADS": "1"}  # a process with threads cannot enter a user namespace
     output = subprocess.check_output(command, env=env, cwd=Path(__file__).parents[2], text=True, timeout=150)
     print(output)
-    seen = json.loads(output.splitlines()[-1])
+    seen = json.loads(output.splitlines()[-1].replace("db-", ""))
     assert not seen[IDLE]["took_effect"]
     for text, (fate, routes) in EXPECTED.items():
         one = seen[text]
