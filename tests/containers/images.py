@@ -94,15 +94,15 @@ def redis() -> str:
     return make_image("local/redis", ["redis-server", "redis-cli"], changes=["WORKDIR /data", command])
 
 
-def python() -> str:
+def python(*others: str, name: str = "local/python") -> str:
     """This interpreter with its standard library, and the libraries that manylinux wheels may assume."""
     unused = ("site-packages", "test", "idlelib", "*tkinter*", "lib2to3", "config-*", "*.opt-?.pyc")
     files = files_under(Path(sysconfig.get_path("stdlib")), unused)
     system = Path("/lib", sysconfig.get_config_var("MULTIARCH"))
     for library in ("stdc++", "gcc_s", "pthread", "dl", "rt", "util", "resolv"):
         files += system.glob(f"lib{library}.so.?")
-    programs = [Path(sys.executable).with_name(name) for name in ("python", "python3")]
-    return make_image("local/python", programs, files, changes=["ENV LANG=C.UTF-8"])
+    programs = [Path(sys.executable).with_name(link) for link in ("python", "python3")]
+    return make_image(name, [*programs, *others], files, changes=["ENV LANG=C.UTF-8"])
 
 
 if __name__ == "__main__":

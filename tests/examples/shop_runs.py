@@ -69,14 +69,18 @@ class ShopRun:
         )
 
 
-def run_shop(plan: str, folder: Path, seed: int = 1) -> ShopRun:
-    """Run a copy of the plan, with one more target that reads the tables."""
+def run_shop(plan: str, folder: Path, seed: int = 1, images: dict[str, str] | None = None) -> ShopRun:
+    """Run a copy of the plan, with one more target that reads the tables. With `images`, run it in containers."""
     copy = shutil.copytree(SHOP, folder / "shop", ignore=shutil.ignore_patterns("runs", ".*"))
-    path, dump = copy / f"plans/{plan}.toml", folder / "tables.json"
-    command = [sys.executable, str(Path(__file__).with_name("dump_tables.py")), "{postgres.url}", str(dump)]
+    path, dump, database = copy / f"plans/{plan}.toml", folder / "tables.json", "{postgres.url}"
+    if images:
+        path = copy / f"plans/compose/{plan}.toml"
+        primary = "{replica:5432}" if plan.startswith("lost-orders") else "{db:5432}"
+        database = f"postgresql://postgres:example-only@{primary}/postgres?target_session_attrs=read-write"
+    command = [sys.executable, str(Path(__file__).with_name("dump_tables.py")), database, str(dump)]
     path.write_text(path.read_text() + DUMP_TARGET.format(command=json.dumps(command)))
     programs = os.pathsep.join([str(Path(sys.executable).parent), os.environ["PATH"], "/usr/sbin"])
-    result = run_plan(path, seed=seed, out=folder / "runs", env={"PATH": programs}, timeout=240)
+    result = run_plan(path, seed=seed, out=folder / "runs", env={"PATH": programs, **(images or {})}, timeout=240)
     (folder / "console.txt").write_text(result.output)
 
     log = (result.directory / "nodes/nginx/log").read_text()

@@ -12,8 +12,20 @@ pytest.register_assert_rewrite("tests.examples.shop_runs")
 from tests.examples.shop_runs import PAIRS, PLANS, SHOP, check_counts, check_outcome, run_shop  # noqa: E402
 
 
-def test_every_plan_is_tested() -> None:
-    assert {path.stem for path in (SHOP / "plans").glob("*.toml")} == set(PLANS)
+@pytest.mark.parametrize("folder", ["plans", "plans/compose"])
+def test_every_plan_is_tested(folder: str) -> None:
+    assert {path.stem for path in (SHOP / folder).glob("*.toml")} == set(PLANS)
+
+
+@pytest.mark.parametrize("plan", PLANS)
+def test_containers_get_the_same_load_fault_and_thresholds(plan: str) -> None:
+    def scenario(folder: Path) -> dict:
+        tables = tomllib.loads((folder / f"{plan}.toml").read_text())
+        del tables["target"], tables["load"]["host"], tables["fault"][0]["target"]
+        tables["load"]["locustfile"] = (folder / tables["load"]["locustfile"]).resolve()
+        return tables
+
+    assert scenario(SHOP / "plans/compose") == scenario(SHOP / "plans")
 
 
 @pytest.mark.parametrize("pair", PAIRS)

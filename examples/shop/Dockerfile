@@ -1,0 +1,7 @@
+ARG PYTHON_IMAGE=python:3.11-slim
+FROM $PYTHON_IMAGE
+WORKDIR /shop
+COPY requirements.txt ./
+RUN pip install --no-cache-dir -r requirements.txt
+COPY *.py ./
+USER nobody

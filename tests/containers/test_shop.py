@@ -1,0 +1,35 @@
+"""The shop from its compose file must get the same verdicts as from processes, with the true counts."""
+
+from pathlib import Path
+
+import pytest
+
+from tests.containers import images, stand_ins
+from tests.containers.engine import docker
+
+pytest.register_assert_rewrite("tests.examples.shop_runs")
+
+from tests.examples.shop_runs import PLANS, SHOP, check_counts, check_outcome, run_shop  # noqa: E402
+
+pytestmark = [pytest.mark.containers, pytest.mark.usefixtures("nothing_left")]
+
+
+@pytest.fixture(scope="module")
+def shop_images() -> dict[str, str]:
+    python = stand_ins.python()
+    # This image keeps the layers cached for the build of each run.
+    docker("compose", "build", f"--build-arg=PYTHON_IMAGE={python}", cwd=SHOP)
+    return {
+        "PYTHON_IMAGE": python,
+        "POSTGRES_IMAGE": stand_ins.postgres(),
+        "NGINX_IMAGE": stand_ins.nginx(),
+        "REDIS_IMAGE": images.redis(),
+    }
+
+
+@pytest.mark.parametrize("plan", PLANS)
+def test_the_verdict_and_counts_match_the_tables(plan: str, shop_images: dict[str, str], tmp_path: Path) -> None:
+    run = run_shop(plan, tmp_path, images=shop_images)
+    print(run)
+    check_outcome(run)
+    check_counts(run)
