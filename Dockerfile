@@ -14,7 +14,7 @@ COPY users users
 COPY locustfiles locustfiles
 COPY swarmproof swarmproof
 RUN pip install --no-deps --no-build-isolation -e . \
-    && useradd --create-home --uid 10001 swarm \
+    && useradd --create-home --user-group --uid 10001 swarm \
     && mkdir -p /data/raft /data/secret /app/runs \
     && chown -R swarm:swarm /data /app/runs
 USER swarm

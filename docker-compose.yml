@@ -5,18 +5,19 @@
 #     docker-compose --profile etcd up                with an etcd beside the Raft cluster (--kv-host etcd://etcd:2379)
 #
 # Published are the web UI, Prometheus and Grafana, and only on this machine's loopback.
-version: "3.8"
 
 x-image: &image
   image: swarmproof
-  build: .
+  pull_policy: never
+  depends_on:
+    build: {condition: service_completed_successfully}
   restart: unless-stopped
   networks: [swarm]
 
 x-health: &health
-  interval: 2s
-  timeout: 3s
-  retries: 15
+  interval: 5s
+  timeout: 10s
+  retries: 24
   start_period: 5s
 
 x-raft: &raft
@@ -26,6 +27,13 @@ x-raft: &raft
       condition: service_completed_successfully
 
 services:
+  # Only this service builds the image: Compose would build it again for each one that has a `build` key.
+  build:
+    image: swarmproof
+    build: .
+    networks: [swarm]
+    command: "true"
+
   envelope:
     <<: *image
     command: python -m swarmproof.servers.envelope --host 0.0.0.0 --port 9000 --max-clients 10000 --metrics-port 9300
@@ -84,9 +92,8 @@ services:
 
   # Makes the secret that the Raft nodes prove to each other, once, in a volume that only they see.
   raft-secret:
-    image: swarmproof
-    build: .
-    networks: [swarm]
+    <<: *image
+    restart: "no"
     # A new volume takes the owner of the image's folder: nobody needs to be root.
     volumes: ["secret:/data/secret"]
     command:

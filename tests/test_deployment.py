@@ -85,7 +85,7 @@ def test_nobody_runs_as_root_and_everybody_tells_how_they_are() -> None:
         assert service.get("user", "") not in ("root", "0", "0:0"), name
         if service["image"] != "swarmproof":  # our own image names its user
             assert service.get("user"), name
-        if name != "raft-secret":  # which does one thing and ends
+        if name not in ("build", "raft-secret"):  # one-shot jobs
             assert service["healthcheck"]["test"], name
         for port in service.get("ports", []):
             address = port if isinstance(port, str) else str(port.get("host_ip"))
