@@ -11,7 +11,7 @@ import gevent
 from gevent.event import Event
 from locust.runners import MasterRunner
 
-from swarmproof.exit_codes import EXIT_HARNESS, EXIT_INVALID
+from swarmproof.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_UNKNOWN
 from swarmproof.fleet import clocks, reach, thresholds
 from swarmproof.fleet.abort import Watch
 from swarmproof.fleet.audit import AUDITORS, Audit
@@ -291,7 +291,7 @@ class Commander(RunExtension):
             self._workers.lost |= wait_for_last_reports(self.environment.runner)
 
     def _conclude(self, **_: Any) -> None:
-        """Judge the last test before Locust chooses its exit code, which an INVALID verdict must not leave at 0."""
+        """Judge the last test before Locust chooses its exit code, which INVALID, or UNKNOWN in an audit, sets."""
         try:
             if self._judging is not None:
                 self._judging.join()
@@ -300,8 +300,9 @@ class Commander(RunExtension):
                 self._judge()
         except KeyboardInterrupt:
             logger.warning("interrupted: there is no verdict")
-        if self._judged and self._judged.exit_code == EXIT_INVALID and not self.chosen_exit_code:
-            self.environment.process_exit_code = EXIT_INVALID
+        code = self._judged.exit_code if self._judged else EXIT_UNKNOWN
+        if not self.chosen_exit_code and (code == EXIT_INVALID or (code and self._audit and self._judges_itself())):
+            self.environment.process_exit_code = code
 
     def _judges_itself(self) -> bool:
         if self.run is None or is_planned(self.environment.parsed_options):

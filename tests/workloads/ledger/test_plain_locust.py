@@ -54,3 +54,28 @@ def test_counts_equal_the_files(tmp_path, options):
     (counts,) = [check["evidence"] for check in checks if check["name"] == "ledger orders"]
     stored, dropped = (len((tmp_path / name).read_text().split()) for name in ("stored", "dropped"))
     assert (counts["acknowledged"], counts["lost"], done.returncode) == (stored + dropped, dropped, 1), done.stdout
+
+
+UNDECIDED = """
+from locust import User, constant, task
+from swarmproof import invariant
+
+@invariant
+def stock():
+    raise OSError("no database")
+
+class Customer(User):
+    wait_time = constant(0.1)
+
+    @task
+    def order(self):
+        with self.environment.events.request.measure("FILE", "order"):
+            pass
+"""
+
+
+def test_an_unknown_verdict_sets_the_exit_code(tmp_path):
+    (tmp_path / "locustfile.py").write_text(UNDECIDED)
+    command = [sys.executable, "-m", "locust", "--headless", "-u1", "-t1", "--run-dir", "run"]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=120, check=False)
+    assert (json.loads((tmp_path / "run" / VERDICT_JSON).read_text())["verdict"], done.returncode) == ("unknown", 2)
