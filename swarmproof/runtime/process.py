@@ -34,6 +34,13 @@ LOG_NAME = "log"
 Surroundings = Callable[[], contextlib.AbstractContextManager[None]]
 
 
+def describe_log(path: Path, lines: Sequence[str]) -> str:
+    """The log's path and last lines, for the end of a message. Several lines stay apart, as in a traceback."""
+    if len(lines) > 1:
+        return "\n    ".join([f"its log ({path}) ends with:", *lines])
+    return f"its log ends with: {lines[0]} ({path})" if lines else f"its log is empty ({path})"
+
+
 class LocalRuntime:
     """Runs nodes as child processes on this machine."""
 
@@ -321,9 +328,7 @@ class ChildProcess:
     def _sentence_about_end(self, verb: str) -> str:
         if verb == "died" and self.exit_code == -signal.SIGKILL:  # its log cannot say why
             return f"{self.name} {verb}: it {self.describe_end()} ({self.log_path})"
-        lines = self.last_lines()
-        said = "; its log ends with: " + " | ".join(lines) if lines else "; its log is empty"
-        return f"{self.name} {verb}: it {self.describe_end()}{said} ({self.log_path})"
+        return f"{self.name} {verb}: it {self.describe_end()}; {describe_log(self.log_path, self.last_lines())}"
 
     def _log_text(self) -> str:
         """What this start wrote: its last TAIL_BYTES."""

@@ -88,7 +88,7 @@ def test_an_unexpected_death_is_reported_with_the_last_lines(child: MakeChild, d
     process = child(["sh", "-c", "echo up; sleep 0.2; echo out of memory; exit 7"])
     process.start()
     wait_until(lambda: deaths, "the report of the death")
-    assert re.search(r"child died: it exited with code 7; its log ends with: up \| out of memory", deaths[0])
+    assert re.search(r"child died: it exited with code 7; its log \(.+\) ends with:\n +up\n +out of memory", deaths[0])
 
 
 def test_a_death_that_was_asked_for_is_not_reported(child: MakeChild, deaths: list[str]) -> None:

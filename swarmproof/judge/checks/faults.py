@@ -49,7 +49,7 @@ def check(case: Case) -> Check:
     if not faults and not planned and not deaths:
         reason = "the run was stopped before any fault" if skipped else "no faults were planned"
         return Check(NAME, NOT_APPLICABLE, reason, not_checked=skipped)
-    gaps: list[str] = [f"without any fault, {death}" for death in deaths]
+    gaps: list[str] = [f"without any fault, {_in_one_line(str(death))}" for death in deaths]
     details: list[dict[str, Any]] = []
     effective = 0
     for fault in faults:
@@ -83,6 +83,12 @@ def check(case: Case) -> Check:
 def is_on_cluster(fault: FaultRecord) -> bool:
     """Whether a fault hit a cluster whose leadership the supervisor follows."""
     return "term" in fault.before
+
+
+def _in_one_line(death: str) -> str:
+    """Keeps only the last line of its log, which has the error of a traceback."""
+    first, *log = death.split("\n")
+    return f"{first} {log[-1].strip()}" if log else first
 
 
 def _hits_recorded_users(case: Case, fault: FaultRecord) -> bool:

@@ -9,6 +9,7 @@ from typing import Final
 from swarmproof.redaction import redact_data
 from swarmproof.runtime.errors import TargetNotStarted
 from swarmproof.runtime.node import Node
+from swarmproof.runtime.process import describe_log
 
 STEP_WITHIN_S: Final = 120.0
 _POLL_S: Final = 0.05
@@ -37,6 +38,5 @@ def run_steps(target: str, key: str, steps: Sequence[Node], within_s: float, can
 def _failure(target: str, key: str, step: Node, reason: str) -> TargetNotStarted:
     command = " ".join(shlex.join(redact_data(step.command)).split())
     shown = command if len(command) <= _SHOWN_CHARS else f"{command[:_SHOWN_CHARS]}..."
-    lines = [line[:_LINE_CHARS] for line in step.last_lines()]
-    log = f"its log ends with: {' | '.join(lines)}" if lines else "its log is empty"
-    return TargetNotStarted(f"cannot start {target}: its `{key}` command ({shown}) {reason}; {log} ({step.log_path})")
+    log = describe_log(step.log_path, [line[:_LINE_CHARS] for line in step.last_lines()])
+    return TargetNotStarted(f"cannot start {target}: its `{key}` command ({shown}) {reason}; {log}")
