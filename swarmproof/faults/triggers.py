@@ -106,10 +106,10 @@ def await_commits(cluster: ClusterTarget, give_up: Callable[[], bool], within_s:
             if status is not None and not status.position:  # this system does not report it
                 return ""
             if status is not None and first is not None and status.term == first.term:
-                if status.position > first.position:
+                if status.position > first.position or status.commits > first.commits:
                     waited_s = time.monotonic() - began
                     return f"waited {show_s(waited_s)} for writes to be committed" if waited_s > AT_ONCE_S else ""
             elif status is not None:
                 first = status
             time.sleep(LOOK_AGAIN_S)
-    return f"no write was committed in the {show_s(time.monotonic() - began)} before it"
+    return f"the leader reported no commit in the {show_s(time.monotonic() - began)} before it"

@@ -58,6 +58,8 @@ class NodeStatus(NamedTuple):
     leader_known: bool = True
     #: Writes that it has accepted but not committed.
     in_flight: int = 0
+    #: Grows with each commit, in a system that can acknowledge one before `position` includes it.
+    commits: int = 0
 
     if not TYPE_CHECKING:  # type: ignore[misc]  # fields of KvStatus, which was released in its place
         id, members = 0, ()

@@ -9,7 +9,7 @@ from swarmproof.network.links import CLIENTS, Network, link_name, service_link
 from swarmproof.targets.base import Member, Target
 from swarmproof.targets.references import Referable
 
-_PORT: Final = re.compile(r"(?:^|(?<=[:=]))\d+(?![\w.@])")
+_PORT: Final = re.compile(r"(?:^|(?<=[:=,]))\d+(?![\w.@])")
 
 
 class _Rerouted:

@@ -51,7 +51,7 @@ def test_a_kill_waits_until_writes_are_committed(cluster: RaftTarget, writer: Ca
 def test_without_any_load_it_strikes_all_the_same_and_says_so(cluster: RaftTarget) -> None:
     assert cluster.wait_until_all_answer(30.0) == []  # a new leader commits an entry of its own
     began = time.monotonic()
-    assert await_commits(cluster, never, within_s=0.3).startswith("no write was committed in the ")
+    assert await_commits(cluster, never, within_s=0.3).startswith("the leader reported no commit in the ")
     assert time.monotonic() - began >= 0.3
 
 

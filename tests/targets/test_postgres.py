@@ -345,3 +345,12 @@ def test_nothing_is_left_when_the_supervisor_is_killed(folder: Path) -> None:
 def shared_memory_of(creators: set[int]) -> list[str]:
     lines = Path("/proc/sysvipc/shm").read_text().splitlines()[1:]
     return [line for line in lines if int(line.split()[4]) in creators]
+
+
+def test_the_status_shows_a_commit_before_it_is_flushed(make: Make) -> None:
+    target = make(1, synchronous_commit="off", wal_writer_delay="10s")
+    target.start()
+    with target.members[0].connect(DEADLINE_S) as connection:
+        before = connection.node_status()
+        assert connection.call(KvRequest(APPEND, "k", "a")).result == OK
+        assert connection.node_status().commits > before.commits

@@ -10,6 +10,7 @@ import redis
 from swarmproof.running.building import build_targets, table_for
 from swarmproof.targets.base import Context
 from swarmproof.targets.cluster import ClusterTarget
+from swarmproof.targets.service_links import _Rerouted
 from tests.components import require, require_postgres
 
 Start = Callable[[str], ClusterTarget]
@@ -35,15 +36,18 @@ def start(around: Context) -> Iterator[Start]:
 def test_the_postgres_url_leads_to_the_primary(nodes: int, start: Start) -> None:
     require_postgres()
     cluster = start(f"postgres:{nodes}")
-    url = cluster.references()["url"]
+    urls = [cluster.references()[field] for field in ("url", "query_url")]
+    rerouted = _Rerouted(cluster, {member.port: 7 for member in cluster.members}).references()["query_url"]
+    assert psycopg.conninfo.conninfo_to_dict(rerouted)["port"].split(",") == ["7"] * nodes
     if nodes > 1:
         assert cluster.wait_until_all_answer(30) == []
         cluster.members[0].process.kill()
         assert cluster.start_watching().wait_for_leader(30, min_term=2)
         cluster.members[0].start()
-    with psycopg.connect(url) as connection:
-        connection.execute("create table orders (id int)")
-        assert (connection.info.port == cluster.members[0].port) == (nodes == 1)
+    for url in urls:
+        with psycopg.connect(url) as connection:
+            connection.execute("create table orders (id int); drop table orders")
+            assert (connection.info.port == cluster.members[0].port) == (nodes == 1)
 
 
 @pytest.mark.parametrize("nodes", [1, 3])

@@ -9,6 +9,9 @@ _ASYNCPG_SSL = {
     ("ssl", mode): "sslmode" for mode in ("disable", "allow", "prefer", "require", "verify-ca", "verify-full")
 }
 
+#: SQLAlchemy cannot parse several nodes before the path. It and libpq both accept lists in these parameters.
+QUERY_URL = "postgresql://swarmproof@/postgres?host={host}&port={port}&target_session_attrs=read-write"
+
 POSTGRES = System(
     f"{__name__}.target:PostgresTarget",
     "swarmproof.targets.tables:QuorumStoreTable",
@@ -25,7 +28,7 @@ POSTGRES = System(
         )
         for name in ("postgres", "postgresql")
     ),
-    references={"user": "swarmproof", "database": "postgres"},
+    references={"user": "swarmproof", "database": "postgres", "query_url": QUERY_URL},
     plans=Path(__file__).with_name("plans"),
     options=(ISOLATION,),
     error_noise=r"^(connection failed: )?connection to server .*? failed: |^consuming input failed: "

@@ -12,6 +12,7 @@ from swarmproof.runtime.errors import TargetError, TargetNotReady
 from swarmproof.runtime.process import State
 from swarmproof.stores.answering import words_of
 from swarmproof.stores.store import Node
+from swarmproof.systems.postgres import QUERY_URL
 from swarmproof.systems.postgres.node import PostgresMember
 from swarmproof.systems.postgres.programs import Programs
 from swarmproof.systems.postgres.store import PostgresStore
@@ -82,10 +83,16 @@ class PostgresCluster(StoreTarget):
         """For each node the ports on which it reaches node 1, 2 ..."""
 
     def references(self) -> Mapping[str, str]:
-        """With this `url`, libpq finds the primary among several nodes, also after a failover."""
+        """With either URL, libpq finds the primary among several nodes, also after a failover."""
         found = super().references()
         query = "?target_session_attrs=read-write" if self._count > 1 else ""
-        return {**found, "url": f"postgresql://{ROLE}@{found['nodes']}/{found['database']}{query}"}
+        hosts, ports = zip(*(node.rsplit(":", 1) for node in found["nodes"].split(",")), strict=True)
+        query_url = QUERY_URL.format(host=",".join(hosts), port=",".join(ports))
+        return {
+            **found,
+            "query_url": query_url,
+            "url": f"postgresql://{ROLE}@{found['nodes']}/{found['database']}{query}",
+        }
 
     def prepare(self) -> None:
         super().prepare()

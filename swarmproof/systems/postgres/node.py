@@ -6,12 +6,12 @@ from typing import TYPE_CHECKING, Any, Final
 
 from swarmproof.runtime.errors import TargetError
 from swarmproof.stores.answering import words_of
-from swarmproof.stores.store import Node
+from swarmproof.stores.store import Node, Store
 from swarmproof.systems.postgres.programs import Programs
 from swarmproof.systems.postgres.store import PostgresStore
 from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S
 from swarmproof.targets.cluster import ClusterMember
-from swarmproof.targets.kv_client import CALL_TIMEOUT_S
+from swarmproof.targets.kv_client import CALL_TIMEOUT_S, NodeStatus
 from swarmproof.targets.store_cluster import connected
 from swarmproof.targets.store_connection import StoreConnection
 
@@ -23,6 +23,8 @@ ASK_WITHIN_S: Final = 5.0
 ASK_AGAIN_S: Final = 0.05
 # With this file in its folder a server starts as a replica.
 SIGNAL: Final = "standby.signal"
+# With synchronous_commit = off, the flushed position lags behind the commits by up to three times wal_writer_delay.
+_COMPLETED_TRANSACTIONS: Final = "select txid_snapshot_xmax(txid_current_snapshot())"
 
 
 class PostgresConnection(StoreConnection):
@@ -36,6 +38,12 @@ class PostgresConnection(StoreConnection):
 
     def _node(self, timeout_s: float) -> Node:
         return Node(0, self.host, self.port, timeout_s, ADMINISTRATOR, self._password)
+
+    def _status_of(self, store: Store) -> NodeStatus:
+        status = super()._status_of(store)
+        if status.role != "leader":
+            return status
+        return status._replace(commits=store.connection.execute(_COMPLETED_TRANSACTIONS).fetchone()[0])
 
 
 class PostgresMember(ClusterMember):
