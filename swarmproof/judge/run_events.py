@@ -3,7 +3,7 @@
 from array import array
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
-from itertools import chain
+from itertools import chain, tee
 from pkgutil import resolve_name
 from typing import Any
 
@@ -13,8 +13,8 @@ from numpy.typing import NDArray
 from swarmproof.aliases import keep_released_names
 from swarmproof.judge.foreign.events import LARGEST, Event, made_event
 from swarmproof.judge.transactions.columns import without_gc
-from swarmproof.records.events import LIST_APPEND, TRANSACTION, RecordedEvent
-from swarmproof.records.history import consumes, history_of, is_write
+from swarmproof.records.events import LIST_APPEND, TRANSACTION, RecordedEvent, read_event_fields, read_events
+from swarmproof.records.history import consumes, is_write
 from swarmproof.records.ledgers import LEDGER
 from swarmproof.records.operations import OK
 from swarmproof.records.run_directory import RunDirectory
@@ -64,7 +64,7 @@ def run_events(run: RunDirectory, errors_ns: Mapping[str, int]) -> RunEvents:
 
     Errors: HistoryError for a damaged file.
     """
-    return gathered((recorded.model, event) for recorded, event in as_judged(run, errors_ns))
+    return gathered(_with_models(read_event_fields(run), errors_ns))
 
 
 @without_gc()
@@ -79,13 +79,15 @@ def gathered(events: Iterable[tuple[str, Event]]) -> RunEvents:
     def to_pack() -> Iterator[Event]:
         """The events of the first workload that can be packed. One pass can stream to only one consumer."""
         nonlocal chosen
+        last_kind, row = None, b""
         for model, event in events:
             call.append(event.call_ns)
             ret.append(LARGEST if event.return_ns is None else event.return_ns)
             kind = model, event.what, event.status
-            row = known.get(kind)
-            if row is None or event.what == TRANSACTION:
-                row = known[kind] = _flags(model, event)
+            if kind[1] == TRANSACTION:
+                last_kind, row = kind, _flags(model, event)
+            elif kind != last_kind:  # comparing is cheaper than hashing three new strings
+                last_kind, row = kind, known.get(kind) or known.setdefault(kind, _flags(model, event))
             flags.extend(row)
             if model == chosen or (not chosen and model in packers):
                 chosen = model
@@ -107,14 +109,20 @@ def _flags(model: str, event: Event) -> bytes:
 
 
 def as_judged(run: RunDirectory, errors_ns: Mapping[str, int]) -> Iterator[tuple[RecordedEvent, Event]]:
+    """Each event as it was recorded, and as `run_events` takes it."""
+    recorded, copies = tee(read_events(run))
+    return zip(recorded, (event for _, event in _with_models(copies, errors_ns)), strict=True)
+
+
+def _with_models(events: Iterable[tuple[Any, ...]], errors_ns: Mapping[str, int]) -> Iterator[tuple[str, Event]]:
     """Each event with the interval in which it surely took place, and each client with a number of its own."""
     clients: dict[tuple[str, int], int] = {}
-    for recorded in history_of(run, with_keys=False):
-        process, client, _, what, key, value, call, ret, status, told, node, final, _, error = recorded
+    for fields in events:
+        process, client, model, what, key, value, call, ret, status, told, node, final, _, error = fields
         client = clients.setdefault((process, client), len(clients) + 1)
         if process in errors_ns:
             call, ret = call - errors_ns[process], None if ret is None else ret + errors_ns[process]
-        yield recorded, made_event((client, what, value, call, ret, status, told, key, error or None, final, node))
+        yield model, made_event((client, what, value, call, ret, status, told, key, error or None, final, node))
 
 
 def as_line(event: Event, model: str) -> dict[str, Any]:

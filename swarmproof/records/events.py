@@ -11,6 +11,7 @@ outcome is known. One whose process was killed in between is ``info``. Each proc
 
 from collections.abc import Iterable, Iterator
 from functools import partial
+from itertools import chain
 from pathlib import Path
 from time import monotonic_ns
 from typing import Any, Final, NamedTuple
@@ -105,15 +106,14 @@ def read_events(run: RunDirectory) -> Iterator[RecordedEvent]:
 
     A file that was cut off in its last record is read up to there. Errors: HistoryError for anything else.
     """
-    clocks = read_clocks(run)
-    for path in sorted(run.events_dir.glob("*.msgpack")):
-        offset_ns = clocks[path.stem].offset_ns if path.stem in clocks else 0
-        if not offset_ns:
-            yield from _read_file(path)
-            continue
-        for event in _read_file(path):
-            return_ns = None if event.return_ns is None else event.return_ns - offset_ns
-            yield event._replace(call_ns=event.call_ns - offset_ns, return_ns=return_ns)
+    yield from map(_made, read_event_fields(run))
+
+
+def read_event_fields(run: RunDirectory) -> Iterator[tuple[Any, ...]]:
+    """As `read_events`, in plain tuples, which are faster to make and to unpack."""
+    clocks, paths = read_clocks(run), sorted(run.events_dir.glob("*.msgpack"))
+    offsets_ns = [clocks[path.stem].offset_ns if path.stem in clocks else 0 for path in paths]
+    return chain.from_iterable(map(_read_file, paths, offsets_ns))
 
 
 def names_in(events: Iterable[RecordedEvent]) -> dict[str, list[str]]:
@@ -128,52 +128,31 @@ def names_in(events: Iterable[RecordedEvent]) -> dict[str, list[str]]:
     return {model: sorted(about) for model, about in names.items()}
 
 
-def _read_file(path: Path) -> Iterator[RecordedEvent]:
+def _read_file(path: Path, offset_ns: int) -> Iterator[tuple[Any, ...]]:
+    """One loop without calls of its own, because it runs millions of times."""
     in_flight: dict[int, list[Any]] = {}
     with read_stream(path, MAGIC, FORMAT_VERSION) as (process, records):
         for record in records:
-            identity = record[1]
-            if record[0] != INVOKE:
-                yield _completed(process, in_flight.pop(identity), record)
-            elif identity in in_flight or not _is_call(record):
-                raise ValueError("invalid invocation record")
-            else:
+            if record[0] == INVOKE:
+                _, identity, _, model, _, _, _, _, _, call = record
+                if identity in in_flight or type(model) is not str or type(call) is not int or not 0 <= call < 1 << 63:
+                    raise ValueError("invalid invocation record")
                 in_flight[identity] = record
-    for _, _, client, model, what, key, value, node, final, call_ns in in_flight.values():
-        yield RecordedEvent(process, client, model, what, key, value, call_ns, node=node, final=bool(final))
-
-
-def _is_call(record: list[Any]) -> bool:
-    return len(record) == 10 and isinstance(record[3], str) and type(record[9]) is int and 0 <= record[9] < 1 << 63
-
-
-def _completed(process: str, call: list[Any], outcome: list[Any]) -> RecordedEvent:
-    _, _, client, model, what, key, asked, node, final, call_ns = call
-    _, _, status, return_ns, value, by, attempts, error = outcome
-    if status not in STATUSES or type(return_ns) is not int or not call_ns <= return_ns < 1 << 63:
-        raise ValueError("invalid completion record")
-    told = status == OK and value is not None
-    back_ns = None if status == INFO else return_ns
-    done = value if told else asked
-    node = node if by is None else by
-    return _made(
-        (
-            process,
-            client,
-            model,
-            what,
-            key,
-            done,
-            call_ns,
-            back_ns,
-            status,
-            told,
-            node,
-            bool(final),
-            attempts,
-            str(error),
-        )
-    )
+                continue
+            _, _, client, model, what, key, value, node, final, call = in_flight.pop(record[1])
+            _, _, status, end, answer, by, attempts, error = record
+            if status not in STATUSES or type(end) is not int or not call <= end < 1 << 63:
+                raise ValueError("invalid completion record")
+            if offset_ns:
+                call, end = call - offset_ns, end - offset_ns
+            if told := status == OK and answer is not None:
+                value = answer
+            elif status == INFO:
+                end = None
+            node, final, error = node if by is None else by, bool(final), str(error)
+            yield process, client, model, what, key, value, call, end, status, told, node, final, attempts, error
+    for _, _, client, model, what, key, value, node, final, call in in_flight.values():
+        yield RecordedEvent(process, client, model, what, key, value, call - offset_ns, node=node, final=bool(final))
 
 
 keep_released_names(__name__)
