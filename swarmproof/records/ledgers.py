@@ -2,7 +2,8 @@
 
     declare  {"within_s": 30.0, "follows": "orders"}; any process may repeat it
     write    the ref, or [ref, id, attempts] once acknowledged; `error` describes the request and its response
-    detail   [ref, id, attempts] of a write that was not acknowledged, or whose id was assigned later
+    detail   [ref, id, attempts] of a write that was not acknowledged, or whose id was assigned later;
+             a fourth item, `PARTIAL` or `STOPPED`, says why it is indeterminate
     proof    the ref that the reader found; if it failed, `error` is the cause
     found    [number of the read, a chunk of its result]
     read     how that result was obtained (`Reading`); if it failed, `error` is the cause
@@ -26,6 +27,11 @@ FOUND: Final = "found"
 READ: Final = "read"
 #: For `WorkloadSpec.reads`.
 NOT_WRITES: Final = (DECLARE, DETAIL, PROOF, FOUND, READ)
+
+#: Every step that carried the ref succeeded, and another one failed.
+PARTIAL: Final = "partial"
+#: Its user was stopped in the block, usually by the end of the load.
+STOPPED: Final = "stopped"
 
 MAX_REQUEST_LENGTH: Final = 300
 _CHUNK: Final = 5000
@@ -72,14 +78,22 @@ class LedgerLog(NamedTuple):
         return self.log.invoke(client, LEDGER, WRITE, self.name, ref)
 
     def end_write(
-        self, number: int, ref: str, status: str, *, server_id: str | None = None, attempts: int = 1, request: str = ""
+        self,
+        number: int,
+        ref: str,
+        status: str,
+        *,
+        server_id: str | None = None,
+        attempts: int = 1,
+        request: str = "",
+        cause: str = "",
     ) -> None:
         """`status`: OK is acknowledged, FAIL refused, INFO indeterminate. `request` must hold no secret."""
         detail = None if server_id is None and attempts <= 1 else [ref, server_id, attempts]
         self.log.complete(number, status, value=detail, attempts=attempts, error=request[:MAX_REQUEST_LENGTH])
         # The history keeps no result of an unsuccessful event, and no end time of an indeterminate one.
         if status == INFO or (detail and status == FAIL):
-            self._note(DETAIL, [ref, server_id, attempts])
+            self._note(DETAIL, [ref, server_id, attempts, *([cause] if cause else [])])
 
     def assign(self, ref: str, server_id: str) -> None:
         """For an id that becomes known after `end_write`."""

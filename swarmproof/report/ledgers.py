@@ -9,6 +9,11 @@ from swarmproof.report.numbers import count
 
 _KINDS: Final = {"lost": "lost", "duplicated": "duplicated", "refused_present": "refused but present"}
 _COUNTS: Final = ("acknowledged", "indeterminate", "refused", "retries", "found", *_KINDS)
+_FOUND: Final = {
+    "acknowledged": "acknowledged_found",
+    "indeterminate": "indeterminate_found",
+    "refused": "refused_present",
+}
 _AT_RISK: Final = ("acknowledged_before", "in_flight", "sent_during")
 
 LEDGER_COLUMNS: Final = ("ledger", *(_KINDS.get(name, name) for name in _COUNTS))
@@ -31,18 +36,38 @@ def ledger_rows(verdict: Mapping[str, Any]) -> list[list[str]]:
 
 
 def ledger_lines(verdict: Mapping[str, Any]) -> list[str]:
-    """One line for each ledger."""
+    """The counts of each ledger."""
     lines = []
     for name, ledger in ledgers_of(verdict).items():
-        written = ", ".join(f"{_count(ledger.get(one))} {one}" for one in ("acknowledged", "indeterminate", "refused"))
-        parts = [f"{_count(ledger.get('acknowledged'))} required" if ledger.get("follows") else written]
-        read = [f"{_count(ledger[one])} {one}" for one in ("found", "lost", "duplicated") if is_number(ledger.get(one))]
+        parts = [_outcomes(ledger)]
+        read = [f"{_count(ledger[one])} {one}" for one in ("lost", "duplicated") if is_number(ledger.get(one))]
         parts.append(", ".join(read) or "not verified")
         if risks := objects(ledger.get("at_risk")):
             in_flight = sum(risk[one] for risk in risks for one in _AT_RISK[1:] if is_number(risk.get(one)))
             parts.append(f"in flight during faults: {_count(in_flight)}, retries: {_count(ledger.get('retries'))}")
         lines.append(f"{_title(name, ledger)}: {'; '.join(parts)}")
+        lines += [f"{name}: {note}" for note in _indeterminate_note(ledger)]
     return lines
+
+
+def _outcomes(ledger: Mapping[str, Any]) -> str:
+    """Such as `64 acknowledged (61 found), 38 indeterminate (2 found), 0 refused`."""
+    labels = {"acknowledged": "required"} if ledger.get("follows") else {outcome: outcome for outcome in _FOUND}
+    parts = []
+    for outcome, label in labels.items():
+        total, found = ledger.get(outcome), ledger.get(_FOUND[outcome])
+        parts.append(f"{_count(total)} {label}" + (f" ({_count(found)} found)" if total and is_number(found) else ""))
+    return ", ".join(parts)
+
+
+def _indeterminate_note(ledger: Mapping[str, Any]) -> list[str]:
+    """Relates them to the table of requests, in which a 5xx is "failed" and an interrupted request may be absent."""
+    total, stopped = ledger.get("indeterminate"), ledger.get("stopped")
+    if ledger.get("follows") or not (total and isinstance(total, int) and isinstance(stopped, int)):
+        return []
+    causes = {"failed or unconfirmed": total - stopped, "in flight when the users stopped": stopped}
+    listed = ", ".join(f"{count(number)} {cause}" for cause, number in causes.items() if number)
+    return [f"indeterminate writes may have been applied: {listed}"]
 
 
 def follower_losses(verdict: Mapping[str, Any]) -> list[str]:
@@ -71,6 +96,9 @@ def ledger_section(verdict: Mapping[str, Any]) -> dict[str, Any]:
     return {
         "columns": LEDGER_COLUMNS,
         "rows": ledger_rows(verdict),
+        "notes": [
+            "; ".join([f"{name}: {_outcomes(ledger)}", *_indeterminate_note(ledger)]) for name, ledger in ledgers
+        ],
         "has_followers": any(ledger.get("follows") for _, ledger in ledgers),
         "at_risk": [
             [f"{name}: {risk.get('fault')} at {risk.get('at_s')} s", *(_count(risk.get(one)) for one in _AT_RISK)]

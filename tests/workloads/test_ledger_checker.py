@@ -16,7 +16,7 @@ from swarmproof.judge.judging import verdict_of
 from swarmproof.records.events import EventLog
 from swarmproof.records.faults import FaultRecord, append_fault
 from swarmproof.records.leadership import Leader
-from swarmproof.records.ledgers import LedgerLog, Reading
+from swarmproof.records.ledgers import PARTIAL, STOPPED, LedgerLog, Reading
 from swarmproof.records.operations import FAIL, INFO, OK
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.records.writers import written_in
@@ -229,3 +229,26 @@ def test_evidence_is_bounded_and_still_accounts_for_every_loss(shop):
     assert len(evidence["marks"]) <= MAX_MARKS
     assert evidence["lost_refs"] == refs[6000 : 6000 + MAX_REFS]
     assert len(json.dumps(evidence)) < 100_000
+
+
+@pytest.mark.parametrize(
+    ("cause", "found", "verdict"),
+    [(PARTIAL, "a", "unknown"), (PARTIAL, "ab", "valid"), (PARTIAL, "", "invalid"), (STOPPED, "a", "valid")],
+)
+def test_a_missing_write_whose_own_request_succeeded_prevents_valid(shop, cause, found, verdict):
+    shop.write("a")
+    shop.write("b", INFO, cause=cause)
+    shop.read(found)
+    assert shop.ledgers()["orders"].verdict == verdict
+
+
+def test_found_writes_are_reported_by_outcome(shop):
+    shop.write("abc")
+    shop.write("de", INFO)
+    shop.write("f", INFO, cause=STOPPED)
+    shop.read("abf")
+    verdict = shop.judge()
+    assert verdict.check("ledger orders").evidence["stopped"] == 1
+    assert not {"durability", "duplicates"} & {check.name for check in verdict.checks}
+    for render in (render_html, run_markdown):
+        assert "3 acknowledged (2 found), 3 indeterminate (1 found)" in render(read_contents(shop.run))

@@ -13,7 +13,7 @@ from swarmproof.judge.loss_counts import Losses
 from swarmproof.judge.run_events import RunEvents
 from swarmproof.judge.transactions.columns import without_gc
 from swarmproof.judge.verdict import INVALID, UNKNOWN, Check, grouped, plural, share
-from swarmproof.records.ledgers import DECLARE, LEDGER, PROOF, Reading
+from swarmproof.records.ledgers import DECLARE, LEDGER, PARTIAL, PROOF, STOPPED, Reading
 from swarmproof.workloads.ledger.attempts import had_success
 from swarmproof.workloads.ledger.evidence import OUTCOME_NAMES, at_risk, violations
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, LedgerHistory, Writes, ledgers_in
@@ -81,6 +81,18 @@ class _Audit:
             self.gap = f"the final read began before the acknowledgement of {plural(int(late.sum()), 'missing write')}"
         if asked.lost_workers:
             self.gap = f"{plural(len(asked.lost_workers), 'worker')} died with unrecorded writes"
+        self.gap = self.gap or self._partial_writes(counted)
+
+    def _partial_writes(self, counted: Tally) -> str:
+        """Only the script knows whether the request with the ref stores the write, or the failed one after it."""
+        causes, refs = self.ledger.writes.causes, self.writes.refs
+        rows = [row for row in counted.absent_indeterminate.tolist() if causes.get(refs[row]) == PARTIAL]
+        if not rows:
+            return ""
+        return (
+            f"{plural(len(rows), 'missing write')} may be lost: the request with the ref succeeded and another failed "
+            f"({self.writes.requests[rows[0]]}); call ref.acknowledge() or ref.unknown() in that case"
+        )
 
     def as_check(self) -> Check:
         facts = self._evidence()
@@ -114,6 +126,7 @@ class _Audit:
             "within_s": ledger.within_s,
             "watched_s": round(self.how.watched_s, 3),
             **{name: int((self.outcomes == outcome).sum()) for outcome, name in OUTCOME_NAMES.items()},
+            "stopped": sum(cause == STOPPED for cause in ledger.writes.causes.values()),
             "retries": sum(ledger.writes.attempts.values()) - len(ledger.writes.attempts),
             "at_risk": [] if ledger.follows else at_risk(self.writes, self.asked),
             **dict.fromkeys(("found", "lost", "duplicated", "refused_present")),
@@ -123,6 +136,8 @@ class _Audit:
         masks = {"lost": counted.lost, "duplicated": counted.duplicated, "refused_present": counted.refused_present}
         rows = {kind: np.flatnonzero(mask) for kind, mask in masks.items()}
         facts |= {kind: len(of_kind) for kind, of_kind in rows.items()}
+        for outcome in (ACKNOWLEDGED, INDETERMINATE):
+            facts[f"{OUTCOME_NAMES[outcome]}_found"] = int(np.count_nonzero(counted.copies[self.outcomes == outcome]))
         return facts | {"found": counted.found} | violations(self.writes, counted.copies, rows, self.asked)
 
     @property
@@ -188,7 +203,7 @@ class _Audit:
         if unseen := int((~counted.visible & (counted.copies == 0) & (self.outcomes != ACKNOWLEDGED)).sum()):
             reuse = ", and whether one reused the id of a lost write" if by_own_id and not read.stored else ""
             yield f"{plural(unseen, 'unacknowledged write')} of {name} without an id{reuse}"
-        absent = np.flatnonzero(counted.visible & (counted.copies == 0) & (self.outcomes == INDETERMINATE)).tolist()
+        absent = [] if self.gap else counted.absent_indeterminate.tolist()
         requests = () if self.ledger.follows else (self.writes.requests[row] or "" for row in absent)
         if partial := list(filter(had_success, requests)):
             yield f"{plural(len(partial), 'missing write')} of {name}, indeterminate despite a 2xx: {partial[0]}"

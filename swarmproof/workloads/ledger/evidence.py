@@ -24,9 +24,7 @@ def at_risk(writes: Writes, asked: Asked) -> list[dict[str, Any]]:
     """For each fault, the writes that were acknowledged just before it, in flight, or sent while it lasted."""
     if not asked.faults:
         return []
-    call, end = np.asarray(writes.call_ns), np.array(writes.return_ns)
-    for row in np.flatnonzero(end == LARGEST).tolist():
-        end[row] = writes.waited_until_ns.get(writes.refs[row], LARGEST)
+    call, end = np.asarray(writes.call_ns), writes.ends()
     acknowledged = end[np.asarray(writes.outcomes) == ACKNOWLEDGED]
     return [
         {

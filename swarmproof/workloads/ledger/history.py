@@ -6,7 +6,10 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Any, Final
 
+import numpy as np
+
 from swarmproof.judge.foreign.events import LARGEST, Event
+from swarmproof.judge.run_events import Ints
 from swarmproof.records.ledgers import DECLARE, DETAIL, FOUND, PROOF, READ, WRITE, Reading, as_text
 from swarmproof.records.operations import FAIL, INFO, OK, HistoryError
 
@@ -31,6 +34,20 @@ class Writes:
     attempts: dict[str, int] = field(default_factory=dict)
     #: By ref, until when the client waited for an indeterminate write.
     waited_until_ns: dict[str, int] = field(default_factory=dict)
+    #: By ref, `PARTIAL` or `STOPPED`.
+    causes: dict[str, str] = field(default_factory=dict)
+
+    def ends(self) -> Ints:
+        """When the client stopped waiting for each; `LARGEST` if it never did."""
+        end = np.array(self.return_ns)
+        for row in np.flatnonzero(end == LARGEST).tolist():
+            end[row] = self.waited_until_ns.get(self.refs[row], LARGEST)
+        return end
+
+    def times(self) -> tuple[Ints, Ints, Ints]:
+        """The starts and ends of the acknowledged writes, and the ends of the others."""
+        end, is_ok = self.ends(), np.asarray(self.outcomes) == ACKNOWLEDGED
+        return np.asarray(self.call_ns)[is_ok], end[is_ok], end[~is_ok]
 
 
 @dataclass(slots=True)
@@ -58,7 +75,7 @@ def ledgers_in(events: Iterable[Event]) -> dict[str, LedgerHistory]:
     others: dict[str, list[Event]] = defaultdict(list)
     try:
         for event in events:
-            _, what, ref, call_ns, return_ns, status, _, name, request, _, _ = event
+            _, what, ref, call_ns, return_ns, status, _, name, request, _, _ = event[:]  # a plain tuple is faster
             if what != WRITE:
                 others[name].append(event)
                 continue
@@ -114,7 +131,9 @@ def _complete(ledger: LedgerHistory, events: list[Event]) -> None:
 def _add_details(writes: Writes, details: list[Event]) -> None:
     ids: dict[str, list[str]] = defaultdict(list)
     for event in details:
-        ref, server_id, attempts = event.value
+        ref, server_id, attempts, *cause = event.value
+        if cause:
+            (writes.causes[ref],) = cause
         writes.waited_until_ns.setdefault(ref, event.call_ns)
         if server_id is not None:
             ids[ref].append(as_text(server_id))

@@ -100,7 +100,7 @@ class FinalRead:
     def progress(self) -> str:
         if self.error:
             return f"no final read: {self.error}" if self.is_settled else f"retrying the final read: {self.error}"
-        text = f"found {len(self._expected) - self._missing} of {len(self._expected)}"
+        text = f"found {len(self._expected) - self._missing} of {len(self._expected)} required writes"
         if self.is_settled:
             return f"final read {text}"
         if not self._within_s:

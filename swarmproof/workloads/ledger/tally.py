@@ -3,6 +3,7 @@
 from collections import Counter
 from dataclasses import dataclass
 from itertools import repeat
+from operator import is_not
 
 import numpy as np
 
@@ -30,6 +31,11 @@ class Tally:
         return self.missing & self.visible
 
     @property
+    def absent_indeterminate(self) -> Ints:
+        """Row numbers."""
+        return np.flatnonzero(self.visible & (self.copies == 0) & (self.outcomes == INDETERMINATE))
+
+    @property
     def duplicated(self) -> Bools:
         return self.copies > 1
 
@@ -48,7 +54,7 @@ class Tally:
 
 def tally(writes: Writes, outcomes: Ints, read: FinalRead) -> Tally:
     """Values that belong to no write, such as rows from before the run, are ignored."""
-    has_id = np.fromiter((one is not None for one in writes.ids), np.bool_, len(outcomes))
+    has_id = np.fromiter(map(is_not, writes.ids, repeat(None)), np.bool_, len(outcomes))
     if read.how.lookup and has_id.any():
         return _by_id(writes, outcomes, read, has_id)
     by_ref = Tally(outcomes, _copies(writes.refs, read), np.ones(len(outcomes), np.bool_))

@@ -8,9 +8,9 @@ from collections.abc import Hashable
 from dataclasses import dataclass
 from typing import Any, Final
 
-from gevent import getcurrent
+from gevent import GreenletExit, getcurrent
 
-from swarmproof.records.ledgers import LedgerLog, as_text
+from swarmproof.records.ledgers import PARTIAL, STOPPED, LedgerLog, as_text
 from swarmproof.records.operations import FAIL, INFO, OK
 from swarmproof.records.recorder import recorder
 from swarmproof.workloads.ledger.attempts import Attempt, Statuses, describe, outcome, times_sent, writing_attempts
@@ -150,7 +150,10 @@ class Write:
         request = as_text("; ".join(filter(None, parts)))
         if log := self._writer.log:
             attempts = times_sent(writing)
-            log.end_write(self._number, self._ref, status, server_id=self._id, attempts=attempts, request=request)
+            cause = self._cause(writing, kind) if status == INFO and not self._override else ""
+            log.end_write(
+                self._number, self._ref, status, server_id=self._id, attempts=attempts, request=request, cause=cause
+            )
 
     def assign(self, server_id: object) -> None:
         text = self._writer.key_text("an id", server_id)
@@ -172,6 +175,14 @@ class Write:
         if len(own) < len(writing) and self._identifies(own) and outcome(own, self._writer.statuses) == OK:
             return own
         return writing
+
+    def _cause(self, writing: list[Attempt], raised: type[BaseException] | None) -> str:
+        is_stopped, statuses = raised is GreenletExit, self._writer.statuses
+        if is_stopped and writing and writing[-1].status is None:  # it was interrupted, and has not failed
+            writing = writing[:-1]
+        if outcome([one for one in writing if one.refs], statuses) == OK and outcome(writing, statuses) != OK:
+            return PARTIAL
+        return STOPPED if is_stopped else ""
 
     def _identifies(self, writing: list[Attempt]) -> bool:
         return self._id is not None or any(one.refs for one in writing)

@@ -66,3 +66,10 @@ def test_misuse_raises_an_error_that_names_the_ledger(results):
 
 def test_no_greenlet_is_kept_after_its_block(results):
     assert results["scopes"] == 0
+
+
+@pytest.mark.parametrize(
+    ("name", "causes"), [("checkout", ["partial"]), ("stopped", ["stopped"]), ("audit", []), ("login", [])]
+)
+def test_the_cause_of_an_indeterminate_write_is_recorded(results, name, causes):
+    assert {kind: results[f"{name} {kind}"]["causes"] for kind in ALL} == dict.fromkeys(ALL, causes)

@@ -332,11 +332,13 @@ def main(directory):
             shop = Shop(kind, environment)
             function(shop, Ledger(f"{name} {kind}", read=list, **arguments))
             shop.server.socket.close()
-            results[f"{name} {kind}"] = {"received": shop.server.received, "writes": []}
+            results[f"{name} {kind}"] = {"received": shop.server.received, "writes": [], "causes": []}
     recorder.stop()
     for event in sorted(read_events(RunDirectory(directory)), key=lambda event: event.call_ns):
         if event.what == "write":
             results[event.key]["writes"].append(event._asdict())
+        elif event.what == "detail":
+            results[event.key]["causes"] += event.value[3:]
     json.dump(results | {"misuse": list(misuse()), "scopes": len(SCOPES)}, sys.stdout)
 
 
