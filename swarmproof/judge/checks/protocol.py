@@ -74,7 +74,9 @@ def check(case: Case) -> Check | None:
     besides = f", {plural(failed, 'request')} failed" if failed else ""
     said = [f"{grouped(checked)} replies matched their requests{late}{besides}"] if checked else []
     if accepted:
-        said.append(f"{grouped(accepted)} of {grouped(of_others)} responses passed their clients' checks")
+        said.append(f"{grouped(accepted)} responses passed their clients' checks")
+        if of_others > accepted:
+            said.append(f"{plural(of_others - accepted, 'request')} failed, which is not a protocol violation")
     return answer(VALID, f"{'; '.join(said)}{waited}", evidence)
 
 

@@ -47,9 +47,17 @@ function layout(extra) {
 const options = {responsive: true, displaylogo: false, displayModeBar: false};
 const line = (x, y, name, colour, more) => ({x, y, name, mode: "lines+markers", marker: {size: 3, color: colour},
   line: {color: colour, width: 1.6}, connectgaps: false, text: y.map(duration), hovertemplate: "%{text}", ...more});
-const decades = {"10 us": 0.01, "100 us": 0.1, "1 ms": 1, "10 ms": 10, "100 ms": 100,
-  "1 s": 1e3, "10 s": 1e4, "100 s": 1e5};
-const ms = {type: "log", tickvals: Object.values(decades), ticktext: Object.keys(decades)};
+// A logarithmic axis of milliseconds that reaches from a label below the values to one above them.
+function timeAxis(values) {
+  const shown = values.filter(v => v > 0);
+  const low = shown.reduce((a, b) => Math.min(a, b), shown[0] || 1), high = shown.reduce((a, b) => Math.max(a, b), low);
+  const all = [];
+  for (let power = -4; power <= 8; power++)
+    for (const digit of high / low > 300 ? [1] : [1, 2, 5]) all.push(Number(`${digit}e${power}`));
+  const ticks = all.filter((_, i) => !(all[i + 1] < low) && !(all[i - 1] > high));
+  return {type: "log", tickvals: ticks, ticktext: ticks.map(v => v < 1000 ? duration(v) : `${v / 1000} s`),
+    range: [Math.log10(ticks[0]) - 0.05, Math.log10(ticks[ticks.length - 1]) + 0.05]};
+}
 const duration = v => v === null ? "" : v < 1 ? `${Math.round(v * 1000)} us` : v < 1000 ? `${+v.toPrecision(3)} ms`
   : `${(v / 1000).toFixed(2)} s`;
 
@@ -96,7 +104,8 @@ function draw() {
   Plotly.react("latency", [dots, line(s.t, s.max, "max", css("--grey")), line(s.t, s.p99, "p99", css("--orange")),
     line(s.t, s.p50, "p50", css("--blue"))],
     layout({...ribbon(faultMarks()), xaxis: {...seconds, anchor: "free", position: 0},
-      yaxis: {...ms, domain: [clusters.length ? clusters.length * strip + 0.02 : 0, 1]}}), options);
+      yaxis: {...timeAxis([s.p50, s.max, slow.ms].flat()),
+        domain: [clusters.length ? clusters.length * strip + 0.02 : 0, 1]}}), options);
   const area = (y, name, colour) => ({x: s.t, y, name, mode: "lines", stackgroup: "all",
     line: {width: 0.8, color: colour}, hovertemplate: "%{y:,.1f}/s"});
   const rates = [area(s.ok, "acknowledged", css("--blue")), area(s.failed, "failed", css("--invalid")),
@@ -119,7 +128,7 @@ function draw() {
   Plotly.react("curve", curves, layout({margin: {l: 60, r: 12, t: 12, b: 40},
     xaxis: {type: "log", tickvals: nines, ticktext: ["0", "p50", "p90", "p99", "p99.9", "p99.99", "p99.999"],
       unifiedhovertitle: {text: "percentile"}},
-    yaxis: ms}), options);
+    yaxis: timeAxis(curves.flatMap(curve => curve.y))}), options);
 }
 pick.addEventListener("change", draw);
 matchMedia("(prefers-color-scheme: dark)").addEventListener("change", draw);
