@@ -158,14 +158,23 @@ def _request_names(latency: LatencyStore) -> list[str]:
 def _outage(line: Timeline, impact: Impact, bound_s: float, end_s: float, exact: Exact | None) -> Outage:
     first, stop, deadline_s = impact.first, impact.stop, impact.healed_s + bound_s
     failed = line.counts(first, stop).failed
-    waits = line.waits(first, stop, int(impact.injected_s), int(impact.healed_s), bound_s)
+    waits = list(line.waits(first, stop, int(impact.injected_s), int(impact.healed_s), bound_s))
     failures = list(line.failures(first, stop))
-    troubles = _merged([*failures, *waits])
+    # Brief waits occur throughout a rolling fault. Requests succeed between them, so they do not add up to one outage.
+    stalls = [one for one in waits if one.is_brief and impact.fault.kind in IN_TURN and _has_ended(line, one, impact)]
+    troubles = _merged({*failures, *waits}.difference(stalls))
     # What came and went after a recovery in time is not this fault's.
     troubles = [one for one in troubles if one.first <= deadline_s or _is_lasting(line, one, impact)]
     periods = [_period(line, trouble, impact, end_s, exact) for trouble in troubles]
     # A brief wait at the end of a trouble must not hide the failures before it.
     periods += [_period(line, one, impact, end_s, exact) for one in failures if one.first <= deadline_s]
+    if stalls:
+        spans = ((*_period(line, one, impact, end_s, exact), one.took_s) for one in stalls)
+        length_s, until_s = max((min(until - begin, took_s), until) for begin, until, took_s in spans)
+        if all(end - begin < length_s for begin, end in periods):
+            periods.append((until_s - length_s, until_s))
+        if not troubles:
+            return Outage(State.WORKS, failed, periods, exact is not None)
     if not troubles:
         state = State.WORKS if line.counts(math.ceil(impact.begin_s + IN_FLIGHT_S), stop).ok else State.UNTRIED
         if state is State.UNTRIED and line.counts(first + 1, stop).failed:  # too few to tell from its usual failures

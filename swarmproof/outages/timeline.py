@@ -44,6 +44,8 @@ class Trouble(NamedTuple):
     first: int
     last: int
     is_brief: bool = False
+    #: Of a wait: how long its request took.
+    took_s: float = math.inf
 
 
 class Timeline:
@@ -55,7 +57,8 @@ class Timeline:
         self._ok: Counter[int] = Counter()
         self._failed: Counter[int] = Counter()
         # Stalled requests: the latest second in which one can have been sent, that of its end, and whether it hangs.
-        self._waits: set[tuple[int, int, bool]] = set()
+        # The value is the longest time of such a request.
+        self._waits: dict[tuple[int, int, bool], float] = {}
         for second, longest_us, (ok, refused, unknown, _) in latency.counts_by_second(name):
             in_flight = min(unknown, unanswered) if second >= int(end_s) else 0
             limit_us = max(stalled_us, HANGS_US) if in_flight else stalled_us
@@ -69,7 +72,8 @@ class Timeline:
             failed = refused + unknown - max(in_flight - stalled.total, 0)
             ended_s = end_s if in_flight else second + 1
             for took_us in highest_equivalent_us(stalled.indices).tolist():
-                self._waits.add((min(int(ended_s - took_us / US_PER_S), at_s), at_s, in_flight > 0))
+                wait = min(int(ended_s - took_us / US_PER_S), at_s), at_s, in_flight > 0
+                self._waits[wait] = max(self._waits.get(wait, 0.0), took_us / US_PER_S)
             if failed and (slow := service.above(limit_us)).total:
                 slow = slow.highest(min(failed, slow.total))
                 for took_us, count in zip(highest_equivalent_us(slow.indices), slow.counts.tolist(), strict=True):
@@ -104,7 +108,7 @@ class Timeline:
         A request that is sent after the heal and ends within `patience_s` is merely slow, or one failure. A brief
         wait counts only up to `injected_s`, when the fault was complete: later ones have other causes too.
         """
-        for sent, ended, hangs in self._waits:
+        for (sent, ended, hangs), took_s in self._waits.items():
             last = min(self.success_after(sent) or ended, ended)
             if last < first or sent >= stop:
                 continue
@@ -114,7 +118,7 @@ class Timeline:
                 continue
             is_brief = last - sent < 2 and self._ok[sent] + self._ok[last] > 0
             if not is_brief or sent <= injected_s + 1:
-                yield Trouble(max(sent - 1, first), min(last, stop - 1), is_brief)
+                yield Trouble(max(sent - 1, first), min(last, stop - 1), is_brief, took_s)
 
     def failures(self, first: int, stop: int) -> Iterator[Trouble]:
         """Periods with more failures than usual, after a fault in second `first`."""

@@ -144,9 +144,18 @@ class WholeSeconds:
         for at_s in range(struck_s, min(last_s + 2, self._end_s)):
             if self._trouble_in(at_s) > usual and (clean or at_s > struck_s):
                 return at_s + 1
-            if is_steady and at_s <= last_s and not self._succeeded_in(at_s):
+            if at_s <= last_s and not self._succeeded_in(at_s) and (is_steady or self._was_waiting(at_s, struck_s)):
                 return at_s + 1
         return None
+
+    def _was_waiting(self, at_s: int, struck_s: int) -> bool:
+        """Whether an unusually slow request was in flight in this second: at a low rate, silence alone says nothing."""
+        ended_s = next((later for later in range(at_s + 1, self._end_s + 1) if later in self._seconds), None)
+        before = self._times(range(struck_s - AROUND_S, struck_s))
+        if ended_s is None or not before.total:
+            return False
+        least_us = max(_at_least_us(ended_s, (at_s + 1) * NS_PER_S), BACK_FACTOR * before.max_us)
+        return self._times(range(ended_s, ended_s + 1)).max_us > least_us
 
     def _trouble_in(self, at_s: int) -> float:
         """The share of errors."""

@@ -5,6 +5,7 @@ import re
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any, Final
 
+from swarmproof.outages.impact import IN_TURN
 from swarmproof.records.faults import FaultRecord
 from swarmproof.report.failures import cut
 from swarmproof.report.numbers import count, duration, times_of
@@ -99,7 +100,7 @@ def what_came_of_it(fault: FaultRecord) -> list[str]:
         parts.append(f"first acknowledged write after {first_ack_s:.2f} s")
     says_all, away_s = fault.kind in _SAYS_ALL, fault.figures.get("away_s")
     if says_all and new_leader_s is None and away_s is not None:  # what was seen of the others has it
-        parts.insert(0, f"restarted after {away_s:.2f} s")
+        parts.insert(0, f"restarted after {away_s:.2f} s{_when_ready(fault)}")
     seen = effect_of(fault)
     if seen and not (parts and says_all):
         parts.insert(0, seen)
@@ -110,6 +111,13 @@ def what_came_of_it(fault: FaultRecord) -> list[str]:
     return parts + _what_clients_saw(fault)
 
 
+def _when_ready(fault: FaultRecord) -> str:
+    if fault.healed_ns is None or fault.effect_ns is None or fault.error or fault.kind in IN_TURN:
+        return ""
+    ready_s = (fault.healed_ns - fault.effect_ns) / 1e9
+    return f", ready after {ready_s:.2f} s" if ready_s > (fault.figures.get("away_s") or 0) else ""
+
+
 def _what_clients_saw(fault: FaultRecord) -> list[str]:
     if fault.not_recovered:
         first, *others = fault.not_recovered
@@ -117,6 +125,8 @@ def _what_clients_saw(fault: FaultRecord) -> list[str]:
     recovery_s = fault.figures.get("recovery_s")
     if recovery_s is None or (recovery_s <= (fault.figures.get("first_ack_s") or -1) + _SAME_MOMENT_S):
         return []
+    if recovery_s and fault.kind in IN_TURN:  # a duration, not a time since the fault began
+        return [f"the longest outage lasted up to {recovery_s:.2f} s"]
     return [f"all requests recovered within {recovery_s:.2f} s" if recovery_s else "no outage for the clients"]
 
 

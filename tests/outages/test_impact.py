@@ -11,12 +11,15 @@ import pytest
 from swarmproof.judge import INVALID, UNKNOWN, VALID
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks import faults, liveness, thresholds
+from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.history import read_history
+from swarmproof.judge.run_events import gathered
 from swarmproof.judge.verdict import MISSED, NOT_APPLICABLE
 from swarmproof.outages.costs import write_outages
 from swarmproof.records.faults import FaultRecord, append_fault, read_faults
 from swarmproof.records.latency import FAILED, OK, LatencyLog, LatencyRecorder, LatencyStore
 from swarmproof.records.run_directory import OUTAGES_CSV, RUN_JSON, RunDirectory
+from swarmproof.report.wording import fault_line
 
 SEEDS = range(6)
 Curve = Callable[[float], float]
@@ -164,3 +167,53 @@ def test_a_run_that_is_stopped_by_hand_is_judged_on_what_happened(interrupted: b
     assert (check.verdict, len(check.not_checked)) == ((VALID, 1) if interrupted else (UNKNOWN, 0))
     del case.faults[0]
     assert thresholds.check(case).verdict == (NOT_APPLICABLE if interrupted else MISSED)
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize(("fails", "least_s", "most_s"), [(NEVER, 0.39, 0.41), (between(7, 10), 3, 5)])
+def test_brief_stalls_in_a_rolling_restart_do_not_add_up(
+    seed: int, fails: Curve, least_s: float, most_s: float
+) -> None:
+    load = Load(seed, times=[(5, 14)])
+    load.faults[0].kind = "rolling-restart"
+    load.send("GET /", 20, fails, lambda at_s: 0.4 if 5 < at_s < 14 and at_s % 1 < 0.3 else 0.005)
+    (impact,) = liveness.impacts_in(load.case())
+    assert least_s <= impact.recovery_s <= most_s
+
+
+@pytest.mark.parametrize(
+    ("fails", "until_s", "healed_s", "verdict"),
+    [
+        (between(5, 9), 25, 8, VALID),
+        (between(5, 9), 25, 26, VALID),
+        (NEVER, 1, 8, VALID),
+        (between(5, 99), 25, 8, UNKNOWN),
+        (between(6, 99), 25, 26, UNKNOWN),
+        (NEVER, 5, 8, UNKNOWN),
+    ],
+    ids=["recovers", "fails over", "on_start", "fails", "fails without a heal", "ceases"],
+)
+def test_each_ledger_must_recover_by_itself(fails: Curve, until_s: int, healed_s: int, verdict: str) -> None:
+    load = Load(0, times=[(5, healed_s)]).send("GET /", 20)
+    case = load.case()
+    case.events = gathered(
+        ("ledger", Event(1, "write", f"r{n}", load.ns(n / 10), load.ns(n / 10 + 0.01), status, key=name))
+        for name, curve, end_s in (("sql", fails, until_s), ("healthy", NEVER, 25))
+        for n in range(10 * end_s)
+        for status in ["fail" if curve(n / 10) else "ok"]
+    )
+    check = liveness.check(case)
+    assert (check.verdict, check.evidence.get("unrecovered_ledgers")) == (
+        verdict,
+        None if verdict == VALID else ["sql"],
+    )
+
+
+@pytest.mark.parametrize(
+    ("kind", "part"),
+    [("kill", "restarted after 1.00 s, ready after 3.00 s"), ("rolling-restart", "lasted up to 4.00 s")],
+)
+def test_a_fault_line_says_what_its_times_measure(kind: str, part: str) -> None:
+    (fault,) = Load(0).faults
+    fault.kind, fault.effect_ns, fault.figures = kind, fault.requested_ns, {"away_s": 1, "recovery_s": 4}
+    assert part in fault_line(fault, 5)

@@ -135,3 +135,9 @@ def test_errors_that_were_always_there_are_no_sign_of_a_fault_and_more_of_them_a
     assert (figures["detection_s"], figures["back_to_baseline_s"]) == (1.7, 1.7)
     worse = [*outage, *missing_pages(-6000, 0, 100), *missing_pages(1220, 9000, 20)]
     assert seconds_of(worse).figures(STRIKE, HEAL)["back_to_baseline_s"] is None
+
+
+def test_at_a_low_rate_silence_counts_only_while_a_request_waits() -> None:
+    for took_ms, detection_s in ((6000, 1.7), (2, None)):
+        ended = [*steady(-3000, 0, every_ms=200), (6000, took_ms, OK, ECHO)]
+        assert seconds_of(ended).figures(STRIKE, STRIKE + 6000 * MS)["detection_s"] == detection_s

@@ -9,6 +9,7 @@ import numpy as np
 from swarmproof.aliases import keep_released_names
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks import write_liveness
+from swarmproof.judge.checks.ledger_liveness import unrecovered_ledgers
 from swarmproof.judge.history import CAS, STATUS_FAIL, STATUS_OK
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, plural
 from swarmproof.outages.affected import WITH_HISTORY
@@ -49,6 +50,9 @@ def check(case: Case) -> Check:
             verdict, reason = writes.verdict, writes.reason
         if verdict != VALID and not (names[State.FAILS] or names[State.OPEN]):
             brief = reason
+    if verdict == VALID and (ledgers := unrecovered_ledgers(case, impacts)):
+        verdict, evidence["unrecovered_ledgers"] = UNKNOWN, ledgers
+        reason = brief = f"writes to {_listed(ledgers)} had not recovered when the load ended"
     not_checked = []
     if names[State.UNTRIED]:
         not_checked.append(f"recovery of {_listed(names[State.UNTRIED])}: not requested again after the fault")
@@ -109,7 +113,8 @@ def _answer(names: dict[State, list[str]], bound_s: float, watched_s: float) -> 
         return UNKNOWN, f"{_listed(undecided)} had not recovered when the load ended, {when}"
     if not names[State.WORKS]:
         return UNKNOWN, "no previously successful request completed after the last fault"
-    return VALID, f"{plural(len(names[State.WORKS]), 'request name')} worked again after the faults"
+    when = "again after the faults" if watched_s > 0 else "when the load ended, before the last fault was healed"
+    return VALID, f"{plural(len(names[State.WORKS]), 'request name')} worked {when}"
 
 
 def _what_clients_saw(impacts: Sequence[Impact], requests: Sequence[dict[str, Any]]) -> str:
