@@ -108,6 +108,9 @@ def _answer(names: dict[State, list[str]], bound_s: float, watched_s: float) -> 
     if failing := names[State.FAILS]:
         return INVALID, f"{_listed(failing)} did not recover: still failing or unanswered {bound_s:g} s after the heal"
     if undecided := names[State.OPEN]:
+        if watched_s >= bound_s:
+            late = f"the load ended {watched_s - bound_s:.1f} s after the deadline of {bound_s:g} s"
+            return UNKNOWN, f"too few requests show whether {_listed(undecided)} recovered: {late}; run it for longer"
         when = f"{watched_s:.1f} s after the last heal (the deadline is {bound_s:g} s)"
         when = when if watched_s > 0 else "before the fault was healed"
         return UNKNOWN, f"{_listed(undecided)} had not recovered when the load ended, {when}"
