@@ -38,7 +38,8 @@ def choose_network(
     wanted = needs.preferred | needs.required
     if not wanted:
         return NetworkChoice(tables, {}, [])
-    if obstacle := _obstacle(plan, launch or Launch()) or probe():
+    isolated = needs.with_sources(wanted)
+    if obstacle := _obstacle(plan, launch or Launch(), isolated) or probe():
         if needs.required:
             raise PlanError(f"{next(iter(needs.required.values()))} needs network namespaces, but {obstacle}")
         proxied = [table for table in tables if _name(table) in wanted and _proxies_peers(table)]
@@ -50,7 +51,6 @@ def choose_network(
         ]
         tables = [_with_links(one, {PEERS, *one.link_kinds}) if one in proxied else one for one in tables]
         return NetworkChoice(tables, {}, warnings)
-    isolated = needs.with_sources(wanted)
     tables = [_with_links(one, needs.links_beside_packets(one)) if _name(one) in isolated else one for one in tables]
     warnings = [f"{host} cannot be reached from the run's network namespaces" for host in remote_hosts(plan)]
     return NetworkChoice(tables, isolated, warnings)
@@ -115,7 +115,7 @@ class _Needs:
         return [fault for fault in self._plan.fault if table in self._aims.hit_by(fault)]
 
 
-def _obstacle(plan: Plan, launch: Launch) -> str | None:
+def _obstacle(plan: Plan, launch: Launch, isolated: Mapping[str, str]) -> str | None:
     """What in the plan or the options rules out a private network."""
     if plan.network == "proxy":
         return 'the plan has network = "proxy"'
@@ -128,10 +128,13 @@ def _obstacle(plan: Plan, launch: Launch) -> str | None:
     for table in plan.target:
         if PACKETS in table.capabilities and NAMESPACES not in table.capabilities:
             return f"{_name(table)} has a network of its own, which cannot be reached from them"
-    for host, _ in load_addresses(plan):
+    moved = {port: _name(one) for one in plan.target if _name(one) in isolated for port in assigned_ports([one])}
+    for host, port in load_addresses(plan):
         if host not in LOCAL_HOSTS:
             return f"the load's host {host} cannot be reached from them; use a reference, or a tunnel on 127.0.0.1"
-    if both := assigned_ports(plan) & set(plan.forward_ports):
+        if port in moved:
+            return f"{moved[port]} is then not at {host}:{port}; use {{{moved[port]}.nodes}} in the load's host"
+    if both := assigned_ports(plan.target) & set(plan.forward_ports):
         return f"port {min(both)} is both in forward_ports and assigned to a target"
     return None
 

@@ -1,11 +1,12 @@
 """The literal addresses in a plan. A private network has no route to those that are outside it."""
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Final, NamedTuple
 
 from swarmproof.plan.schema import Plan
 from swarmproof.stores.systems import SYSTEMS
+from swarmproof.targets.tables import TargetTable
 
 LOCAL_HOSTS: Final = ("127.0.0.1", "localhost")
 _WEB_PORTS: Final = {"http": 80, "ws": 80, "https": 443, "wss": 443}
@@ -35,11 +36,11 @@ def load_addresses(plan: Plan) -> list[Address]:
 def local_ports(plan: Plan) -> set[int]:
     """The loopback ports that it names, other than those that it assigns to its targets."""
     named = {one.port for one in _addresses(plan) if one.host in LOCAL_HOSTS and one.port and one.port < 1 << 16}
-    return named - assigned_ports(plan)
+    return named - assigned_ports(plan.target)
 
 
-def assigned_ports(plan: Plan) -> set[int]:
-    tables = [table.model_dump(include={"port", "ports"}) for table in plan.target]
+def assigned_ports(targets: Iterable[TargetTable]) -> set[int]:
+    tables = [table.model_dump(include={"port", "ports"}) for table in targets]
     return {port for table in tables for port in (table.get("port"), *(table.get("ports") or ())) if port}
 
 

@@ -1,0 +1,178 @@
+"""A supervisor in network namespaces, as seen from the machine."""
+
+import json
+import os
+import signal
+import subprocess
+import sys
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, contextmanager, suppress
+from http.client import HTTPConnection
+from pathlib import Path
+from typing import Any
+
+import psutil
+import pytest
+
+from swarmproof import run_plan
+from swarmproof.plan.toml import dump_toml
+from swarmproof.runtime.ports import free_ports, is_free
+from tests.components import require_clocks, require_disks, require_namespaces, require_rabbitmq
+from tests.processes import Process, wait_until
+
+SERVER = [sys.executable, "-IS", str(Path(__file__).with_name("fetching_server.py"))]
+SWARMPROOF = [sys.executable, "-m", "swarmproof"]
+# An ordinary user id without capabilities, which can still read our files.
+WITHOUT_ROOT = [] if os.geteuid() else ["unshare", "--map-user=1000", "--map-group=1000"]
+WITHIN_S = 90
+USERS = """
+from locust import HttpUser, constant, task
+
+class Fetching(HttpUser):
+    wait_time = constant(0.1)
+
+    @task
+    def fetch(self):
+        self.client.get("/1/2")
+"""
+
+
+def fetch(address: str, path: str = "/") -> str:
+    host, _, port = address.rpartition("/")[2].partition(":")
+    assert host == "127.0.0.1"
+    with suppress(OSError), closing(HTTPConnection(host, int(port), timeout=20)) as connection:
+        connection.request("GET", path)
+        return connection.getresponse().read().decode()
+    return ""
+
+
+@pytest.fixture
+def plan(tmp_path: Path) -> Iterator[dict[str, Any]]:
+    """front -> a cluster -> back, and a server outside the plan."""
+    require_namespaces()
+    (port,) = free_ports(1)
+    (tmp_path / "users.py").write_text(USERS)
+
+    def target(name: str, *addresses: str) -> dict[str, Any]:
+        return {"kind": "command", "name": name, "command": [*SERVER, "{host}", "{port}", "{name}", *addresses]}
+
+    db = target("db", "{nodes:{n}={host}:{port}}", "back={back.nodes}", f"out=127.0.0.1:{port}", "data={data}")
+    with closing(Process([*SERVER, "127.0.0.1", str(port), "outside"])):
+        wait_until(lambda: fetch(f"127.0.0.1:{port}"), "the outside server")
+        yield {
+            "target": [db | {"nodes": 2}, target("back"), target("front", "{db.nodes:{n}={host}:{port}}")],
+            "load": {"locustfile": str(tmp_path / "users.py"), "host": "http://{front.nodes}", "users": 2},
+        }
+
+
+def command(folder: Path, *words: str) -> str:
+    done = subprocess.run([*SWARMPROOF, *words], cwd=folder, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
+
+
+def written(folder: Path, plan: dict[str, Any]) -> list[str]:
+    (folder / "plan.toml").write_text(dump_toml(plan))
+    return [str(folder / "plan.toml"), "--out", str(folder / "runs")]
+
+
+@contextmanager
+def started(folder: Path, plan: dict[str, Any], *words: str) -> Iterator[tuple[Process, dict[str, Any]]]:
+    """The supervisor and its rows by name. The block must end it, and nothing may be left then."""
+    with closing(Process([*WITHOUT_ROOT, *SWARMPROOF, words[0], *written(folder, plan), *words[1:]])) as process:
+        while "Ctrl-C" not in process.read_line(WITHIN_S):
+            pass
+        status = json.loads(command(folder, "status", "--json"))
+        assert status["pid"] == process.pid
+        family = psutil.Process(process.pid).children(recursive=True)
+        assert {row["pid"] for row in status["targets"]} <= {one.pid for one in family}
+        yield process, {row["name"]: row for row in status["targets"]}
+        wait_until(lambda: not any(map(is_alive, family)), "the end of all processes", WITHIN_S)
+        assert str(folder) not in Path("/proc/mounts").read_text()
+
+
+def is_alive(process: psutil.Process) -> bool:
+    with suppress(psutil.NoSuchProcess):
+        return process.status() != psutil.STATUS_ZOMBIE
+    return False
+
+
+def test_up_is_reachable_both_ways_and_sigkill_leaves_nothing(tmp_path: Path, plan: dict[str, Any]) -> None:
+    with started(tmp_path, plan, "up") as (process, rows):
+        first, second, *_ = rows
+        node, front = rows[first]["forwarded"], rows["front"]["address"]
+        pids = os.getpid(), process.pid, rows[first]["pid"], rows[second]["pid"]
+        assert len({os.readlink(f"/proc/{pid}/ns/net") for pid in pids}) == 4
+        wait_until(lambda: fetch(front, "/1/2/back") == "back", "a service of the plan")
+        wait_until(lambda: fetch(node, "/out") == "outside", "a service outside the plan")
+        with ThreadPoolExecutor() as pool:
+            injected = pool.submit(command, tmp_path, "fault", "partition", first)
+            while not injected.done():
+                fetch(node, "/2")
+            injected.result()
+        assert (fetch(node), fetch(node, "/2")) == (first, "unreachable")
+        command(tmp_path, "heal")
+        wait_until(lambda: fetch(node, "/2") == second, "the healed route")
+        process.signal(signal.SIGKILL)
+    assert is_free(int(node.rpartition(":")[2]))
+
+
+@pytest.mark.extended
+def test_disks_and_clocks_need_no_root(tmp_path: Path, plan: dict[str, Any]) -> None:
+    require_disks()
+    require_clocks()
+    with started(tmp_path, plan, "up", "--disks", "--clocks") as (process, rows):
+        name, row = next(iter(rows.items()))
+        (data,) = (word[5:] for word in psutil.Process(row["pid"]).cmdline() if word.startswith("data="))
+        unsynced = Path(f"/proc/{process.pid}/root{data}/file")
+        unsynced.write_text("lost")
+        command(tmp_path, "fault", "power", name)
+        command(tmp_path, "heal")
+        assert not unsynced.exists() or not unsynced.read_text()
+        wait_until(lambda: fetch(row["forwarded"]) == name, "the restarted node")
+        command(tmp_path, "fault", "clock", name, "jump=1h")
+        command(tmp_path, "down")
+        assert process.wait(WITHIN_S) == 0
+
+
+@pytest.mark.extended
+def test_web_ui_and_metrics_are_forwarded(tmp_path: Path, plan: dict[str, Any]) -> None:
+    web, metrics = map(str, free_ports(2))
+    with started(tmp_path, plan, "run", "--web", "--web-port", web, "--metrics-port", metrics) as (process, rows):
+        assert any("forwarded" in row for row in rows.values())
+        wait_until(lambda: "<html" in fetch(f"127.0.0.1:{web}"), "the web UI", WITHIN_S)
+        wait_until(lambda: "# TYPE" in fetch(f"127.0.0.1:{metrics}", "/metrics"), "metrics", WITHIN_S)
+        process.signal(signal.SIGTERM)
+        assert process.wait(WITHIN_S) == 128 + signal.SIGTERM
+
+
+@pytest.mark.extended
+def test_run_plan_with_workers_leaves_its_caller_in_place(tmp_path: Path, plan: dict[str, Any]) -> None:
+    before = os.readlink("/proc/thread-self/ns/net")
+    result = run_plan(plan, out=tmp_path, run_time="6s", workers=2, faults=["reject node 1 @1s for 2s"])
+    assert result.verdict == "valid", result.output
+    assert os.readlink("/proc/thread-self/ns/net") == before
+
+
+@pytest.mark.extended
+def test_a_system_that_forbids_namespaces_is_refused_before_the_run(tmp_path: Path, plan: dict[str, Any]) -> None:
+    # The limit belongs to the new user namespace.
+    forbidding = ["unshare", "-Ur", "sh", "-c", 'echo 0 > /proc/sys/user/max_net_namespaces && exec "$@"', "-"]
+    words = ["run", *written(tmp_path, plan), "-t", "5s", "--fault", "partition node 1 @1s"]
+    with closing(Process([*forbidding, *SWARMPROOF, *words])) as process:
+        assert process.wait(WITHIN_S) == 3
+        assert "sysctl user.max_net_namespaces=" in process.log()
+    assert not (tmp_path / "runs").exists()
+
+
+@pytest.mark.stores
+def test_rabbitmq_quorum_queues_survive_a_partition(tmp_path: Path) -> None:
+    require_namespaces()
+    require_rabbitmq()
+    load = {"locustfile": "store_kv", "users": 4, "options": {"workload": "queue", "quorum_queues": True}}
+    plan = {"claims": "no lost writes", "target": [{"kind": "rabbitmq"}], "load": load}
+    result = run_plan(plan, out=tmp_path, run_time="45s", rate=100, faults=["partition leader @4s for 15s"])
+    assert result.verdict == "valid", result.output
+    logs = [path.read_text() for path in result.directory.glob("nodes/n?/log")]
+    assert any("net_tick_timeout" in log for log in logs), "the servers noticed it themselves"
