@@ -39,13 +39,13 @@ def choose_network(
     if not wanted:
         return NetworkChoice(tables, {}, [])
     isolated = needs.with_sources(wanted)
-    if obstacle := _obstacle(plan, launch or Launch(), isolated) or probe():
+    if obstacle := _obstacle(plan, launch or Launch(), isolated) or needs.drawback() or probe():
         if needs.required:
             raise PlanError(f"{next(iter(needs.required.values()))} needs network namespaces, but {obstacle}")
         proxied = [table for table in tables if _name(table) in wanted and _proxies_peers(table)]
         warnings = [
             f"{_name(table)} {'uses the TCP proxy between its nodes' if table in proxied else 'cannot be partitioned'}"
-            f", for lack of network namespaces: {obstacle}"
+            f", as it gets no network namespaces: {obstacle}"
             for table in tables
             if _name(table) in wanted and plan.network != "proxy"
         ]
@@ -90,6 +90,18 @@ class _Needs:
             self.preferred[name] = between_nodes[0].what
         elif table.kind == "command" and (table.cluster_size or 0) > 1 and (by_hand or PEERS in table.link_kinds):
             self.preferred[name] = "faults injected by hand"
+
+    def drawback(self) -> str | None:
+        """Why optional namespaces could break a plan that works on loopback."""
+        if self.required:
+            return None
+        if hosts := remote_hosts(self._plan):
+            return f"{hosts[0]} could not be reached from them"
+        for table in self._plan.target:
+            texts = " ".join(text for _, text in (*table.templates(), *table.file_templates()))
+            if _name(table) in self.preferred and "{host}" not in texts and "0.0.0.0" not in texts:
+                return f'{_name(table)} does not use {{host}}; if it listens on 0.0.0.0, set network = "namespaces"'
+        return None
 
     def with_sources(self, wanted: Mapping[str, str]) -> dict[str, str]:
         """Also the `from` of each fault on an isolated target: only its address distinguishes its packets."""

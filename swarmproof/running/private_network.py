@@ -1,5 +1,6 @@
 """Moves a supervisor into a private network, and keeps it connected to the machine's loopback."""
 
+import os
 import re
 import threading
 from collections.abc import Callable, Collection, Iterable
@@ -30,7 +31,7 @@ class PrivateNetwork:
         self._outside = set(outside_ports)
         self._shared: set[int] = set()
         self._lock = threading.Lock()
-        self._of_nodes: dict[str, str] = {}
+        self._forwarded: dict[str, str] = {}
         self._closed = threading.Event()
         self._scanner = threading.Thread(target=self._keep_publishing, name="forwarded ports", daemon=True)
         self._forwarder = Forwarder()
@@ -49,6 +50,13 @@ class PrivateNetwork:
         self._hub = Hub(context.guard, context.nodes_dir, context.on_death)
         return self._hub
 
+    def bypass_http_proxies(self) -> None:
+        """The proxy of `http_proxy` could not reach the nodes. Few clients accept a subnet in `no_proxy`."""
+        if any(name.lower() in ("http_proxy", "https_proxy", "all_proxy") for name in os.environ):
+            listed = os.environ.get("no_proxy") or os.environ.get("NO_PROXY") or LOOPBACK
+            if listed != "*":
+                os.environ["no_proxy"] = os.environ["NO_PROXY"] = ",".join([listed, *self._hub.addresses.values()])
+
     def share_listeners(self) -> None:
         """Make each port of the hub's loopback reachable under the same number from the nodes and the machine."""
         with self._lock:
@@ -57,8 +65,8 @@ class PrivateNetwork:
                 for name in self._hub.addresses:
                     with suppress(OSError), self._hub.inside(name):  # the node may use that port itself
                         self._forwarder.to_hub(port)
-                if port not in self._outside and not self._forwarder.from_machine(port, LOOPBACK, port):
-                    self._warn(f"port {port} of the run is not forwarded: {LOOPBACK}:{port} is taken on this machine")
+                if port not in self._outside and (outer := self._forward(LOOPBACK, port)) != port:
+                    self._warn(f"port {port} is taken on this machine; that of the run is at {LOOPBACK}:{outer}")
 
     def publish(self, targets: Iterable[Target]) -> None:
         """Forward ports of the machine to the started nodes, and from now on to everything that listens in the hub."""
@@ -67,13 +75,12 @@ class PrivateNetwork:
         hosts = {self._hub.add(member.name) for target in isolated for member in target.members}
         shown = _ENDPOINT.findall(" ".join(row.address for target in isolated for row in target.rows()))
         for host, port in dict.fromkeys((host, int(port)) for host, port in shown if host in hosts):
-            outer = self._forwarder.from_machine(port, host, port) or self._forwarder.from_machine(0, host, port)
-            self._of_nodes[f"{host}:{port}"] = f"{LOOPBACK}:{outer}"
+            self._forward(host, port)
         self._scanner.start()
 
     def seen_from_machine(self, address: str) -> str:
-        """The address with each node's host and port replaced by its forwarded port."""
-        return _ENDPOINT.sub(lambda found: self._of_nodes.get(found[0], found[0]), address)
+        """The address with each host and port replaced by its forwarded port."""
+        return _ENDPOINT.sub(lambda found: self._forwarded.get(found[0], found[0]), address)
 
     def problem(self) -> str | None:
         """Why ports are no longer forwarded."""
@@ -82,6 +89,11 @@ class PrivateNetwork:
     def close(self) -> None:
         self._closed.set()
         self._forwarder.close()
+
+    def _forward(self, host: str, port: int) -> int:
+        outer = self._forwarder.from_machine(port, host, port) or self._forwarder.from_machine(0, host, port)
+        self._forwarded[f"{host}:{port}"] = f"{LOOPBACK}:{outer}"
+        return outer
 
     def _keep_publishing(self) -> None:
         while not self._closed.wait(_SCAN_EVERY_S):

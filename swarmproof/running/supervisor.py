@@ -90,6 +90,8 @@ class Supervisor(AbstractContextManager["Supervisor"]):
             self._hub = private.create_hub(around) if private else None
             isolated = private.isolated if private else ()
             self.targets: list[Target] = build_targets(tables, around._replace(hub=self._hub), isolated)
+            if private is not None:
+                private.bypass_http_proxies()
             self.history = SupervisorHistory(run)
             self._commands = Commands(self.guard, run.nodes_dir, folder)
         except BaseException:

@@ -68,6 +68,8 @@ def test_the_proxy_stands_in_where_it_can() -> None:
 
 
 def test_faults_by_hand_never_prevent_a_run() -> None:
+    for command in "db --port {port}", "db {host}:{port} https://pay.invalid":
+        assert not choose_network(plan([SHARED | {"command": command}]), by_hand=True, probe=allowed).isolated
     assert set(choose_network(plan([SHARED, APP]), by_hand=True, probe=allowed).isolated) == {"db"}
     assert choose_network(plan([SHARED]), by_hand=True, probe=refused).tables[0].links is False
     assert choose_network(plan([OTHERS]), by_hand=True, probe=refused).tables[0].links == "peers"

@@ -6,7 +6,7 @@ import signal
 import subprocess
 import sys
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import closing, contextmanager, suppress
 from http.client import HTTPConnection
 from pathlib import Path
@@ -54,14 +54,16 @@ def plan(tmp_path: Path) -> Iterator[dict[str, Any]]:
     (port,) = free_ports(1)
     (tmp_path / "users.py").write_text(USERS)
 
-    def target(name: str, *addresses: str) -> dict[str, Any]:
-        return {"kind": "command", "name": name, "command": [*SERVER, "{host}", "{port}", "{name}", *addresses]}
+    def target(name: str, *words: str) -> dict[str, Any]:
+        return {"kind": "command", "name": name, "command": [*SERVER, "{host}", "{port}", *words]}
 
-    db = target("db", "{nodes:{n}={host}:{port}}", "back={back.nodes}", f"out=127.0.0.1:{port}", "data={data}")
+    front = target("front", "front", "{db.nodes:{n}={host}:{port}}")
+    db = target("db", "{name}", "{nodes:{n}={host}:{port}}", "back={back.nodes}", f"out=127.0.0.1:{port}")
+    db["env"] = {"DATA": "{data}"}
     with closing(Process([*SERVER, "127.0.0.1", str(port), "outside"])):
         wait_until(lambda: fetch(f"127.0.0.1:{port}"), "the outside server")
         yield {
-            "target": [db | {"nodes": 2}, target("back"), target("front", "{db.nodes:{n}={host}:{port}}")],
+            "target": [db | {"nodes": 2}, target("back", "back"), front],
             "load": {"locustfile": str(tmp_path / "users.py"), "host": "http://{front.nodes}", "users": 2},
         }
 
@@ -70,6 +72,15 @@ def command(folder: Path, *words: str) -> str:
     done = subprocess.run([*SWARMPROOF, *words], cwd=folder, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
+
+
+def inject(folder: Path, node: str, *fault: str) -> None:
+    """With traffic, which is the evidence of its effect."""
+    with ThreadPoolExecutor() as pool:
+        injected = pool.submit(command, folder, "fault", *fault)
+        while not wait([injected], 0.1).done:
+            fetch(node, "/2")
+        injected.result()
 
 
 def written(folder: Path, plan: dict[str, Any]) -> list[str]:
@@ -106,11 +117,7 @@ def test_up_is_reachable_both_ways_and_sigkill_leaves_nothing(tmp_path: Path, pl
         assert len({os.readlink(f"/proc/{pid}/ns/net") for pid in pids}) == 4
         wait_until(lambda: fetch(front, "/1/2/back") == "back", "a service of the plan")
         wait_until(lambda: fetch(node, "/out") == "outside", "a service outside the plan")
-        with ThreadPoolExecutor() as pool:
-            injected = pool.submit(command, tmp_path, "fault", "partition", first)
-            while not injected.done():
-                fetch(node, "/2")
-            injected.result()
+        inject(tmp_path, node, "partition", first)
         assert (fetch(node), fetch(node, "/2")) == (first, "unreachable")
         command(tmp_path, "heal")
         wait_until(lambda: fetch(node, "/2") == second, "the healed route")
@@ -124,14 +131,14 @@ def test_disks_and_clocks_need_no_root(tmp_path: Path, plan: dict[str, Any]) -> 
     require_clocks()
     with started(tmp_path, plan, "up", "--disks", "--clocks") as (process, rows):
         name, row = next(iter(rows.items()))
-        (data,) = (word[5:] for word in psutil.Process(row["pid"]).cmdline() if word.startswith("data="))
+        data = psutil.Process(row["pid"]).environ()["DATA"]
         unsynced = Path(f"/proc/{process.pid}/root{data}/file")
         unsynced.write_text("lost")
         command(tmp_path, "fault", "power", name)
         command(tmp_path, "heal")
         assert not unsynced.exists() or not unsynced.read_text()
         wait_until(lambda: fetch(row["forwarded"]) == name, "the restarted node")
-        command(tmp_path, "fault", "clock", name, "jump=1h")
+        inject(tmp_path, row["forwarded"], "clock", name, "jump=1h")
         command(tmp_path, "down")
         assert process.wait(WITHIN_S) == 0
 
@@ -150,7 +157,10 @@ def test_web_ui_and_metrics_are_forwarded(tmp_path: Path, plan: dict[str, Any]) 
 @pytest.mark.extended
 def test_run_plan_with_workers_leaves_its_caller_in_place(tmp_path: Path, plan: dict[str, Any]) -> None:
     before = os.readlink("/proc/thread-self/ns/net")
-    result = run_plan(plan, out=tmp_path, run_time="6s", workers=2, faults=["reject node 1 @1s for 2s"])
+    env = {"http_proxy": f"http://127.0.0.1:{free_ports(1)[0]}", "no_proxy": "127.0.0.1"}
+    direct = "import sys, urllib.request; urllib.request.urlopen(sys.argv[1])"
+    plan["target"][2]["before"] = [[sys.executable, "-c", direct, "http://{db.host}:{db.port}"]]
+    result = run_plan(plan, env=env, out=tmp_path, run_time="6s", workers=2, faults=["reject node 1 @1s for 2s"])
     assert result.verdict == "valid", result.output
     assert os.readlink("/proc/thread-self/ns/net") == before
 
