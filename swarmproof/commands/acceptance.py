@@ -11,6 +11,7 @@ import typer.core
 from swarmproof.commands.options import say, write
 from swarmproof.exit_codes import EXIT_INVALID
 from swarmproof.records.durations import parse_duration_s
+from swarmproof.runtime.errors import TargetError
 
 BAD_CLIENTS = "8"  # one of each kind in swarmproof.protocols.hostile
 
@@ -110,12 +111,12 @@ def election_test(
     """
     if plan is not None:
         if ports is not None:
-            raise typer.BadParameter("a plan sets its own ports", param_hint="--ports")
+            raise TargetError("--ports cannot be used with a PLAN, which sets its own ports")
         from swarmproof.acceptance.plan_election import plan_election_test
 
         raise typer.Exit(plan_election_test(plan, say, root=keep or Path("runs"), within_s=within))
     if within is not None:
-        raise typer.BadParameter("it needs a PLAN", param_hint="--within")
+        raise TargetError("--within needs a PLAN")
     from swarmproof.acceptance.election_test import election_test as run_test
 
     raise typer.Exit(0 if run_test(write, ports=_ports(ports), directory=keep) else EXIT_INVALID)
@@ -126,7 +127,5 @@ def _ports(text: str | None) -> list[int] | None:
         return None
     words = text.split(",")
     if len(words) != 3 or not all(word.strip().isdecimal() and 0 < int(word) < 65536 for word in words):
-        from swarmproof.runtime.errors import TargetError
-
         raise TargetError(f"--ports {text} must be three ports, such as 9001,9002,9003")
     return [int(word) for word in words]
