@@ -17,7 +17,7 @@ from tests.targets.test_command_cluster import LOCUSTFILE, plan
 @pytest.mark.extended
 def test_the_button_kills_the_leader(tmp_path: Path) -> None:
     (tmp_path / "lines.py").write_text(LOCUSTFILE)
-    (tmp_path / "web.toml").write_text(plan(leader="log:leads").partition("[[fault]]")[0].replace('"5s"', '"120s"'))
+    (tmp_path / "web.toml").write_text(plan(leader="log:leads").partition('"fault"')[0].replace('"5s"', '"120s"'))
     with (
         chromium(tmp_path / "profile") as browser,
         closing(Command("run", "web.toml", "--web", directory=tmp_path)) as run,
