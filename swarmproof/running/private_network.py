@@ -45,7 +45,7 @@ class PrivateNetwork:
             raise TargetError(f"cannot set up the network namespaces: {error.strerror or error}") from error
 
     def create_hub(self, context: Context) -> "Hub":
-        from swarmproof.network.namespaces.hub import Hub  # only such runs pay for importing pyroute2
+        from swarmproof.network.namespaces.hub import Hub  # most runs never need it
 
         self._hub = Hub(context.guard, context.nodes_dir, context.on_death)
         return self._hub
