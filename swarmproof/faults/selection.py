@@ -86,6 +86,8 @@ def resolve(services: Sequence[Service], text: str) -> tuple[list[int], str | No
         return list(range(len(services))), None
     homes = {node: place for place, one in enumerate(services) for node in (*one.nodes, *one.companions)}
     places = {service.name: place for place, service in enumerate(services)}
+    if name is None and wanted not in homes and _NODE.fullmatch(wanted):  # a service may be called `node1`
+        wanted = next((one for one in homes if normal_target(one) == wanted), wanted)
     if name is not None and wanted in ("all", "random"):
         return ([places[name]], None) if name in places else resolve(services, name)
     if wanted in CLUSTER_SELECTORS or wanted == "all":

@@ -10,6 +10,8 @@ from contextlib import contextmanager
 
 import pytest
 
+from swarmproof.systems.compose.cleanup import labels_for, remove_abandoned
+from swarmproof.systems.compose.engine import find_engine
 from tests.containers.engine import docker, inventory
 
 pytestmark = pytest.mark.containers
@@ -257,3 +259,13 @@ def test_the_leader_of_a_cluster_of_services_is_killed(busybox_image, nothing_le
         assert [state(name)["Running"] for name in ("web", "other")] == [True, False]
         heal(tmp_path)
         assert state("other")["Running"]
+
+
+def test_only_the_leftovers_of_dead_runs_are_removed(nothing_left):
+    script = "import json; from swarmproof.systems.compose.cleanup import *; print(json.dumps(labels_for('dead')))"
+    dead = json.loads(subprocess.check_output([sys.executable, "-c", script]))
+    for name, labels in (("dead", dead), ("alive", labels_for("alive"))):
+        find_engine().call("POST", "/volumes/create", {"Name": name, "Labels": labels})
+    remove_abandoned(find_engine())
+    assert {"dead", "alive"} & set(inventory()["volumes"]) == {"alive"}
+    docker("volume", "rm", "alive")

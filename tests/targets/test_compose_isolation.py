@@ -7,6 +7,7 @@ import tarfile
 
 import pytest
 
+from swarmproof.faults.selection import Service, resolve
 from swarmproof.plan.errors import PlanError
 from swarmproof.plan.schema import load_plan, parse_plan
 from swarmproof.redaction.known import forget
@@ -137,3 +138,8 @@ def test_a_compose_file_is_not_a_plan(tmp_path):
     (tmp_path / "docker-compose.yml").write_text("services:\n  web: {image: app}\n")
     with pytest.raises(PlanError, match="swarmproof new plan"):
         load_plan(str(tmp_path / "docker-compose.yml"))
+
+
+@pytest.mark.parametrize("is_cluster", [False, True])
+def test_a_service_named_like_a_node_number_is_selected_by_name(is_cluster):
+    assert resolve([Service("db", ["node0", "node1"], is_cluster)], "node1") == ([0], "node1")
