@@ -221,6 +221,7 @@ KINDS_LEFT_OUT = {
     "command": "it is for clusters that run already",
     "mode": "a cluster has no F00D server",
     "reject": "it needs a packet network, and this cluster uses the proxy",
+    "cpu-limit": "it is for containers",
     "rpc-errors": "a cluster has no WebSocket server",
     "kill-child": "its nodes have no child processes",
     "signal": "for a node without children it is `term`",
