@@ -34,7 +34,25 @@ class Customer(User):
     def on_stop(self):
         self.order()
 """
-USERS = "import shop\nclass Buyer(shop.Customer): pass\n"
+USERS = """
+from pathlib import Path
+import gevent
+from locust import events
+from locust.runners import WorkerRunner
+import shop
+
+class Buyer(shop.Customer): pass
+
+def quit_after_orders(runner):
+    while len(Path("stored").read_text().split()) < 20:
+        gevent.sleep(0.1)
+    runner.quit()
+
+@events.test_start.add_listener
+def limit(environment, **_):
+    if not isinstance(environment.runner, WorkerRunner):
+        gevent.spawn(quit_after_orders, environment.runner)
+"""
 
 
 @pytest.mark.parametrize("options", [[], pytest.param(["--processes", "2"], marks=pytest.mark.extended)])
@@ -43,7 +61,7 @@ def test_counts_equal_the_files(tmp_path, options):
     (tmp_path / "buyers.py").write_text(USERS)
     (tmp_path / "stored").touch()
     # Locust runs shop.py again after buyers.py has imported it.
-    command = [sys.executable, "-m", "locust", "-f", "buyers.py,shop.py", "--headless", "-u2", "-r9", "-t3"]
+    command = [sys.executable, "-m", "locust", "-f", "buyers.py,shop.py", "--headless", "-u2", "-r9"]
     if options:
         port = str(free_ports(1)[0])
         options = [*options, "--master-bind-host", "127.0.0.1", "--master-bind-port", port, "--master-port", port]
