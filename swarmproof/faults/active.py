@@ -58,7 +58,6 @@ class ActiveFault:
         self._injection = injection
         # Such a link is impaired at once, but the evidence comes only with its next request.
         self._is_between_services = FROM.name in injection.options
-        injection.acts_at_once = self._is_between_services
         injection.figures = record.figures
         self._abandoned = threading.Event()
         injection.is_abandoned = self._abandoned.is_set
@@ -185,8 +184,9 @@ class ActiveFault:
             record.effect_ns = time.monotonic_ns() if self._fault.hits_members else record.requested_ns
             if self._fault.is_gradual:
                 record.figures["exit_s"] = round((record.effect_ns - record.requested_ns) / 1e9, 4)
-            if self._fault.is_gradual or self._fault.dates_from_injection or self._injection.acts_at_once or lag_s:
+            if self._fault.is_gradual or self._fault.dates_from_injection or self._is_between_services or lag_s:
                 record.effect_ns = record.requested_ns
+            record.effect_ns = self._injection.in_force_ns or record.effect_ns
             record.was_checked = not self._injection.memory.get("unseen_effect", False)
         else:
             record.error = f"no effect was seen on {self._fault.unseen(self._injection, seen)} within {window_s:g} s"
@@ -261,8 +261,9 @@ class ActiveFault:
         if self._fault.is_instant:
             return
         rest_s = self._injection.heal_after_s
-        if rest_s is not None and (self._fault.heals_from_injection or self._injection.acts_at_once):
-            rest_s = max(rest_s - (time.monotonic_ns() - self.record.requested_ns) / 1e9, 0.0)
+        in_force_ns = self._injection.in_force_ns
+        if rest_s is not None and (in_force_ns or self._fault.heals_from_injection or self._is_between_services):
+            rest_s = max(rest_s - (time.monotonic_ns() - (in_force_ns or self.record.requested_ns)) / 1e9, 0.0)
         if self.record.took_effect or rest_s is not None:
             self._heal_now.wait(rest_s)
 

@@ -66,8 +66,8 @@ class Injection:
     #: The members whose exit would be a result of the fault, and those of them that have exited.
     may_exit: set[Member] = field(default_factory=set)
     exited: set[Member] = field(default_factory=set)
-    #: It is in force from the injection on, although its evidence comes only with the next traffic.
-    acts_at_once: bool = False
+    #: When it was fully applied, if its evidence comes only with later traffic. Its duration counts from then.
+    in_force_ns: int | None = None
 
     @property
     def members(self) -> Sequence[Member]:

@@ -1,5 +1,6 @@
 """Network faults on a packet network: which routes they impair, and the packet counts that prove their effect."""
 
+import time
 from collections.abc import Collection, Mapping, Sequence
 
 from swarmproof.faults.fault import Injection, NoEffect
@@ -68,8 +69,8 @@ class PacketEffect:
         if not self._impairments:
             raise NoEffect(f"{self._label}: there is nothing to impair")
         self._injection.memory["packets"] = self
-        self._injection.acts_at_once = True
         self._network.apply(self._injection.owner, self._impairments, self._injection.rng.getrandbits(32))
+        self._injection.in_force_ns = time.monotonic_ns()
 
     def evidence(self) -> str | None:
         """None until each kind of impairment has met a packet."""

@@ -27,6 +27,8 @@ IDLE = "partition n1 for 0.1s"
 
 
 def observe(engine, hub, sockets, text):
+    last_passed_ns = {}
+
     def sweep():
         stamp, pairs = time.monotonic_ns(), [] if text == IDLE else itertools.permutations(sockets, 2)
         sent = {f"{a}>{b} {stamp}": (sockets[a], sockets[b]) for a, b in pairs}
@@ -34,6 +36,7 @@ def observe(engine, hub, sockets, text):
             sender.sendto(message.encode(), receiver.getsockname())
         hub.counts(0)  # the detour handles earlier packets before it answers
         arrived = {data.decode() for receiver in sockets.values() for data in pending(receiver)}
+        last_passed_ns.update({message.split()[0]: stamp for message in sent.keys() & arrived})
         return [message.split()[0] for message in sent.keys() - arrived]
 
     lost = []
@@ -43,12 +46,14 @@ def observe(engine, hub, sockets, text):
             lost += sweep()
             time.sleep(0.01)
     lost += sweep()
+    leaked_ns = max((last_passed_ns.get(route, 0) for route in lost), default=0)
     engine.heal()
     while engine.active():
         time.sleep(0.01)
     record = injected.result()
     return {
         "lost": lost,
+        "leaked_after_effect": leaked_ns > (record.effect_ns or 0),
         "after": sweep(),
         "took_effect": record.took_effect,
         "chosen": record.chosen,

@@ -46,6 +46,7 @@ def test_faults_affect_exactly_their_routes_and_count_every_packet(tmp_path):
     assert not seen[IDLE]["took_effect"]
     for text, (fate, routes) in EXPECTED.items():
         one = seen[text]
+        assert "cut_links" in text or not one["leaked_after_effect"], text
         a, b, *_ = {"n1", "n2", "n3"} - {one["chosen"]}
         assert set(one["lost"]) == set(routes.format(x=one["chosen"], a=a, b=b).split()), text
         assert (one["took_effect"], one[f"packets_{fate}"], one["after"]) == (True, len(one["lost"]), []), text
