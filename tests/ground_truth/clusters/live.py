@@ -71,9 +71,11 @@ class ClusterRun(Harness):
         await_nothing_left(self._mark)
         lines = [line for name in NODES for line in (self._run / "nodes" / name / "log").read_text().splitlines()]
         log = [json.loads(line) for line in lines if line.startswith('{"event"')]
+        load = self._json("run.json")["load"]
         return Outcome(
-            Truth(log, self._json("run.json")["load"]["end_ns"]),
-            [entry for entry in log if entry["event"] == "heartbeat"],
+            Truth(log, load["end_ns"]),
+            # A container may lose a datagram while its interface is prepared for faults, before the load.
+            [entry for entry in log if entry["event"] == "heartbeat" and entry["at_ns"] > load["start_ns"]],
             json_lines(self._run / "faults.jsonl")[-1],
             self._json("verdict.json"),
             code,

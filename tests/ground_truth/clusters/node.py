@@ -21,7 +21,12 @@ from tests.ground_truth.store import Store
 HEARTBEAT_S = 0.05
 
 
+load_has_begun = asyncio.Event()
+
+
 def log(entry: dict[str, Any]) -> None:
+    if entry.get("name") == "append":
+        load_has_begun.set()
     print(json.dumps(entry), flush=True)
 
 
@@ -34,7 +39,7 @@ class Heartbeats(asyncio.DatagramProtocol):
         beat = json.loads(data)
         log({"event": "heartbeat", "at_ns": monotonic_ns(), **beat})
         last, self._last[beat["from"]] = self._last.get(beat["from"]), beat["number"]
-        if self._store and last is not None and beat["number"] != last + 1:
+        if self._store and load_has_begun.is_set() and last is not None and beat["number"] != last + 1:
             self._store.resume(monotonic_ns())
 
 
