@@ -69,7 +69,7 @@ kind = "compose"
 locustfile = "locustfile.py"
 host = "http://{web:8080}"
 users = 2
-run_time = "280s"
+run_time = "580s"
 """
 SWARMPROOF = (sys.executable, "-m", "swarmproof")
 
@@ -162,6 +162,7 @@ def heal(folder):
     wait_for(lambda: faults(folder)[-1]["healed_ns"])
 
 
+@pytest.mark.timeout(600)
 def test_faults_and_a_crash_agree_with_the_engine(real, tmp_path):
     with running(real / "plan.toml", tmp_path) as run:
         wait_for_load(run, tmp_path)
