@@ -89,6 +89,8 @@ class _RoleConnection(NodeConnection):
         is_running = member.process.state is State.RUNNING
         if not is_running or start != self._ready_start:
             self.close()
+            if member.process.state is not State.PAUSED:
+                self._roles.forget(member.node_id)
             if not is_running or not member.answers():
                 raise KvUnavailable(f"{member.name} is not ready")
             self._ready_start = start
@@ -254,7 +256,7 @@ class OwnCluster(ClusterTarget):
             names = ", ".join(self.member_of(node).name for node in rivals)
             return (
                 f"{self.name} has several leaders {when}: {names}; check that the nodes form one cluster and that "
-                "`leader` matches only the leader, or set leader = false"
+                "`leader` matches only the leader (in a log, with its term), or set leader = false"
             )
         lines = []
         for member, source in zip(self._members[:_SHOWN_NODES], self._sources, strict=False):

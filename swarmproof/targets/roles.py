@@ -24,10 +24,12 @@ class Roles:
         self._claims: dict[int, _Claim] = {}
         self._newest = _Claim(0, 0, None, 0)
         self._newest_node = 0
+        self._first_lines: dict[int, int | None] = {}  # written before the watch began, in an unknown order
 
     def judge(self, node: int, start: int, said: NodeStatus, line: int | None = None) -> NodeStatus:
         """The status to show for what a node said. `line`: the place of the claim, if it comes from a log."""
         with self._lock:
+            self._first_lines.setdefault(node, line)
             if said.role != LEADER:
                 self._claims.pop(node, None)
                 return said._replace(term=max(said.term, self._newest.term))
@@ -40,12 +42,21 @@ class Roles:
             self._claims[node] = claim
             return said._replace(role=LEADER if claim.term else FOLLOWER, term=self._newest.term)
 
+    def forget(self, node: int) -> None:
+        """Its process has ended."""
+        with self._lock:
+            self._claims.pop(node, None)
+
     def rivals(self) -> list[int]:
         """The nodes whose claims nothing puts in order; empty if there is at most one."""
         with self._lock:
             term = self._newest.reported_term
-            nodes = [n for n, one in self._claims.items() if one.reported_term == term and (term or one.line is None)]
-            return sorted(nodes) if len(nodes) > 1 else []
+            nodes = [
+                n
+                for n, one in self._claims.items()
+                if one.reported_term == term and (term or one.line == self._first_lines[n])
+            ]
+            return sorted(nodes) if len(nodes) > 1 and self._newest_node in nodes else []
 
     def _continues(self, node: int, claim: _Claim) -> bool:
         return node == self._newest_node and claim[:2] == self._newest[:2]
@@ -54,6 +65,8 @@ class Roles:
         is_new = old is None or old[:3] != claim[:3]
         if claim.reported_term < self._newest.reported_term:
             # After a restart the terms may begin again. A repeated line of the same term is no new election.
-            return claim.start > 1 and (old is None or old[:2] != claim[:2])
+            newest = self._claims.get(self._newest_node)
+            is_vacant = newest is None or newest is old
+            return is_vacant and claim.start > 1 and (old is None or old[:2] != claim[:2])
         # A node that is asked, and still leads when its successor has resigned, has taken the role back.
         return is_new or (claim.line is None and self._newest_node not in self._claims)

@@ -13,7 +13,7 @@ CASES = {
     "deposed": [(1, 1, 4, 9, 4), (2, 1, 5, 9, 5), (2, 2, None, 9, 0), (1, 1, 4, 9, 0), (1, 1, 4, 20, 0)],
     "old line seen late": [(2, 1, 5, 9, 5), (1, 1, 4, 9, 0), (1, 1, 6, 20, 6)],
     "log without terms": [(1, 1, 0, 9, 1), (2, 1, 0, 9, 2), (1, 1, 0, 9, 0), (1, 1, 0, 20, 3), (1, 1, 0, 30, 3)],
-    "terms begin again": [(1, 1, 7, 9, 7), (2, 2, 1, 9, 8), (3, 2, 2, 9, 9), (2, 2, 1, 9, 0)],
+    "terms begin again": [(1, 1, 7, 9, 7), (1, 2, None, 9, 0), (2, 2, 1, 9, 8), (3, 2, 2, 9, 9), (2, 2, 1, 9, 0)],
     "taken back": [
         (1, 1, 0, None, 1),
         (2, 1, 0, None, 2),
@@ -22,6 +22,7 @@ CASES = {
         (1, 1, 0, None, 3),
     ],
     "one failed call": [(1, 1, 0, None, 1), (1, 1, None, None, 0), (1, 1, 0, None, 1)],
+    "back with its old term": [(1, 1, 1, None, 1), (2, 1, 2, None, 2), (1, 2, 1, None, 0), (2, 1, 2, None, 2)],
     "restarted": [(1, 1, 0, None, 1), (1, 2, 0, None, 2)],
 }
 
@@ -32,6 +33,15 @@ def test_only_the_newest_claim_leads(case: str) -> None:
     for node, start, term, line, expected in CASES[case]:
         found = roles.judge(node, start, NodeStatus("follower" if term is None else "leader", term or 0), line)
         assert (found.term if found.role == "leader" else 0) == expected
+
+
+def test_lines_from_before_the_watch_have_no_order() -> None:
+    roles = Roles()
+    for node in (1, 2):
+        roles.judge(node, 1, NodeStatus("leader"), 9)
+    assert roles.rivals() == [1, 2]
+    roles.judge(1, 1, NodeStatus("leader"), 20)
+    assert roles.rivals() == []
 
 
 def test_a_log_counts_whole_lines_of_the_current_process(tmp_path: Path) -> None:
