@@ -8,7 +8,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from swarmproof.network.namespaces.entering import enter
-from swarmproof.network.namespaces.forwarding import LOOPBACK, Forwarder, new_listeners
+from swarmproof.network.namespaces.forwarding import LOOPBACK, Forwarder, new_listeners, udp_listeners
 from swarmproof.plan.networks import NetworkChoice
 from swarmproof.plan.outside import local_ports
 from swarmproof.plan.schema import Plan
@@ -76,6 +76,8 @@ class PrivateNetwork:
         shown = _ENDPOINT.findall(" ".join(row.address for target in isolated for row in target.rows()))
         for host, port in dict.fromkeys((host, int(port)) for host, port in shown if host in hosts):
             self._forward(host, port)
+        for port in sorted(udp_listeners()):
+            self._warn(f'nodes cannot reach UDP port {port} on {LOOPBACK}; if they need it, set network = "namespaces"')
         self._scanner.start()
 
     def seen_from_machine(self, address: str) -> str:

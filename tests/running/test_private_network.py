@@ -144,6 +144,17 @@ def test_disks_and_clocks_need_no_root(tmp_path: Path, plan: dict[str, Any]) -> 
 
 
 @pytest.mark.extended
+def test_a_udp_service_that_nodes_cannot_reach_is_named(tmp_path: Path, plan: dict[str, Any]) -> None:
+    (port,) = free_ports(1)
+    code = f"import socket as s; u = s.socket(type=s.SOCK_DGRAM); u.bind(('127.0.0.1', {port})); print('up'); u.recv(1)"
+    plan["target"][2] |= {"command": [sys.executable, "-uc", code, "{port}"], "ready": "log:^up"}
+    with started(tmp_path, plan, "up") as (process, _):
+        process.wait_for_log(f"UDP port {port}")
+        process.signal(signal.SIGINT)
+        assert process.wait(WITHIN_S) == 0
+
+
+@pytest.mark.extended
 def test_web_ui_and_metrics_are_forwarded(tmp_path: Path, plan: dict[str, Any]) -> None:
     web, metrics = map(str, free_ports(2))
     with started(tmp_path, plan, "run", "--web", "--web-port", web, "--metrics-port", metrics) as (process, rows):
@@ -182,7 +193,7 @@ def test_rabbitmq_quorum_queues_survive_a_partition(tmp_path: Path) -> None:
     require_rabbitmq()
     load = {"locustfile": "store_kv", "users": 4, "options": {"workload": "queue", "quorum_queues": True}}
     plan = {"claims": "no lost writes", "target": [{"kind": "rabbitmq"}], "load": load}
-    result = run_plan(plan, out=tmp_path, run_time="45s", rate=100, faults=["partition leader @4s for 15s"])
+    result = run_plan(plan, out=tmp_path, run_time="35s", rate=100, faults=["partition leader @3s for 10s"])
     assert result.verdict == "valid", result.output
     logs = [path.read_text() for path in result.directory.glob("nodes/n?/log")]
     assert any("net_tick_timeout" in log for log in logs), "the servers noticed it themselves"

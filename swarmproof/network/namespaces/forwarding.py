@@ -12,6 +12,7 @@ from typing import Final
 
 from swarmproof.network.namespaces.entering import require_entered
 from swarmproof.runtime.errors import TargetError
+from swarmproof.runtime.ports import EPHEMERAL_RANGE
 
 LOOPBACK: Final = "127.0.0.1"
 _ANSWER_WITHIN_S: Final = 30.0
@@ -95,6 +96,14 @@ def new_listeners(known: set[int]) -> set[int]:
         with contextlib.suppress(OSError):
             found.pop(os.readlink(f"/proc/self/fd/{descriptor}"), None)
     return {found[link] for link in _listeners() if link in found}
+
+
+def udp_listeners() -> set[int]:
+    """The ports of unconnected UDP sockets, other than the ephemeral ones of clients."""
+    rows = map(str.split, Path("/proc/thread-self/net/udp").read_text().splitlines()[1:])
+    low, high = map(int, EPHEMERAL_RANGE.read_text().split())
+    ports = {int(fields[1].rpartition(":")[2], 16) for fields in rows if fields[2].endswith(":0000")}
+    return {port for port in ports if not low <= port <= high}
 
 
 def _listeners() -> dict[str, int]:
