@@ -59,7 +59,7 @@ class Graph:
                 message = f"unknown reference {reference}: {reason} (write {{{reference}}} for the literal text)"
                 raise error(message, str(reference), line_of_key(text, ".".join(reference)))
         try:
-            for table in self._tables.values() if place[0] == "load" else ():
+            for table in self._tables.values():
                 table.check_address(text)
             return found + [reference for reference in inner_ports_in(text) if self._publish(*reference, text)]
         except ValueError as problem:

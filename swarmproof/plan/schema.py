@@ -109,6 +109,7 @@ class Plan(BaseModel):
             if names.count(name) > 1:
                 raise ValueError(f"two targets are called {name!r}; give one of them another `name`")
         self.check_references()
+        self._check_commands()
         aims = Aims(self.target)
         aims.check_names()
         for number, fault in enumerate(self.fault):
@@ -125,6 +126,20 @@ class Plan(BaseModel):
             graph.references(text, ("load", "env", variable))
         return graph.references(self.load.host or "", ("load", "host"))
 
+    def _check_commands(self) -> None:
+        commands = [
+            (("target", number), table.kind, " ".join(text for _, text in table.templates()))
+            for number, table in enumerate(self.target)
+        ]
+        for number, fault in enumerate(self.fault):
+            commands += [(("fault", number), fault.kind, text) for _, text in fault.spec().options]
+        for place, kind, text in commands:
+            try:
+                for table in self.target:
+                    table.check_command(text, kind)
+            except ValueError as error:
+                raise PlacedError(str(error), place) from error
+
     @property
     def stated_claims(self) -> str | None:
         """The claim of the plan or of `--claims`; None when `claims` is only the default."""
@@ -138,6 +153,10 @@ class Plan(BaseModel):
 
     def check_fault_targets(self) -> None:
         """Errors: FaultMistake for a fault that has nothing to hit here."""
+        try:
+            self._check_commands()
+        except PlacedError as error:
+            raise FaultMistake(str(error)) from error
         aims = Aims(self.target)
         aims.check_names()
         for fault in self.fault:

@@ -104,7 +104,10 @@ class TargetTableBase(BaseModel):
         """The plan uses `{name:port}`, so its target must have that key in `references()`. Errors: ValueError."""
 
     def check_address(self, text: str) -> None:
-        """Errors: ValueError if the load would miss the target by using an address in this text."""
+        """Errors: ValueError if an address in this text would miss the target."""
+
+    def check_command(self, text: str, kind: str) -> None:
+        """Errors: ValueError if this command, of a target or fault of that kind, would miss the target."""
 
     def file_templates(self) -> list[tuple[str, str]]:
         """(path, text) for each file that may contain references."""

@@ -143,3 +143,14 @@ def test_a_compose_file_is_not_a_plan(tmp_path):
 @pytest.mark.parametrize("is_cluster", [False, True])
 def test_a_service_named_like_a_node_number_is_selected_by_name(is_cluster):
     assert resolve([Service("db", ["node0", "node1"], is_cluster)], "node1") == ([0], "node1")
+
+
+@pytest.mark.parametrize("command", ["docker compose run web x", "docker exec real-web x", "x http://localhost:8080"])
+def test_a_command_for_the_real_stack_is_refused(monkeypatch, tmp_path, command):
+    web = {"container_name": "real-web", "ports": [{"target": 80, "published": "8080"}]}
+    monkeypatch.setattr(config, "read_model", lambda *_: model(web))
+    plan = '[load]\nlocustfile = "users.py"\n[[target]]\nkind = "compose"\nnodes = ["web"]\n'
+    assert parse_plan(plan + 'init = "docker compose exec web x"', "plan", tmp_path).target[-1].cluster_size == 1
+    for key in ("init", '[[fault]]\nkind = "command"\nat = "1s"\ncommand', '[[target]]\nkind = "command"\ncommand'):
+        with pytest.raises(PlanError, match="real stack"):
+            parse_plan(f'{plan}{key} = "{command}"', "plan", tmp_path)

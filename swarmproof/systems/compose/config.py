@@ -13,6 +13,7 @@ from swarmproof.stores.systems import LEADER, PEER_LINKS
 from swarmproof.systems.command.config import Commands
 from swarmproof.systems.command.node_lists import check_patterns
 from swarmproof.systems.command.steps import STEP_WITHIN_S
+from swarmproof.systems.compose.bypass import check_command
 from swarmproof.systems.compose.cli import read_model, read_variables
 from swarmproof.systems.compose.cluster import ClusterSettings, ComposeCluster
 from swarmproof.systems.compose.definition import Definition, Service
@@ -95,6 +96,10 @@ class ComposeTable(TargetTableBase):
         if self._definition is None:
             files = [self.file] if self.file else self.files
             model = read_model(folder, files, self.profiles, self.env, self.services)
+            whole = read_model(folder, files, self.profiles, self.env) if self.services and self.profiles else model
+            known = {name for entry in whole.get("services", {}).values() for name in entry.get("profiles", ())}
+            if unknown := sorted(set(self.profiles) - known - {"*"}):
+                raise ValueError(f"profiles: no service has the profile {unknown[0]!r}")
             home = ((folder / files[0]).parent if files else folder).absolute()
             variables = read_variables(home, self.env, model)
             self._definition = Definition(model, home, {**self.env, **variables}, self.jobs)
@@ -128,6 +133,10 @@ class ComposeTable(TargetTableBase):
                 if inner := service.real_ports.get(found[2] or _DEFAULT_PORTS.get(found[1], "")):
                     own = f"{{{next(iter(service.instances))}:{inner}}}"
                     raise ValueError(f"{found[0]} is the address of your real stack; the run's own is {own}")
+
+    def check_command(self, text: str, kind: str) -> None:
+        self.check_address(text)
+        check_command(text, self.definition.model, knows_project=kind == self.kind)
 
     def warnings(self, faults: Mapping[str, str]) -> list[str]:
         return list(differences(self.definition))

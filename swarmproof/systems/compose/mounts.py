@@ -46,7 +46,7 @@ def refusals(model: Model) -> Iterator[str]:
         try:
             problem = _problem(source, is_copied)
         except OSError as error:
-            problem = f"cannot be read: {error.filename}: {error.strerror}"
+            problem = f"cannot be read: {error.filename}: {error.strerror}" + ("; use a volume" if is_copied else "")
         if problem:
             yield f"{at} ({source}) {problem}"
 

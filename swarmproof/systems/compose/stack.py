@@ -125,7 +125,7 @@ class Stack(Target):
             member.process.on_death = self._on_death
             member.is_ready(0.0)  # an exit since the last probe was not reported
             if member.has_completed and not member.service.is_job:
-                self._on_death(member.process, "")
+                self._around.say(f"{member.name} exited with code 0, and counts as a one-shot job")
 
     def _may_start(self, service: Service, started: set[str], ready: set[str]) -> bool:
         return all(
@@ -136,6 +136,6 @@ class Stack(Target):
     def _on_death(self, container: Node, message: str) -> None:
         member = self.instances[container.name]
         if member.has_completed and not member.process.was_signalled:
-            self._around.say(f"{container.name} exited with code 0, and counts as a one-shot job")
-        elif self._around.on_death:
+            message += "; if it is a one-shot job, list it in `jobs`"
+        if self._around.on_death:
             self._around.on_death(container, message)
