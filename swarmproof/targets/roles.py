@@ -35,7 +35,7 @@ class Roles:
                 return said._replace(term=max(said.term, self._newest.term))
             old, claim = self._claims.get(node), _Claim(start, said.term, line, 0)
             if self._continues(node, claim):
-                claim = claim._replace(term=self._newest.term)
+                claim = self._newest = claim._replace(term=self._newest.term)
             elif self._takes_over(old, claim):
                 claim = claim._replace(term=max(said.term, self._newest.term + 1))
                 self._newest, self._newest_node = claim, node
@@ -59,7 +59,10 @@ class Roles:
             return sorted(nodes) if len(nodes) > 1 and self._newest_node in nodes else []
 
     def _continues(self, node: int, claim: _Claim) -> bool:
-        return node == self._newest_node and claim[:2] == self._newest[:2]
+        """A new leader of etcd reports its predecessor's term for a moment, and then the one assigned here."""
+        newest = self._newest
+        is_same_process = (node, claim.start) == (self._newest_node, newest.start)
+        return is_same_process and claim.reported_term in (newest.reported_term, newest.term)
 
     def _takes_over(self, old: _Claim | None, claim: _Claim) -> bool:
         is_new = old is None or old[:3] != claim[:3]

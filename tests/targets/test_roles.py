@@ -23,6 +23,7 @@ CASES = {
     ],
     "one failed call": [(1, 1, 0, None, 1), (1, 1, None, None, 0), (1, 1, 0, None, 1)],
     "back with its old term": [(1, 1, 1, None, 1), (2, 1, 2, None, 2), (1, 2, 1, None, 0), (2, 1, 2, None, 2)],
+    "term reported late": [(1, 1, 3, None, 3), (2, 1, 3, None, 4), (2, 1, 4, None, 4), (3, 1, 5, None, 5)],
     "restarted": [(1, 1, 0, None, 1), (1, 2, 0, None, 2)],
 }
 
