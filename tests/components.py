@@ -65,9 +65,9 @@ def require_disks() -> None:
 
 
 def require_namespaces() -> None:
-    """Skips the test on a machine that forbids network namespaces."""
+    """Skips the test (fails it in CI) on a machine that forbids network namespaces."""
     if reason := availability.why_unavailable():
-        pytest.skip(reason)
+        _miss(reason)
 
 
 def require_clocks() -> None:

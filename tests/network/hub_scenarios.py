@@ -97,6 +97,11 @@ class Scenarios(Traffic):
         for name in "abc":
             self.hub.add(name)
 
+    def check_node_names_resolve(self):
+        address = self.hub.add("named-node")
+        assert "named-node" in Path("/etc/hosts").read_text()
+        assert socket.gethostbyname("named-node") == address
+
     def check_a_cut_affects_only_its_route(self):
         routes = (*ROUTES, BA, Route("a", "c"), Route(PROBES, "a"), Route("a", PROBES))
         for cut in ROUTES:

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.network.namespaces.availability import why_unavailable
+from tests.components import require_namespaces
 from tests.network import hub_scenarios
 
 CHECKS = [name for name in vars(hub_scenarios.Scenarios) if name.startswith("check_")]
@@ -19,8 +19,7 @@ ENV = {"PYTHONPATH": os.pathsep.join([str(Path(__file__).parents[2]), sysconfig.
 
 
 def run(names, python=sys.executable, **account):
-    if reason := why_unavailable():
-        pytest.skip(reason)
+    require_namespaces()
     command = [python, "-P", hub_scenarios.__file__, *names]
     done = subprocess.run(command, stdout=subprocess.PIPE, env=ENV, cwd="/", timeout=150, check=True, **account)
     assert not (failures := [text for text in json.loads(done.stdout).values() if text]), "\n".join(failures)
@@ -28,6 +27,7 @@ def run(names, python=sys.executable, **account):
 
 def test_faults_act_on_tcp_and_udp():
     run(CHECKS)
+    assert "named-node" not in Path("/etc/hosts").read_text()
 
 
 def test_faults_need_no_root():

@@ -9,12 +9,15 @@ import fcntl
 import os
 import socket
 import struct
+import tempfile
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
 from swarmproof.runtime.errors import TargetError
 
 _NEW_MOUNTS, _NEW_USERS, _NEW_NETWORK = 0x20000, 0x10000000, 0x40000000  # <linux/sched.h>
+_MS_BIND, _MS_REC, _MS_SLAVE = 0x1000, 0x4000, 0x80000  # <linux/mount.h>
 _SIOCSIFFLAGS: Final = 0x8914
 _IFF_UP: Final = 1
 _CAPABILITIES: Final = (12, 13, 21)  # NET_ADMIN, NET_RAW, SYS_ADMIN
@@ -22,6 +25,7 @@ _CAPABILITY_VERSION: Final = 0x20080522
 _PR_CAP_AMBIENT, _RAISE = 47, 2
 
 _original: str | None = None
+_hosts: int | None = None
 
 
 def enter() -> None:
@@ -30,8 +34,7 @@ def enter() -> None:
     if len(os.listdir("/proc/self/task")) > 1:
         raise OSError("the process already has threads; a plugin may have started one when it was imported")
     before, uid, gid = _current(), os.geteuid(), os.getegid()
-    # A user namespace may only mount simulated disks in a mount namespace of its own.
-    _call("unshare", _NEW_NETWORK | (_NEW_USERS | _NEW_MOUNTS if uid else 0))
+    _call("unshare", _NEW_NETWORK | _NEW_MOUNTS | (_NEW_USERS if uid else 0))
     _original = _original or before
     if uid:  # not mapped to root, which programs such as PostgreSQL refuse
         for name, text in ("setgroups", "deny"), ("uid_map", f"{uid} {uid} 1"), ("gid_map", f"{gid} {gid} 1"):
@@ -40,6 +43,14 @@ def enter() -> None:
     require_entered()
     with socket.socket() as handle:
         fcntl.ioctl(handle, _SIOCSIFFLAGS, struct.pack("16sH22x", b"lo", _IFF_UP))
+    with suppress(OSError):  # some containers forbid mounts; addresses work without names
+        _replace_hosts_file()
+
+
+def name_address(name: str, address: str) -> None:
+    """Make `name` resolve within the run, in preference to the machine's entry of that name."""
+    if _hosts is not None and name != "localhost":
+        os.pwrite(_hosts, f"{address} {name}\n".encode() + os.pread(_hosts, os.fstat(_hosts).st_size, 0), 0)
 
 
 def has_entered() -> bool:
@@ -51,6 +62,18 @@ def require_entered() -> None:
     """Call it before changing the network or using a node's address. Errors: TargetError."""
     if not has_entered():
         raise TargetError("this process is not in a private network namespace, and leaves the machine's network alone")
+
+
+def _replace_hosts_file() -> None:
+    """Cover /etc/hosts with a copy that has no name, so that it disappears with the mount namespace."""
+    global _hosts
+    # First, or the mount would propagate to the machine.
+    _call("mount", None, b"/", None, ctypes.c_ulong(_MS_SLAVE | _MS_REC), None)
+    with tempfile.NamedTemporaryFile(buffering=0) as copy:
+        copy.write(Path("/etc/hosts").read_bytes())
+        os.fchmod(copy.fileno(), 0o644)
+        _call("mount", os.fsencode(copy.name), b"/etc/hosts", None, ctypes.c_ulong(_MS_BIND), None)
+        _hosts = os.dup(copy.fileno())
 
 
 def _pass_on_capabilities() -> None:

@@ -18,7 +18,7 @@ from typing import Final, TypeVar
 
 from swarmproof.network.links import ANSWER_WITHIN_S, CLIENTS, STARTED_WITHIN_S
 from swarmproof.network.namespaces import detour
-from swarmproof.network.namespaces.entering import require_entered
+from swarmproof.network.namespaces.entering import name_address, require_entered
 from swarmproof.network.namespaces.routing import HUB_ADDRESS, SUBNET, Router, visiting
 from swarmproof.network.packets import Impairment, PacketCounts, Route
 from swarmproof.runtime.errors import TargetError, TargetNotStarted
@@ -79,6 +79,7 @@ class Hub:
                     raise TargetNotStarted(f"at most {MAX_NODES} processes can have a network namespace")
                 if name not in self.addresses:
                     self._create(name, f"{SUBNET}.{len(self.addresses)}")
+                    name_address(name, self.addresses[name])
         return self.addresses[name]
 
     def inside(self, name: str) -> AbstractContextManager[None]:
