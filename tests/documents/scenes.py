@@ -388,6 +388,7 @@ ELSEWHERE = {
     "pip install git+https://git.example.com/swarmproof": "a place that is not there",
     "pip install './swarmproof[stores]'": "downloads; the lock installs them for the tests",
     "make shop": "a minute; tests/examples/test_shop.py runs its two plans",
+    "ENGINE_DIR=/tmp/engine .ci/containers tests/containers/test_shop.py -k lost-orders": "a CI job of its own",
     "swarmproof run postgres-async": "a minute; shorter: tests/end_to_end/test_postgres.py::"
     "test_a_failover_loses_writes_unless_a_replica_has_to_have_them",
     "swarmproof up --disks raft": "not every machine can mount: tests/end_to_end/test_power.py::"
