@@ -73,7 +73,7 @@ def test_a_leader_kill_under_distributed_load_is_valid(stack: None, tmp_path: Pa
     new = leader_among(set(NODES) - {old})
     assert sample(new, "raft_term") > term
     wait_for_commits(new, new)
-    compose("up", "--wait", "--no-deps", old)
+    compose("up", "--wait", "--no-deps", "--no-recreate", old)
     wait_for_commits(old, new)
 
     ask_master("/stop")
