@@ -97,7 +97,7 @@ def redis() -> str:
 def python(*others: str, name: str = "local/python") -> str:
     """This interpreter with its standard library, and the libraries that manylinux wheels may assume."""
     unused = ("site-packages", "test", "idlelib", "*tkinter*", "lib2to3", "config-*", "*.opt-?.pyc")
-    files = files_under(Path(sysconfig.get_path("stdlib")), unused)
+    files = [*files_under(Path(sysconfig.get_path("stdlib")), unused), Path("/usr/share/zoneinfo/UTC")]
     system = Path("/lib", sysconfig.get_config_var("MULTIARCH"))
     for library in ("stdc++", "gcc_s", "pthread", "dl", "rt", "util", "resolv"):
         files += system.glob(f"lib{library}.so.?")

@@ -76,7 +76,7 @@ def test_a_leader_kill_under_distributed_load_is_valid(stack: None, tmp_path: Pa
     compose("up", "--wait", "--no-deps", "--no-recreate", old)
     wait_for_commits(old, new)
 
-    ask_master("/stop")
+    requests.post(f"{MASTER}/stop", timeout=DEADLINE_S).raise_for_status()
     wait_until(lambda: requests.get(f"{MASTER}/swarmproof/report", timeout=DEADLINE_S).ok, "the report", DEADLINE_S)
     compose("cp", "master:/app/runs", tmp_path)
     verdict = json.loads((tmp_path / "runs/latest/verdict.json").read_text())
