@@ -80,6 +80,6 @@ def test_a_leader_kill_under_distributed_load_is_valid(stack: None, tmp_path: Pa
     wait_until(lambda: requests.get(f"{MASTER}/swarmproof/report", timeout=DEADLINE_S).ok, "the report", DEADLINE_S)
     compose("cp", "master:/app/runs", tmp_path)
     verdict = json.loads((tmp_path / "runs/latest/verdict.json").read_text())
-    print(verdict)
+    assert {"linearizability", "durability"} <= {one["name"] for one in verdict["checks"] if one["verdict"] == "valid"}
     assert verdict["verdict"] == "valid" or code_without_lag(EXIT_UNKNOWN, verdict) == EXIT_VALID, verdict
     assert sample("master", f'swarmproof_verdict{{verdict="{verdict["verdict"]}"}}', 9646) == 1
