@@ -49,7 +49,7 @@ def check(case: Case) -> Check:
     if not faults and not planned and not deaths:
         reason = "the run was stopped before any fault" if skipped else "no faults were planned"
         return Check(NAME, NOT_APPLICABLE, reason, not_checked=skipped)
-    gaps: list[str] = [f"without any fault, {_in_one_line(str(death))}" for death in deaths]
+    gaps: list[str] = [f"unexpectedly, {_in_one_line(str(death))}" for death in deaths]
     details: list[dict[str, Any]] = []
     effective = 0
     for fault in faults:
