@@ -350,7 +350,7 @@ SCENES["workflows"] = Scene(
         Step(
             f'{COMPARE} --markdown "$GITHUB_STEP_SUMMARY"',
             f'export GITHUB_STEP_SUMMARY=job.md; {COMPARE} --markdown "$GITHUB_STEP_SUMMARY"; cat job.md',
-            ("0 of 2 limits failed", "| operation | figure |"),
+            ("0 of 2 limits failed", "| operation | metric |"),
         ),
     ),
 )

@@ -26,7 +26,7 @@ def test_the_last_second_is_gone_unless_each_write_was_synced(tmp_path: Path) ->
     for name, verdict in VERDICTS.items():
         assert_exit(runs[name], tmp_path / name, 1 if verdict == "invalid" else 0)
         faults = (tmp_path / name / "runs" / "latest" / "faults.jsonl").read_text()
-        assert "no write was committed" not in faults, "a lone Redis does not count them"
+        assert "reported no commit" not in faults, "a lone Redis does not count them"
         lost = (
             "n1 had not synced them to its disk when the power failed. `appendonly yes, appendfsync always` prevents it"
         )

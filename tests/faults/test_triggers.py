@@ -63,7 +63,7 @@ def test_the_console_explains_a_delayed_kill(cluster: RaftTarget, run: RunDirect
     harness.engine.end_load()
     delay = record.why.rpartition("; ")[2]
     assert record.took_effect
-    assert "committed" in delay
+    assert "no commit" in delay
     assert delay in harness.lines[0]
 
 
@@ -82,7 +82,7 @@ def test_a_leader_that_does_not_tell_how_far_it_is_is_not_waited_for(
 
 
 def test_it_does_not_wait_for_a_load_that_is_given_up(cluster: RaftTarget) -> None:
-    assert await_commits(cluster, lambda: True, within_s=300.0).startswith("no write was committed")
+    assert "no commit" in await_commits(cluster, lambda: True, within_s=300.0)
 
 
 def test_without_a_position_a_delayed_kill_waits_for_the_users(

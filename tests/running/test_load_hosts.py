@@ -15,7 +15,7 @@ from swarmproof.runtime.errors import TargetError
 
 
 def target(kind: str, address: str) -> Any:
-    return SimpleNamespace(kind=kind, address=address)
+    return SimpleNamespace(kind=kind, address=address, members=())
 
 
 ENVELOPE = target("envelope", "tcp://127.0.0.1:19001")
