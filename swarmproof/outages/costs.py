@@ -121,8 +121,10 @@ def _add_users_figures(impact: Impact, exact: Exact) -> None:
     if fault.figures.pop("first_ack_s", None) is not None:
         first_ns = exact.first_write_ns(fault)
     elif impact.recovery_s and any(map(exact.covers, impact.outages)):
-        # No probe ran. A command takes effect at an unknown moment, so the whole outage is searched.
-        first_ns = exact.writes_resumed_ns(fault.requested_ns, fault.requested_ns + int(impact.recovery_s * NS_PER_S))
+        # No probe ran. A command takes effect at an unknown moment, so the whole outage is searched,
+        # but a gap that begins after the election is a second outage.
+        within_s = min(impact.recovery_s, fault.figures.get("new_leader_s") or impact.recovery_s)
+        first_ns = exact.writes_resumed_ns(fault.requested_ns, fault.requested_ns + int(within_s * NS_PER_S))
     if first_ns is not None:
         fault.figures["first_ack_s"] = as_seconds(first_ns - fault.requested_ns)
     if impact.recovery_s is not None:

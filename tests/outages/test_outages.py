@@ -179,3 +179,21 @@ def test_a_slow_command_on_an_existing_store_under_open_load(tmp_path: Path) -> 
         (row,) = csv.DictReader(file)
     assert (row["first_ack_s"], row["delayed"], row["failed"]) == ("2.501", str(delayed), "0")
     assert "4 of the failures were connection attempts" in read_contents(run).clients_saw
+
+
+def test_a_longer_second_outage_does_not_postpone_the_first_write(tmp_path: Path) -> None:
+    run = RunDirectory.create(tmp_path, "test")
+    append_fault(run, kill(new_leader_s=0.9))
+    log, recorder = OperationLog(run.operations_dir / "w.msgpack", "w"), latency.LatencyRecorder()
+    for due_ms in range(-5000, 12_000, 20):
+        sent_ms = 1000 if 0 <= due_ms < 1000 else 6000 if 2000 <= due_ms < 6000 else due_ms
+        due, sent = START + due_ms * MS, START + sent_ms * MS
+        log.complete(log.invoke(1, "put", "k", "v", call_ns=sent), OK, return_ns=sent + MS)
+        recorder.record("kv put", due, sent, sent + MS, latency.OK)
+    log.close()
+    times = LatencyLog(run.latency_dir / "w.msgpack", "w")
+    times.append(recorder.take())
+    times.close()
+    figures = write_outages(run)
+    assert figures["first_ack_s"]["max"] == 1.001
+    assert figures["recovery_s"]["max"] >= 6
