@@ -26,7 +26,7 @@ SETTING = "synchronous_standby_names = 'ANY 1 (n1,n2,n3)'"
 @pytest.mark.parametrize(("name", "verdict"), [("postgres-async", "invalid"), ("postgres-sync", "valid")])
 def test_a_failover_loses_writes_unless_a_replica_has_to_have_them(name: str, verdict: str, tmp_path: Path) -> None:
     require_postgres()
-    done = run_shorter([name], SHORTER, tmp_path, until="# Patient")[name]
+    done = run_shorter([name], SHORTER, tmp_path, until="# Users without a timeout")[name]
     run = RunDirectory.open(tmp_path / name / "runs" / "latest")
     assert_exit(done, tmp_path / name, 1 if verdict == "invalid" else 0)
     (fault,) = read_faults(run)

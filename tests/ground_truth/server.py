@@ -97,7 +97,8 @@ async def main(behaviour: str, folder: Path, ports: list[int]) -> None:
         await asyncio.start_server(
             lambda *streams, node=node: Connection(store, node, *streams).serve(), "127.0.0.1", ports[node - 1]
         )
-    (folder / "pid").write_text(str(os.getpid()))
+    (folder / "pid.new").write_text(str(os.getpid()))
+    (folder / "pid.new").replace(folder / "pid")
     for backend in ports[2:]:
         await _wait_for_backend(backend, listening=True)
         await _wait_for_backend(backend, listening=False)

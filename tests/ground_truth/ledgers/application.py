@@ -177,7 +177,8 @@ def main(folder: Path, port: int) -> None:
     signal.signal(signal.SIGCONT, lambda *_: setattr(application, "signalled", True))
     server = Server(("127.0.0.1", port), Handler)
     server.application = application
-    (folder / "pid").write_text(str(os.getpid()))
+    (folder / "pid.new").write_text(str(os.getpid()))
+    (folder / "pid.new").replace(folder / "pid")
     server.serve_forever(0.05)
 
 
