@@ -265,6 +265,8 @@ def check_spec(spec: FaultSpec) -> None:
 def option_of(kind: str, name: str) -> Option[object]:
     """Errors: FaultMistake that lists the options of this kind."""
     options = {option.name: option for option in CATALOGUE[kind].accepts}
+    if kind == "link" and name in LINK_TOXICS:
+        raise FaultMistake(f'{name} belongs in the list of toxics, as in toxics = ["latency=100ms"]')
     if name not in options:
         allowed = ", ".join(f"{option.name}={option.example}" for option in options.values()) or "none"
         raise FaultMistake(f"{kind} has no option {name!r}; its options are: {allowed}")
