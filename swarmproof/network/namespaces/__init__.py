@@ -1,0 +1,1 @@
+"""A packet network of Linux network namespaces."""
