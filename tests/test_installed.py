@@ -56,6 +56,7 @@ def test_the_only_name_at_the_top_is_swarmproof(installed: Path) -> None:
     assert {name for name in names if not name.startswith("swarmproof-")} == {"swarmproof"}
     for room in ("users", "servers", "locustfiles"):
         assert modules(installed / "swarmproof" / room) == modules(ROOT / room)
+    assert modules(ROOT / "swarmproof") - modules(installed / "swarmproof") == set()
     assert (installed / "swarmproof" / "plans" / "demo.toml").is_file()
 
 
