@@ -36,9 +36,9 @@ class Server(RabbitMqTarget):
         super().prepare()
         (self._home / PLUGINS).write_text("[rabbitmq_auth_mechanism_ssl].\n")
 
-    def _lines(self, member: Any, distribution_port: int) -> list[str]:
+    def _lines(self, member: Any) -> list[str]:
         return [
-            *super()._lines(member, distribution_port),
+            *super()._lines(member),
             f"listeners.tcp.2 = ::1:{member.port}",
             f"listeners.ssl.1 = {self.secure}",
             f"ssl_options.cacertfile = {self.certificates.ca}",
