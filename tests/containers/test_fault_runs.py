@@ -45,7 +45,7 @@ def folder(tmp_path, python_image):
 
 
 def everything():
-    return inventory(), docker("images", "--quiet", "--all")
+    return inventory(), sorted(docker("images", "--quiet", "--all").split())
 
 
 def faults_in(folder):

@@ -62,7 +62,7 @@ def create(name, folder, *arguments):
 @pytest.fixture(scope="module")
 def containers(python_image, tmp_path_factory):
     """All three share one network, and a and b a second. Only c has a CPU limit."""
-    before, folder, found = (inventory(), docker("images", "-qa")), tmp_path_factory.mktemp("peers"), {}
+    before, folder, found = (inventory(), sorted(docker("images", "-qa").split())), tmp_path_factory.mktemp("peers"), {}
     for name in "front", "back":
         docker("network", "create", *LABEL_OPTIONS, name)
     for name, port in PORTS.items():
@@ -83,7 +83,7 @@ def containers(python_image, tmp_path_factory):
         hears(name, "a")
     yield found
     remove_project(find_engine(), "network-test")
-    assert (inventory(), docker("images", "-qa")) == before
+    assert (inventory(), sorted(docker("images", "-qa").split())) == before
 
 
 @pytest.fixture(scope="module")
