@@ -63,6 +63,10 @@ class _LinkFault(_NetworkFault):
         effect = PacketEffect.of(injection)
         return [effect.evidence()] if effect else self._proxy_evidence(injection)
 
+    def unseen(self, injection: Injection, seen: Sequence[str | None]) -> str:
+        effect = PacketEffect.of(injection)
+        return names_of(members) if effect and (members := effect.unconfirmed()) else names_of(injection.members)
+
     def why_unseen(self, injection: Injection) -> str:
         effect = PacketEffect.of(injection)
         return effect.why_unseen() if effect else self._why_unseen_by_proxy(injection)
@@ -268,7 +272,7 @@ class Toxics(_LinkFault):
         return f"; in total {told}" if told else ""
 
     def unseen(self, injection: Injection, seen: Sequence[str | None]) -> str:
-        return f"{names_of(injection.choice.members)} ({', '.join(injection.memory.get('unseen', injection.toxics))})"
+        return f"{super().unseen(injection, seen)} ({', '.join(injection.memory.get('unseen', injection.toxics))})"
 
     def _why_unseen_by_proxy(self, injection: Injection) -> str:
         now = injection.required_links().counters()

@@ -8,6 +8,7 @@ from swarmproof.faults.selection import candidates
 from swarmproof.faults.sources import FROM
 from swarmproof.network.links import CLIENTS
 from swarmproof.network.packets import Impairment, PacketCounts, PacketNetwork, Route, total
+from swarmproof.runtime.node import State
 from swarmproof.targets.base import Member, Target
 
 
@@ -59,6 +60,8 @@ class PacketEffect:
         self._network = network
         self._impairments = {route: how for route, how in impairments.items() if how != Impairment()}
         self._label = label
+        cluster = injection.choice.cluster
+        self._leader = cluster.member_of(leader.node).name if cluster and (leader := cluster.leader()) else None
 
     @staticmethod
     def of(injection: Injection) -> "PacketEffect | None":
@@ -73,15 +76,25 @@ class PacketEffect:
         self._injection.in_force_ns = time.monotonic_ns()
 
     def evidence(self) -> str | None:
-        """None until each kind of impairment has met a packet."""
-        counts = self._counts()
-        return None if self._missing(counts) else f"{self._label}: {describe(counts)}"
+        """None until each kind of impairment has met a packet, at every selected node that should have traffic."""
+        counts = self._network.counts(self._injection.owner)
+        if self._missing(counts) or self._unconfirmed(counts):
+            return None
+        return f"{self._label}: {describe(total(counts.values()))}"
+
+    def unconfirmed(self) -> list[Member]:
+        """The selected nodes that still lack evidence."""
+        return self._unconfirmed(self._network.counts(self._injection.owner))
 
     def why_unseen(self) -> str:
-        counts = self._counts()
-        if not any(counts):
-            return "no packet was sent on the affected routes"
-        return f"no packet was {' or '.join(self._missing(counts)) or 'affected in time'} ({describe(counts)})"
+        counts = self._network.counts(self._injection.owner)
+        name = next((member.name for member in self._unconfirmed(counts)), None)
+        seen = total(counts.get(route, PacketCounts()) for route in self._routes_of(name))
+        where = f"on the affected routes of {name}" if name else "on the affected routes"
+        if not any(seen):
+            return f"no packet was sent {where}"
+        fates = " or ".join(self._missing(counts, name)) or "affected in time"
+        return f"no packet was {fates} {where} ({describe(seen)})"
 
     def end(self) -> None:
         """Heal, and record the final counts. Errors: TargetError."""
@@ -89,13 +102,30 @@ class PacketEffect:
             counts = total(routes.values())
             self._injection.figures.update({f"packets_{fate}": count for fate, count in counts._asdict().items()})
             if any(counts):
-                self._injection.report(f"{self._label}: {describe(counts)} in total")
+                idle = [member.name for member in self._injection.members if self._missing(routes, member.name)]
+                note = f" (no effect seen on {', '.join(idle)})" if idle else ""
+                self._injection.report(f"{self._label}: {describe(counts)} in total{note}")
 
-    def _counts(self) -> PacketCounts:
-        return total(self._network.counts(self._injection.owner).values())
+    def _unconfirmed(self, counts: Mapping[Route, PacketCounts]) -> list[Member]:
+        return [one for one in self._injection.members if self._missing(counts, one.name) and not self._may_idle(one)]
 
-    def _missing(self, counts: PacketCounts) -> list[str]:
-        asked = self._impairments.values()
+    def _may_idle(self, member: Member) -> bool:
+        if member.process.state is not State.RUNNING:
+            return True
+        if self._leader is None:  # a split selects sides, and the node may be on that of an unknown leader
+            return self._injection.choice.why.startswith("halves")
+        # Followers and clients may talk only to the leader. If that is selected too, its packets are the evidence.
+        with_leader = any(one.name == self._leader for one in self._injection.members)
+        return with_leader and not any(self._leader in route for route in self._routes_of(member.name))
+
+    def _routes_of(self, name: str | None) -> list[Route]:
+        return [route for route in self._impairments if name is None or name in route]
+
+    def _missing(self, by_route: Mapping[Route, PacketCounts], name: str | None = None) -> list[str]:
+        """What has not yet happened to a packet on the routes of this node, or on any route."""
+        routes = self._routes_of(name)
+        counts = total(by_route.get(route, PacketCounts()) for route in routes)
+        asked = [self._impairments[route] for route in routes]
         missing = {
             "dropped": not counts.dropped and any(how.loss for how in asked),
             "rejected": not counts.rejected and any(how.reject for how in asked),
