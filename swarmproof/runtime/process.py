@@ -26,6 +26,7 @@ KILL_WITHIN_S = 5.0
 # Between two looks at a log or two probes. Death is waited for meanwhile, so this delays only readiness.
 LOOK_AGAIN_S = 0.01
 TAIL_LINES = 5
+QUOTED_CHARS = 500
 TAIL_BYTES = 16 * 1024
 SCAN_BYTES = 1024 * 1024
 LOG_NAME = "log"
@@ -36,6 +37,7 @@ Surroundings = Callable[[], contextlib.AbstractContextManager[None]]
 
 def describe_log(path: Path, lines: Sequence[str]) -> str:
     """The log's path and last lines, for the end of a message. Several lines stay apart, as in a traceback."""
+    lines = [line.rstrip()[:QUOTED_CHARS] for line in lines if line.strip()]
     if len(lines) > 1:
         return "\n    ".join([f"its log ({path}) ends with:", *lines])
     return f"its log ends with: {lines[0]} ({path})" if lines else f"its log is empty ({path})"
@@ -205,9 +207,8 @@ class ChildProcess:
             if result:
                 return result
             if time.monotonic() > deadline:
-                lines = self.last_lines(1)
-                said = f"; its log ends with: {lines[0]}" if lines else "; its log is empty"
-                raise TargetNotReady(f"{self.name} did not {what} within {timeout_s:g} s{said} ({self.log_path})")
+                log = describe_log(self.log_path, self.last_lines(1))
+                raise TargetNotReady(f"{self.name} did not {what} within {timeout_s:g} s; {log}")
             self._exited.wait(LOOK_AGAIN_S)
 
     def wait_for_line(self, pattern: "re.Pattern[str]", timeout_s: float) -> "re.Match[str]":

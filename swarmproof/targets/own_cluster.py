@@ -17,7 +17,7 @@ from swarmproof.redaction import redact
 from swarmproof.runtime.errors import TargetError, TargetNotReady, TargetNotStarted
 from swarmproof.runtime.node import Node, NodeSpec, State
 from swarmproof.runtime.own_python import own_environment, own_program
-from swarmproof.runtime.process import LocalRuntime
+from swarmproof.runtime.process import LocalRuntime, describe_log
 from swarmproof.stores.systems import LEADER
 from swarmproof.targets import role_server
 from swarmproof.targets.cluster import ClusterMember, ClusterTarget
@@ -260,7 +260,6 @@ class OwnCluster(ClusterTarget):
             )
         lines = []
         for member, source in zip(self._members[:_SHOWN_NODES], self._sources, strict=False):
-            last = "".join(member.process.last_lines(1))[: role_server.DETAIL_CHARS]
-            parts = [source.detail, f"its log ends with: {last}" if last else "its log is empty"]
+            parts = [source.detail, describe_log(member.process.log_path, member.process.last_lines(1))]
             lines.append(f"{member.name}: {', '.join(filter(None, parts))}")
-        return f"{self.name} has no leader {when}; {' | '.join(lines)} (logs in {self._around.nodes_dir})"
+        return f"{self.name} has no leader {when}; {' | '.join(lines)}"

@@ -4,8 +4,6 @@ import json
 import signal
 import subprocess
 import sys
-import time
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 from urllib.request import urlopen
@@ -19,6 +17,7 @@ from swarmproof.running.load_hosts import hosts_for_own
 from swarmproof.running.supervisor import Supervisor
 from swarmproof.runtime.errors import TargetError
 from swarmproof.systems.command.config import CommandTable
+from tests.processes import wait_until
 
 SERVE = "python -m http.server -b {host} {port} -d {files}"
 READY = "http://{host}:{port}/"
@@ -43,13 +42,6 @@ class Visitor(HttpUser):
 def supervisor(folder: Path, **targets: dict[str, Any]) -> Supervisor:
     tables = [CommandTable(kind="command", name=name, **keys).relative_to(folder) for name, keys in targets.items()]
     return Supervisor(RunDirectory.create(folder / "runs", "test"), tables, seed=1, say=lambda _: None)
-
-
-def wait_for(condition: Callable[[], object]) -> None:
-    deadline = time.monotonic() + 60
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.02)
 
 
 def test_instances_have_their_own_files_and_links(tmp_path: Path) -> None:
@@ -84,7 +76,7 @@ def test_a_worker_from_our_environment_keeps_its_braces(tmp_path: Path, monkeypa
         running.start()
         (target,) = running.targets
         assert target.address == ""
-        wait_for(lambda: target.members[0].process.last_lines() == ["{n} {{name}} {host} {files}"])
+        wait_until(lambda: target.members[0].process.last_lines() == ["{n} {{name}} {host} {files}"], "its output", 60)
 
 
 @pytest.mark.parametrize(
@@ -118,13 +110,13 @@ def test_a_signal_during_before_leaves_nothing(number: signal.Signals, tmp_path:
     write_plan(tmp_path, before="sh -c 'sleep 300 & echo $! {files} > new; mv new step; wait'")
     with subprocess.Popen(RUN, cwd=tmp_path) as process:
         try:
-            wait_for((tmp_path / "step").exists)
+            wait_until((tmp_path / "step").exists, "the `before` step", 60)
             process.send_signal(number)
             process.wait(60)
         finally:
             process.kill()
     pid, folder = (tmp_path / "step").read_text().split()
-    wait_for(lambda: not psutil.pid_exists(int(pid)) and not Path(folder).exists())
+    wait_until(lambda: not psutil.pid_exists(int(pid)) and not Path(folder).exists(), "the cleanup", 60)
 
 
 def test_load_env_reaches_workers_and_is_not_stored(tmp_path: Path) -> None:

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from swarmproof.runtime.errors import TargetNotStarted
 from swarmproof.runtime.ports import require_free
+from swarmproof.runtime.process import describe_log
 from swarmproof.systems.command.binding import loopback_only_ports
 from swarmproof.systems.command.readiness import HttpReady, LogReady, Ready, RunningReady, TcpReady
 from swarmproof.targets.base import LOOPBACK, Context, Member, accepts
@@ -95,10 +96,10 @@ class CommandMember(Member):
         self._hidden_since = self._hidden_since or time.monotonic()
         if time.monotonic() - self._hidden_since < min(_BOUND_WITHIN_S, self._ready_within_s / 2):
             return False
-        log = "".join(f"; its log ends with: {line[:300]}" for line in self.process.last_lines(1))
+        log = describe_log(self.process.log_path, self.process.last_lines(1))
         raise TargetNotStarted(
             f"{self.name} listens only on {LOOPBACK}:{min(hidden)}, which cannot be reached from outside its network "
-            f"namespace; make it listen on {{host}} or 0.0.0.0{log} ({self.process.log_path})"
+            f"namespace; make it listen on {{host}} or 0.0.0.0; {log}"
         )
 
     def answers(self) -> bool:

@@ -15,7 +15,6 @@ STEP_WITHIN_S: Final = 120.0
 _POLL_S: Final = 0.05
 _STOP_WITHIN_S: Final = 1.0
 _SHOWN_CHARS: Final = 80
-_LINE_CHARS: Final = 300
 
 
 def run_steps(target: str, key: str, steps: Sequence[Node], within_s: float, cancelled: threading.Event) -> None:
@@ -38,5 +37,5 @@ def run_steps(target: str, key: str, steps: Sequence[Node], within_s: float, can
 def _failure(target: str, key: str, step: Node, reason: str) -> TargetNotStarted:
     command = " ".join(shlex.join(redact_data(step.command)).split())
     shown = command if len(command) <= _SHOWN_CHARS else f"{command[:_SHOWN_CHARS]}..."
-    log = describe_log(step.log_path, [line[:_LINE_CHARS] for line in step.last_lines()])
+    log = describe_log(step.log_path, step.last_lines())
     return TargetNotStarted(f"cannot start {target}: its `{key}` command ({shown}) {reason}; {log}")
