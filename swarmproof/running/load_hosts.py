@@ -80,14 +80,12 @@ def environment_for(env: Mapping[str, str], targets: Sequence[Target]) -> dict[s
 
 def _default_host(target: Target) -> str:
     """Most clients take one address, and loading only the first instance would hide the faults of the others."""
-    if target.kind == "compose" and not isinstance(target, ClusterTarget):
-        raise TargetError('[load] needs a host with a service and its inner port, such as host = "http://{web:8080}"')
     if target.kind == "command" and len(target.members) > 1 and not isinstance(target, ClusterTarget):
         raise TargetError(
             f"{target.name} has {len(target.members)} instances, so [load] needs a host: that of a proxy in front of "
             f'them, or host = "{{{target.members[0].name}.url}}"'
         )
-    return target.address
+    return target.default_host()
 
 
 def _hosts_of_each(

@@ -92,6 +92,8 @@ class System:
     options: tuple[StoreOption, ...] = ()
     #: A regular expression for boilerplate to remove from its client library's error messages.
     error_noise: str = ""
+    #: Whether `swarmproof up KIND` is not enough to start it.
+    needs_plan: bool = False
 
 
 SYSTEMS: Final = Registry("swarmproof.systems", System)

@@ -120,6 +120,10 @@ class Target(ABC):
         url = urlsplit(self.address)
         return {"url": self.address, "host": url.hostname or "", "port": str(url.port or "")}
 
+    def default_host(self) -> str:
+        """What the load uses if the plan names no host. Errors: TargetError if the plan must name one."""
+        return self.address
+
     @property
     def links(self) -> Mapping[int, int]:
         """Of a program whose users may know its port: that port -> the port of the link in front of it."""

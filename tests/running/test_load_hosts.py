@@ -15,7 +15,7 @@ from swarmproof.runtime.errors import TargetError
 
 
 def target(kind: str, address: str) -> Any:
-    return SimpleNamespace(kind=kind, address=address, members=())
+    return SimpleNamespace(kind=kind, address=address, members=(), default_host=lambda: address)
 
 
 ENVELOPE = target("envelope", "tcp://127.0.0.1:19001")

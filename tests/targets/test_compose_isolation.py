@@ -4,13 +4,16 @@ import io
 import json
 import os
 import tarfile
+import tempfile
+from contextlib import contextmanager, nullcontext
+from pathlib import Path
 
 import pytest
 
 from swarmproof.faults.selection import Service, resolve
 from swarmproof.plan.errors import PlanError
 from swarmproof.plan.schema import load_plan, parse_plan
-from swarmproof.redaction.known import forget
+from swarmproof.redaction.known import forget, redact
 from swarmproof.systems.compose import config
 from swarmproof.systems.compose.definition import Definition
 from swarmproof.systems.compose.engine import EngineError, find_engine
@@ -154,3 +157,110 @@ def test_a_command_for_the_real_stack_is_refused(monkeypatch, tmp_path, command)
     for key in ("init", '[[fault]]\nkind = "command"\nat = "1s"\ncommand', '[[target]]\nkind = "command"\ncommand'):
         with pytest.raises(PlanError, match="real stack"):
             parse_plan(f'{plan}{key} = "{command}"', "plan", tmp_path)
+
+
+ADMIN = {
+    "container_name": "console",
+    "ports": [{"target": 80, "published": "9000-9005"}, {"target": 5432, "published": "5432", "host_ip": "192.0.2.1"}],
+}
+REAL = {"name": "shop", "services": {"admin": ADMIN}, "volumes": {"data": {"name": "shop_data"}}}
+
+
+@pytest.mark.parametrize(
+    ("real", "harmless"),
+    [
+        ("x http://LOCALHOST:9003", "x http://localhost:9006"),
+        ("x 127.0.0.2:9000", "x example.invalid:9000"),
+        ("x postgres://app@192.0.2.1/shop", "x postgres://app@192.0.2.10/shop"),
+        ("docker stop console", "docker stop other"),
+        ("docker stop shop-admin-1", "docker stop other-admin-1"),
+        ("docker run --volume=shop_data:/data x", "docker run --volume=other:/data x"),
+    ],
+)
+def test_services_that_are_not_selected_are_guarded(monkeypatch, tmp_path, real, harmless):
+    monkeypatch.setattr(config, "read_model", lambda *_: model({}))
+    monkeypatch.setattr(config, "read_real_models", lambda *_: [REAL])
+    plan = '[load]\nlocustfile = "u.py"\n[[target]]\nkind = "compose"\n[[target]]\nkind = "command"\ncommand = "%s"'
+    parse_plan(plan % harmless, "plan", tmp_path)
+    with pytest.raises(PlanError, match="real stack"):
+        parse_plan(plan % real, "plan", tmp_path)
+
+
+@pytest.mark.parametrize("host", ["host.docker.internal", "outside", "192.0.2.1"])
+def test_a_container_may_not_use_a_port_of_the_real_stack(tmp_path, host):
+    web = {"extra_hosts": ["outside=host-gateway"], "command": [f"{host}:1234", "localhost:5432"]}
+    Definition(model(web), tmp_path, {}, real_models=[REAL])
+    with pytest.raises(ValueError, match=r"services\.web\.environment.*admin:5432"):
+        Definition(model(web | {"environment": {"DB": f"{host}:5432"}}), tmp_path, {}, real_models=[REAL])
+
+
+@contextmanager
+def unprivileged_folder():
+    """Root can read everything, and only root can enter its tmp_path."""
+    user = os.geteuid()
+    os.seteuid(user or 65534)
+    try:
+        with tempfile.TemporaryDirectory() as folder:
+            yield Path(folder).resolve()
+    finally:
+        os.seteuid(user)
+
+
+@pytest.mark.parametrize("mounted", [".", "pgdata"])
+@pytest.mark.parametrize("unreadable", ["pgdata", "pgdata/table"])
+def test_an_unreadable_folder_can_start_empty(mounted, unreadable):
+    with unprivileged_folder() as home:
+        (home / "pgdata").mkdir()
+        (home / "pgdata/table").write_text("rows")
+        (home / unreadable).chmod(0)
+        given = model({"volumes": [bind(home / mounted)]})
+        with pytest.raises(ValueError, match=r'empty = \["pgdata"\]'):
+            Definition(given, home, {})
+        with pytest.raises(ValueError, match=r"^empty: .*pgdate"):
+            Definition(given, home, {}, empty=["pgdate"])
+        definition = Definition(given, home, {}, empty=["pgdata"])
+        data = b"".join(archive(*definition.copied, "copy", definition.empty))
+    with tarfile.open(fileobj=io.BytesIO(data)) as copy:
+        assert copy.getnames() == (["copy", "copy/pgdata"] if mounted == "." else ["copy"])
+
+
+@pytest.mark.parametrize(
+    ("dockerfile", "build", "is_refused"),
+    [
+        ("FROM shop-base", {}, True),
+        ("from --platform=$P \\\n# why\n docker.io/library/shop-base:latest as one", {}, True),
+        ('ARG BASE="x"\nFROM ${BASE}:${TAG:-1}', {"args": {"BASE": "base"}}, True),
+        ("FROM x\nCOPY --from=base:1 / /", {}, True),
+        ("FROM x\nRUN --mount=from=base:1,target=/x true", {}, True),
+        ("", {"dockerfile_inline": "ARG B=base:1\nFROM $$B"}, True),
+        ("FROM x", {"additional_contexts": {"x": "docker-image://base:1"}}, True),
+        ("FROM shop-base", {"additional_contexts": {"shop-base": "service:base"}}, False),
+        ("FROM x AS shop-base\nFROM shop-base", {}, False),
+        ("# FROM base:1\nFROM base:2\nRUN mail --from=base:1", {}, False),
+        ("FROM app", {}, False),
+    ],
+)
+def test_a_build_on_the_image_of_another_service_is_refused(tmp_path, dockerfile, build, is_refused):
+    (tmp_path / "Dockerfile").write_text(dockerfile)
+    given = model({"build": {"context": str(tmp_path), **build}})
+    given["services"]["base"] = {"build": {"dockerfile_inline": "FROM x", "tags": ["base:1"]}}
+    with pytest.raises(ValueError, match=r"services\.web\.build") if is_refused else nullcontext():
+        Definition(given, tmp_path, {}, real_models=[REAL])
+
+
+def test_the_default_name_of_a_built_image_means_the_image_of_the_run(tmp_path):
+    given = model({"image": "shop-base"})
+    given["services"]["base"] = {"build": {"context": str(tmp_path)}}
+    own = isolate(Definition(given, tmp_path, {}, real_models=[REAL]), "run", {}, {"web": {}, "base": {}})
+    assert {one["image"] for one in own["services"].values()} == {"run-1"}
+
+
+def test_the_secrets_of_hooks_builds_and_configs_are_hidden(tmp_path, request):
+    request.addfinalizer(forget)
+    values = [f"Zx81kkqPPa7{number}" for number in range(5)]
+    (tmp_path / "settings").write_text(f"password={values[0]}\n")
+    hook = {"command": ["login", "--password", values[1]], "environment": {"API_TOKEN": values[2]}}
+    web = {"post_start": [hook], "build": {"context": f"https://git:{values[3]}@example.invalid/app.git"}}
+    configs = {"a": {"file": str(tmp_path / "settings")}, "b": {"environment": "B"}}
+    Definition(model(web, configs=configs), tmp_path, {"B": f"password={values[4]}"})
+    assert [redact(value) for value in values] == ["***"] * 5

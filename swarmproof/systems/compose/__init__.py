@@ -3,5 +3,9 @@
 from swarmproof.stores.systems import CPU_QUOTA, PACKETS, System
 
 COMPOSE = System(
-    table=f"{__name__}.config:ComposeTable", capabilities=frozenset({CPU_QUOTA, PACKETS}), scenarios=(), protocol=""
+    table=f"{__name__}.config:ComposeTable",
+    capabilities=frozenset({CPU_QUOTA, PACKETS}),
+    scenarios=(),
+    protocol="",
+    needs_plan=True,
 )

@@ -1,23 +1,100 @@
-"""Commands in a plan that would act on the user's real stack instead of the run's project."""
+"""Addresses and commands that would reach the user's real stack instead of the run's project."""
 
+import json
 import re
-from typing import Final
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Final, NamedTuple
 
-from swarmproof.systems.compose.cli import Model
+from swarmproof.systems.compose import policy
+from swarmproof.systems.compose.cli import Model, read_whole_model
 
+#: How a container addresses this machine.
+GATEWAYS: Final = ("host.docker.internal", "host.containers.internal", "172.17.0.1")
+_LOOPBACK: Final = r"(?:[\w.-]+\.)?localhost|127(?:\.\d+){3}|0\.0\.0\.0|\[::1?\]"
+_DEFAULT_PORTS: Final = {
+    **{"http": 80, "https": 443, "ws": 80, "wss": 443, "postgres": 5432, "postgresql": 5432},
+    **{"amqp": 5672, "mongodb": 27017, "mysql": 3306, "nats": 4222, "redis": 6379},
+}
 _DOCKER: Final = re.compile(r"(?<![\w.-])docker(?P<compose>[- ]compose)? +(?P<rest>[^;&|\n]*)")
 
 
-def check_command(text: str, model: Model, *, knows_project: bool) -> None:
-    """`knows_project`: it runs with the run's COMPOSE_PROJECT_NAME. Errors: ValueError."""
-    real_names = {entry.get("container_name") for entry in model["services"].values()}
-    for found in _DOCKER.finditer(text):
-        words = [word.strip("\"'") for word in found["rest"].split()]
-        if not found["compose"]:
-            if named := next((word for word in words if word in real_names), None):
-                raise ValueError(f"{named} is a container of your real stack; `init` and `leader` have {{container}}")
-        elif not (knows_project and words[:1] == ["exec"]):
-            raise ValueError(
-                "this Compose command would act on your real stack; use a service listed in `jobs`, a built-in fault, "
-                "or `docker compose exec` in the `init` or `leader` of the compose target"
-            )
+class RealAddress(NamedTuple):
+    text: str
+    service: str
+    inner_port: int
+
+
+def read_real_models(folder: Path, files: Sequence[str], env: Mapping[str, str]) -> list[Model]:
+    """The ways in which the user may have started the stack: the plan's overrides and `env` may be for tests only."""
+    ways = [(folder, files, env)]
+    if env or len(files) > 1:
+        ways.append((folder, files[:1], {}))
+    if files:
+        ways.append(((folder / files[0]).parent, (), {}))
+    models = []
+    for way in ways:
+        with suppress(ValueError):
+            models.append(read_whole_model(*way))
+    return models
+
+
+class RealStack:
+    """The names and ports of all services in these models, whether the plan selects them or not."""
+
+    def __init__(self, models: Sequence[Model]) -> None:
+        self.projects = {model["name"] for model in models if "name" in model}
+        services = [item for model in models for item in model.get("services", {}).items()]
+        self._ports = [(name, port) for name, entry in services for port in entry.get("ports", ())]
+        hosts = {port["host_ip"] for _, port in self._ports if port.get("host_ip")}
+        spelled = [f"[{host}]" if ":" in host else host for host in hosts]
+        self._hosts = [host for host in spelled if not re.fullmatch(_LOOPBACK, host)]
+        self._numbered = {f"{project}-{name}" for project in self.projects for name, _ in services}
+        self._names = {entry.get("container_name") for _, entry in services} | {
+            (entry or {}).get("name")
+            for model in models
+            for section in ("networks", "volumes")
+            for entry in model.get(section, {}).values()
+        }
+
+    def addresses_in(self, text: str) -> Iterator[RealAddress]:
+        """As a program on this machine would use them."""
+        return self._addresses(text, [_LOOPBACK, *map(re.escape, self._hosts)])
+
+    def refusals(self, model: Model) -> Iterator[str]:
+        """Settings that make a container of the run connect to a published port of the real stack."""
+        for name, entry in model["services"].items():
+            aliases = re.findall(r"([\w.-]+)[=:]host-gateway", str(entry.get("extra_hosts")))
+            hosts = [re.escape(host) for host in (*GATEWAYS, *aliases, *self._hosts)]
+            for key in (key for key in entry if key not in policy.DROPPED):
+                for text, service, port in self._addresses(json.dumps(entry[key]), hosts):
+                    yield f"services.{name}.{key} has {text}, which is the real {service} (use {service}:{port})"
+
+    def check_command(self, text: str, *, knows_project: bool) -> None:
+        """`knows_project`: it runs with the run's COMPOSE_PROJECT_NAME. Errors: ValueError."""
+        for found in _DOCKER.finditer(text):
+            words = [word.strip("\"'") for word in found["rest"].split()]
+            if found["compose"]:
+                if not (knows_project and words[:1] == ["exec"]):
+                    raise ValueError(
+                        "this Compose command would act on your real stack; use a service listed in `jobs`, a built-in "
+                        "fault, or `docker compose exec` in the `init` or `leader` of the compose target"
+                    )
+                continue
+            if words[:1] == ["exec"] and "{container}" in words:
+                continue
+            for name in (re.sub(r"^--[\w-]+=|:/(?!/).*", "", word) for word in words):
+                stem, _, number = name.rpartition("-")
+                if name in self._names or (stem in self._numbered and number.isdecimal()):
+                    raise ValueError(f"{name} belongs to your real stack; `init` and `leader` have {{container}}")
+
+    def _addresses(self, text: str, hosts: Sequence[str]) -> Iterator[RealAddress]:
+        pattern = rf"(?:(\w+)://(?:[^\s/@]*@)?)?(?<![\w.])({'|'.join(hosts)})(?::(\d{{1,5}}))?(?![\w.:@-])"
+        for scheme, host, given in re.findall(pattern, text.lower()):
+            number = int(given or _DEFAULT_PORTS.get(scheme, 0))
+            for service, port in self._ports:
+                span = re.fullmatch(r"(\d+)(?:-(\d+))?", str(port.get("published")))
+                if span and 0 < int(span[1]) <= number <= int(span[2] or span[1]):
+                    yield RealAddress(f"{host}:{number}", service, int(port["target"]))
+                    break

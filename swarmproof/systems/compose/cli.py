@@ -10,11 +10,12 @@ from functools import cache
 from pathlib import Path
 from typing import Any, Final
 
-from swarmproof.redaction import redact
+from swarmproof.redaction import redact, remember
 
 USUAL_NAMES: Final = ("compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml")
 MIN_VERSION: Final = (2, 24)
 _WITHIN_S: Final = 60.0
+_ASSIGNED: Final = re.compile(r"^[ \t]*(?:export +)?(\w+) *[=:]", re.MULTILINE)
 
 #: A compose file or a part of one, as `docker compose config` prints it. It holds secrets.
 Model = dict[str, Any]
@@ -47,17 +48,33 @@ def read_model(
     services: Sequence[str] = (),
 ) -> Model:
     """With overrides, `include`, `extends` and variables resolved. It needs no engine. Errors: ValueError."""
+    options = ["--project-name=swarmproof", *(f"--profile={one}" for one in profiles)]
+    return _config(folder, files, env or {}, [*options, "config", "--format=json", "--", *services])
+
+
+def read_whole_model(folder: Path, files: Sequence[str], env: Mapping[str, str]) -> Model:
+    """With all profiles, and under the project's real name. Errors: ValueError."""
+    arguments = ["--profile=*", "config", "--format=json"]
+    with suppress(ValueError):  # an unused service may lack its `env_file`, but older versions lack this option
+        return _config(folder, files, env, [*arguments, "--no-consistency", "--no-env-resolution"])
+    return _config(folder, files, env, arguments)
+
+
+def _config(folder: Path, files: Sequence[str], env: Mapping[str, str], arguments: Sequence[str]) -> Model:
     for file in files:
         if not (folder / file).is_file():
             raise ValueError(f"there is no compose file {folder / file}")
     if not files and not any((folder / name).is_file() for name in USUAL_NAMES):  # Compose would search the parents
         raise ValueError(f"there is no compose.yaml or docker-compose.yml in {folder.absolute()}; name one as `file`")
-    options = [*(f"--file={(folder / file).absolute()}" for file in files), *(f"--profile={one}" for one in profiles)]
-    command = [*find_compose(), "--project-name=swarmproof", *options, "config", "--format=json", "--", *services]
+    command = [*find_compose(), *(f"--file={(folder / file).absolute()}" for file in files), *arguments]
     try:
-        done = _run(command, cwd=folder, env={**os.environ, **(env or {})})
+        done = _run(command, cwd=folder, env={**os.environ, **env})
     except (OSError, subprocess.SubprocessError) as error:
         raise ValueError(f"cannot run Docker Compose: {error}") from error
+    return _parsed(done)
+
+
+def _parsed(done: "subprocess.CompletedProcess[str]") -> Model:
     if done.returncode != 0:
         lines = [line for line in redact(done.stderr).splitlines() if line.strip() and "level=warning" not in line]
         raise ValueError(f"Docker Compose rejects the file: {' '.join(lines[-5:])[:600]}")
@@ -65,15 +82,23 @@ def read_model(
 
 
 def read_variables(folder: Path, env: Mapping[str, str], model: Model) -> dict[str, str]:
-    """The variables from which `secrets` take their values. Compose is asked, since it also reads `.env`."""
-    names = [entry["environment"] for entry in model.get("secrets", {}).values() if entry.get("environment")]
+    """The variables from which `secrets` and `configs` take their values. Compose is asked, since it reads `.env`.
+
+    The credentials in `.env` are remembered too: the model has their values, but no longer their names.
+    """
+    entries = [entry for section in ("configs", "secrets") for entry in model.get(section, {}).values()]
+    names = wanted = [entry["environment"] for entry in entries if entry.get("environment")]
+    with suppress(OSError):
+        names = wanted + _ASSIGNED.findall((folder / ".env").read_text("utf-8-sig", "replace"))
     if not names:
         return {}
     probe = json.dumps({"services": {"probe": {"image": "unused", "environment": dict.fromkeys(names)}}})
     options = ["--project-name=swarmproof", f"--project-directory={folder}", "--file=-", "config", "--format=json"]
     done = _run([*find_compose(), *options], probe, cwd=folder, env={**os.environ, **env})
-    values = json.loads(done.stdout)["services"]["probe"].get("environment", {})
-    return {name: literal(value) for name, value in values.items() if value}
+    found = _parsed(done)["services"]["probe"].get("environment", {})
+    values = {name: literal(value) for name, value in found.items() if value}
+    remember({"env": values})
+    return {name: values[name] for name in wanted if name in values}
 
 
 def literal(text: str) -> str:

@@ -1,9 +1,8 @@
 """Its [[target]] table, and the tables that it adds to the plan: one for each service."""
 
-import re
 from collections.abc import Mapping, Sequence, Set
 from pathlib import Path
-from typing import Final, Literal, Self
+from typing import Literal, Self
 from weakref import WeakValueDictionary
 
 from pydantic import Field, PrivateAttr, model_validator
@@ -13,7 +12,7 @@ from swarmproof.stores.systems import LEADER, PEER_LINKS
 from swarmproof.systems.command.config import Commands
 from swarmproof.systems.command.node_lists import check_patterns
 from swarmproof.systems.command.steps import STEP_WITHIN_S
-from swarmproof.systems.compose.bypass import check_command
+from swarmproof.systems.compose.bypass import read_real_models
 from swarmproof.systems.compose.cli import read_model, read_variables
 from swarmproof.systems.compose.cluster import ClusterSettings, ComposeCluster
 from swarmproof.systems.compose.definition import Definition, Service
@@ -24,10 +23,6 @@ from swarmproof.targets.base import Context, Target
 from swarmproof.targets.own_cluster import ELECTED_WITHIN_S, LeaderKey
 from swarmproof.targets.tables import Duration, Environment, PathText, Port, TargetTableBase
 
-_LOCAL_ADDRESS: Final = re.compile(
-    r"(?:(\w+)://)?(?<![\w.])(?:(?:[\w.-]+\.)?localhost|127\.0\.0\.1|0\.0\.0\.0|\[::1\])(?::(\d+))?(?![\w.:-])"
-)
-_DEFAULT_PORTS: Final = {"http": "80", "https": "443", "ws": "80", "wss": "443"}
 #: The tables of one compose file share a stack within each supervisor.
 _stacks: WeakValueDictionary[tuple[Definition, Guard], Stack] = WeakValueDictionary()
 
@@ -46,6 +41,8 @@ class ComposeTable(TargetTableBase):
     """Start only these services and their dependencies."""
     jobs: list[str] = Field([])
     """One-shot services that must exit with code 0 before the load starts."""
+    empty: list[PathText] = Field([])
+    """Bind-mounted folders, relative to the compose file, that start empty instead of as a copy."""
     env: Environment = Field({})
     """Values for the `${VARIABLES}` of the compose file."""
     ready_within: Duration = Field(120.0, gt=0)
@@ -65,6 +62,7 @@ class ComposeTable(TargetTableBase):
     leader_within: Duration = Field(ELECTED_WITHIN_S, gt=0)
     """How long to wait for the first leader."""
 
+    _knows_all_services: bool = PrivateAttr(True)
     _cluster: ClusterSettings | None = PrivateAttr(None)
     _definition: Definition | None = PrivateAttr(None)
 
@@ -102,7 +100,11 @@ class ComposeTable(TargetTableBase):
                 raise ValueError(f"profiles: no service has the profile {unknown[0]!r}")
             home = ((folder / files[0]).parent if files else folder).absolute()
             variables = read_variables(home, self.env, model)
-            self._definition = Definition(model, home, {**self.env, **variables}, self.jobs)
+            real = read_real_models(folder, files, self.env)
+            self._knows_all_services = bool(real)
+            self._definition = Definition(
+                model, home, {**self.env, **variables}, self.jobs, empty=self.empty, real_models=real
+            )
             ports = self._definition.client_ports(self.nodes, self.port)
             self._cluster = ClusterSettings(
                 ports, self.host, self.init, self.init_within, self.leader, self.leader_within, folder.absolute()
@@ -128,18 +130,24 @@ class ComposeTable(TargetTableBase):
         return ()
 
     def check_address(self, text: str) -> None:
-        for found in _LOCAL_ADDRESS.finditer(text):
-            for service in self.definition.services.values():
-                if inner := service.real_ports.get(found[2] or _DEFAULT_PORTS.get(found[1], "")):
-                    own = f"{{{next(iter(service.instances))}:{inner}}}"
-                    raise ValueError(f"{found[0]} is the address of your real stack; the run's own is {own}")
+        for address, name, inner in self.definition.real.addresses_in(text):
+            if service := self.definition.services.get(name):
+                advice = f"the run's own is {{{next(iter(service.instances))}:{inner}}}"
+            else:
+                advice = (
+                    f"the plan does not start {name} (see `profiles`, `services`); add it and use {{{name}:{inner}}}"
+                )
+            raise ValueError(f"{address} is the address of your real stack; {advice}")
 
     def check_command(self, text: str, kind: str) -> None:
         self.check_address(text)
-        check_command(text, self.definition.model, knows_project=kind == self.kind)
+        self.definition.real.check_command(text, knows_project=kind == self.kind)
 
     def warnings(self, faults: Mapping[str, str]) -> list[str]:
-        return list(differences(self.definition))
+        found = list(differences(self.definition))
+        if not self._knows_all_services:
+            found.append("`docker compose --profile '*' config` fails, so only selected services' ports are guarded")
+        return found
 
     def build(self, context: Context) -> Stack:
         key = (self.definition, context.guard)

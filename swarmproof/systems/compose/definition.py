@@ -1,13 +1,14 @@
 """The user's services, checked and summarized. The resolved file stays in memory."""
 
 import math
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
 from swarmproof.redaction import remember, remember_secret
-from swarmproof.systems.compose import mounts, policy
+from swarmproof.systems.compose import builds, mounts, policy
+from swarmproof.systems.compose.bypass import RealStack
 from swarmproof.systems.compose.cli import Model, literal
 from swarmproof.systems.compose.container import RestartPolicy
 
@@ -37,8 +38,6 @@ class Service:
         ports = entry.get("ports", ()) if self.can_publish else ()
         #: (inner port, protocol) of what the file publishes.
         self.declared = list(dict.fromkeys((int(one["target"]), one.get("protocol", "tcp")) for one in ports))
-        #: The real stack's port on this machine -> the inner port.
-        self.real_ports = {str(one["published"]): int(one["target"]) for one in ports if one.get("published")}
         #: The inner ports that the plan refers to.
         self.used: list[int] = []
         self.is_job = False
@@ -62,16 +61,33 @@ class Service:
 class Definition:
     """Errors: ValueError, which lists everything that cannot be isolated."""
 
-    def __init__(self, model: Model, folder: Path, env: Mapping[str, str], jobs: Collection[str] = ()) -> None:
+    def __init__(
+        self,
+        model: Model,
+        folder: Path,
+        env: Mapping[str, str],
+        jobs: Collection[str] = (),
+        *,
+        empty: Collection[str] = (),
+        real_models: Sequence[Model] = (),
+    ) -> None:
+        self.real = RealStack([model, *real_models])
+        self.built_tags = builds.built_tags(model, self.real.projects)
         model = {**model, "services": {name: one for name, one in model.get("services", {}).items() if _replicas(one)}}
         self.model, self.folder, self.env = model, folder, env
-        if refused := [*policy.refusals(model), *mounts.refusals(model)]:
+        self.empty = mounts.empty_folders(model, folder, empty)
+        if refused := [
+            *policy.refusals(model),
+            *mounts.refusals(model, folder, self.empty),
+            *builds.refusals(model, self.built_tags),
+            *self.real.refusals(model),
+        ]:
             raise ValueError(
                 f"the compose file cannot be isolated from your real stack: {'; '.join(refused)}. Change that in an "
                 "override file (`files`), or select other `services`"
             )
         _remember_secrets(model, env)
-        self.copied = mounts.replaced_folders(model)
+        self.copied = mounts.replaced_folders(model, self.empty)
         self.services = {name: Service(name, model) for name in model["services"]}
         if not self.services:
             raise ValueError("the compose file has no service to start; does it need `profiles`?")
@@ -113,18 +129,30 @@ def _restart_policy(entry: Model) -> RestartPolicy:
     return RestartPolicy(int(attempts or 0) or math.inf, after_success=condition != "on-failure")
 
 
+def _content(entry: Model, env: Mapping[str, str]) -> str:
+    """Of a secret or config."""
+    with suppress(KeyError, OSError), open(literal(entry["file"]), errors="replace") as file:
+        return file.read(_MAX_SECRET_CHARS)
+    return env.get(entry.get("environment", ""), literal(entry.get("content", "")))
+
+
 def _remember_secrets(model: Model, env: Mapping[str, str]) -> None:
     for entry in model["services"].values():
-        for variables in (entry.get("environment"), entry.get("build", {}).get("args")):
+        build, processes = entry.get("build", {}), [entry, *entry.get("post_start", ()), *entry.get("pre_stop", ())]
+        for variables in (build.get("args"), *(one.get("environment") for one in processes)):
             remember({"env": {name: literal(value) for name, value in (variables or {}).items() if value}})
-        for words in (entry.get("command"), entry.get("entrypoint"), entry.get("healthcheck", {}).get("test")):
+        commands = [one.get(key) for one in processes for key in ("command", "entrypoint")]
+        for words in (*commands, entry.get("healthcheck", {}).get("test")):
             remember([literal(word) for word in words or ()])
+        for text in (
+            build.get("context"),
+            build.get("dockerfile_inline"),
+            *build.get("additional_contexts", {}).values(),
+        ):
+            remember(literal(text or ""))
     for entry in model.get("configs", {}).values():
-        remember(literal(entry.get("content", "")))
+        remember(_content(entry, env))
     for entry in model.get("secrets", {}).values():
-        text = env.get(entry.get("environment", ""), "")
-        with suppress(KeyError, OSError), open(literal(entry["file"]), errors="replace") as file:
-            text = file.read(_MAX_SECRET_CHARS)
-        remember(text)
+        remember(text := _content(entry, env))
         for line in text.splitlines():
             remember_secret(line.strip())

@@ -5,6 +5,8 @@ from copy import deepcopy
 from typing import Final
 
 from swarmproof.systems.compose import policy
+from swarmproof.systems.compose.builds import short_name
+from swarmproof.systems.compose.bypass import GATEWAYS
 from swarmproof.systems.compose.cli import Model
 from swarmproof.systems.compose.definition import STARTED, Definition, Service
 from swarmproof.systems.compose.mounts import source_of
@@ -16,7 +18,7 @@ Ports = Mapping[str, Mapping[int, int]]
 _NETWORK_KEYS: Final = ("enable_ipv4", "internal")
 _NETWORK_OPTIONS: Final = ("com.docker.network.driver.mtu", "com.docker.network.bridge.enable_icc")
 _LOGGING: Final = {"driver": "json-file", "options": {"max-size": "10m"}}
-_HOST_NAMES: Final = ("host-gateway", "host.docker.internal")
+_HOST_NAMES: Final = ("host-gateway", *GATEWAYS)
 
 
 def copy_volume(number: int) -> str:
@@ -32,7 +34,7 @@ def isolate(definition: Definition, project: str, labels: Mapping[str, str], por
 
     volumes = {name: own(name) | _volume(entry or {}) for name, entry in model.get("volumes", {}).items()}
     volumes |= {copy_volume(number): own(copy_volume(number)) for number in range(len(definition.copied))}
-    images, services = _built_images(model, project), {}
+    images, services = _built_images(definition, project), {}
     for service in definition.services.values():
         for instance, key in service.instances.items():
             entry = services[key] = _service(definition, service, ports[instance]) | {"labels": dict(labels)}
@@ -68,15 +70,12 @@ def differences(definition: Definition) -> Iterator[str]:
             yield f"{name} is configured to connect to this machine; what it reaches there is not isolated"
 
 
-def _built_images(model: Model, project: str) -> dict[str, str]:
+def _built_images(definition: Definition, project: str) -> dict[str, str]:
     """Service -> image, also for a service that names the image which another one builds."""
-    services, built, by_tag = model["services"], {}, {}
-    for number, (name, entry) in enumerate(services.items()):
-        if "build" in entry:
-            built[name] = f"{project}-{number}"
-            for tag in filter(None, (entry.get("image"), *entry["build"].get("tags", ()))):
-                by_tag[tag.removesuffix(":latest")] = built[name]
-    used = {name: by_tag.get(entry.get("image", "").removesuffix(":latest"), "") for name, entry in services.items()}
+    services = definition.model["services"]
+    built = {name: f"{project}-{number}" for number, name in enumerate(services) if "build" in services[name]}
+    by_tag = {tag: image for name, image in built.items() for tag in definition.built_tags[name]}
+    used = {name: by_tag.get(short_name(entry.get("image", "")), "") for name, entry in services.items()}
     return used | built
 
 

@@ -3,7 +3,8 @@
 import os
 import stat
 import tarfile
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
@@ -12,6 +13,7 @@ from swarmproof.systems.compose.cli import Model, literal
 MAX_COPY_BYTES: Final = 1024**3
 MAX_ENTRIES: Final = 500_000
 _CHUNK_BYTES: Final = 256 * 1024
+_TOO_LARGE: Final = "is writable and too large to copy"
 #: Sockets and devices come and go in these.
 _SYSTEM_FOLDERS: Final = ("/dev", "/proc", "/run", "/sys", "/var/run", "/var/lib/docker")
 
@@ -20,19 +22,30 @@ def source_of(mount: Model) -> Path:
     return Path(os.path.realpath(literal(mount["source"])))
 
 
-def replaced_folders(model: Model) -> list[Path]:
+def empty_folders(model: Model, home: Path, names: Collection[str]) -> list[Path]:
+    """Resolves the plan's `empty`. Errors: ValueError."""
+    folders = [Path(os.path.realpath(home / os.path.expanduser(name))) for name in names]
+    replaced = replaced_folders(model, folders)
+    for folder in folders:
+        if folder not in replaced and not (os.path.isdir(folder) and any(one in folder.parents for one in replaced)):
+            raise ValueError(f"empty: {folder} is neither a mounted folder nor a folder within a writable one")
+    return folders
+
+
+def replaced_folders(model: Model, empty: Collection[Path]) -> list[Path]:
     """The sources that become volumes. A missing one is among them, since Docker would create it."""
     found = [
         source
         for _, mount in _mounts(model)
         if mount["type"] == "bind"
-        if not os.path.exists(source := source_of(mount)) or (os.path.isdir(source) and not mount.get("read_only"))
+        if not os.path.exists(source := source_of(mount))
+        or (os.path.isdir(source) and (source in empty or not mount.get("read_only")))
     ]
     return list(dict.fromkeys(found))
 
 
-def refusals(model: Model) -> Iterator[str]:
-    replaced, places = replaced_folders(model), {}
+def refusals(model: Model, home: Path, empty: Collection[Path]) -> Iterator[str]:
+    replaced, places = replaced_folders(model, empty), {}
     for at, mount in _mounts(model):
         if mount["type"] == "bind":
             places[source_of(mount), source_of(mount) in replaced] = at
@@ -44,11 +57,27 @@ def refusals(model: Model) -> Iterator[str]:
                 places[source_of({"source": entry["file"]}), False] = f"{section}.{name}.file"
     for (source, is_copied), at in places.items():
         try:
-            problem = _problem(source, is_copied)
+            problem = _problem(source, is_copied, empty if is_copied else ())
         except OSError as error:
-            problem = f"cannot be read: {error.filename}: {error.strerror}" + ("; use a volume" if is_copied else "")
+            problem = f"cannot be read: {error.filename}: {error.strerror}"
+            if is_copied:
+                problem += _suggest_empty(_data_folder(source, Path(error.filename or source)), home)
+        if problem == _TOO_LARGE:
+            problem += _suggest_empty(source, home)
         if problem:
             yield f"{at} ({source}) {problem}"
+
+
+def _suggest_empty(folder: Path, home: Path) -> str:
+    name = os.path.relpath(folder, os.path.realpath(home))
+    return f' (to start without its contents, add empty = ["{name}"] to the plan\'s [[target]])'
+
+
+def _data_folder(source: Path, unreadable: Path) -> Path:
+    """The outermost folder around it that another user owns, as after a container created it; or else the nearest."""
+    around = [one for one in (unreadable, *unreadable.parents) if one.is_relative_to(source) and os.path.isdir(one)]
+    foreign = [one for one in reversed(around) if one.stat().st_uid != os.geteuid()]
+    return (foreign or around or [source])[0]
 
 
 def _mounts(model: Model) -> Iterator[tuple[str, Model]]:
@@ -57,19 +86,22 @@ def _mounts(model: Model) -> Iterator[tuple[str, Model]]:
             yield f"services.{name}.volumes", mount
 
 
-def _problem(source: Path, is_copied: bool) -> str:
+def _problem(source: Path, is_copied: bool, empty: Collection[Path]) -> str:
     if source == Path(os.devnull):
         return ""
     is_system = any(source.is_relative_to(one) or Path(one).is_relative_to(source) for one in _SYSTEM_FOLDERS)
     if is_system and not source.is_file():
         return "gives access to this machine, even if read-only"
-    if is_copied and not source.exists():
+    if is_copied and (source in empty or not source.exists()):
         return ""
     size = 0
-    for count, (path, status) in enumerate(_walk(source)):
+    for count, (path, status) in enumerate(_walk(source, empty)):
         size += status.st_size if is_copied else 0
         if count > MAX_ENTRIES or size > MAX_COPY_BYTES:
-            return "is too large to copy; mount it read-only, or use a volume" if is_copied else "has too many files"
+            return _TOO_LARGE if is_copied else "has too many files"
+        if is_copied and stat.S_ISREG(status.st_mode) and status.st_size:
+            with suppress(FileNotFoundError):
+                path.open("rb").close()  # fail now, not after the build
         if not is_copied and not _is_data(status):
             what = "is" if path == source else f"contains {path.name},"
             return f"{what} a socket, pipe or device, which is usable even if read-only"
@@ -82,14 +114,14 @@ def _is_data(status: os.stat_result) -> bool:
     return stat.S_IFMT(status.st_mode) in (stat.S_IFREG, stat.S_IFDIR, stat.S_IFLNK)
 
 
-def _walk(root: Path) -> Iterator[tuple[Path, os.stat_result]]:
+def _walk(root: Path, empty: Collection[Path]) -> Iterator[tuple[Path, os.stat_result]]:
     """Parents first. Links are not followed, and what vanishes meanwhile is skipped."""
     paths = [root]
     while paths:
         path = paths.pop()
         try:
             status = path.lstat()
-            paths.extend(path.iterdir() if stat.S_ISDIR(status.st_mode) else ())
+            paths.extend(path.iterdir() if stat.S_ISDIR(status.st_mode) and path not in empty else ())
         except FileNotFoundError:
             if path == root:
                 raise
@@ -97,9 +129,9 @@ def _walk(root: Path) -> Iterator[tuple[Path, os.stat_result]]:
             yield path, status
 
 
-def archive(folder: Path, name: str) -> Iterator[bytes]:
+def archive(folder: Path, name: str, empty: Collection[Path] = ()) -> Iterator[bytes]:
     """A tar stream of the folder under this name, with owners and modes, without sockets. Errors: OSError."""
-    for path, status in _walk(folder):
+    for path, status in _walk(folder, empty):
         if not _is_data(status):
             continue
         entry = tarfile.TarInfo(str(name / path.relative_to(folder)))

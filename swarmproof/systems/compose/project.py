@@ -58,7 +58,7 @@ class Project:
         """Through a container that mounts nothing else, and never runs."""
         image = next(iter(self._model["services"].values()))["image"]
         for number, folder in enumerate(self._definition.copied):
-            if not folder.exists():
+            if not os.path.exists(folder):
                 continue
             name = copy_volume(number)
             host = {"Binds": [f"{self._model['volumes'][name]['name']}:/{name}:nocopy"], "NetworkMode": "none"}
@@ -77,7 +77,7 @@ class Project:
 
     def _chunks(self, folder: Path, name: str) -> Iterator[bytes]:
         try:
-            for chunk in archive(folder, name):
+            for chunk in archive(folder, name, self._definition.empty):
                 self.check_cancelled()
                 yield chunk
         except OSError as error:

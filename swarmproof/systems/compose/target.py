@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 
+from swarmproof.runtime.errors import TargetError
 from swarmproof.systems.compose.member import ContainerMember
 from swarmproof.systems.compose.stack import Stack
 from swarmproof.targets.base import MemberRow, Target
@@ -19,6 +20,9 @@ class ServiceTarget(Target):
 
     def references(self) -> Mapping[str, str]:
         return {key: value for member in self._members for key, value in member.addresses().items()}
+
+    def default_host(self) -> str:
+        raise TargetError('[load] needs a host with a service and its inner port, such as host = "http://{web:8080}"')
 
     def start(self) -> None:
         pass
