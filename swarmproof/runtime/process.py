@@ -35,6 +35,14 @@ LOG_NAME = "log"
 Surroundings = Callable[[], contextlib.AbstractContextManager[None]]
 
 
+def log_tail(path: Path, offset: int = 0) -> str:
+    """At most the last TAIL_BYTES after `offset`; empty if the log cannot be read."""
+    with contextlib.suppress(OSError), path.open("rb") as log:
+        log.seek(max(offset, log.seek(0, os.SEEK_END) - TAIL_BYTES))
+        return log.read(TAIL_BYTES).decode("utf-8", "replace")
+    return ""
+
+
 def describe_log(path: Path, lines: Sequence[str]) -> str:
     """The log's path and last lines, for the end of a message. Several lines stay apart, as in a traceback."""
     lines = [line.rstrip()[:QUOTED_CHARS] for line in lines if line.strip()]
@@ -146,7 +154,9 @@ class ChildProcess:
 
     def last_lines(self, count: int = TAIL_LINES) -> list[str]:
         """The last lines of the log that this start of the process wrote, without secrets."""
-        return [redact(line) for line in deque(self._log_text().splitlines(), maxlen=count)]
+        return [
+            redact(line) for line in deque(log_tail(self.log_path, self._log_offset_bytes).splitlines(), maxlen=count)
+        ]
 
     # Its life.
 
@@ -330,13 +340,3 @@ class ChildProcess:
         if verb == "died" and self.exit_code == -signal.SIGKILL:  # its log cannot say why
             return f"{self.name} {verb}: it {self.describe_end()} ({self.log_path})"
         return f"{self.name} {verb}: it {self.describe_end()}; {describe_log(self.log_path, self.last_lines())}"
-
-    def _log_text(self) -> str:
-        """What this start wrote: its last TAIL_BYTES."""
-        try:
-            with self.log_path.open("rb") as log:
-                end = log.seek(0, os.SEEK_END)
-                log.seek(max(self._log_offset_bytes, end - TAIL_BYTES))
-                return log.read(TAIL_BYTES).decode("utf-8", "replace")
-        except OSError:
-            return ""
