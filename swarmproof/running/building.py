@@ -15,9 +15,9 @@ from swarmproof.targets.tables import TABLES, ClusterTable, TargetTable
 
 _BY_RANK = sorted(SYSTEMS.usable(), key=lambda kind: SYSTEMS[kind].rank)
 _NEED_PLAN = [kind for kind in _BY_RANK if SYSTEMS[kind].needs_plan]
-#: What `swarmproof up` starts when nothing is named, and what it starts only by name. A command needs a plan.
+#: What `swarmproof up` starts when nothing is named, and what it starts only by name.
 EVERYTHING = tuple(kind for kind in _BY_RANK if SYSTEMS[kind].starts_by_default)
-ON_REQUEST = tuple(kind for kind in SYSTEMS if kind not in (*EVERYTHING, "command", *_NEED_PLAN))
+ON_REQUEST = tuple(kind for kind in SYSTEMS if kind not in (*EVERYTHING, *_NEED_PLAN))
 
 
 def build_targets(tables: Sequence[TargetTable], around: Context, isolated: Collection[str] = ()) -> list[Target]:
