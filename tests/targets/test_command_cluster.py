@@ -19,7 +19,8 @@ from swarmproof.records.faults import read_faults
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.runtime.errors import NoSuchTarget, TargetError
 from swarmproof.systems.command.config import CommandTable
-from tests.running.test_applications import RUN, supervisor, wait_for
+from tests.processes import wait_until
+from tests.running.test_applications import RUN, supervisor
 
 NODE = [sys.executable, "-IS", str(Path(__file__).with_name("lock_node.py")), "{name}"]
 CLUSTER = {"nodes": 3, "command": [*NODE, "{host}", "{port}"], "init": "touch joined"}
@@ -79,7 +80,11 @@ def test_the_leader_is_the_holder_of_the_lock(tmp_path: Path, leader: str) -> No
             member.process.kill()
             assert cluster.member_of(cluster.wait_for_leader(60).node) is not member
             member.start()
-            wait_for(lambda: sorted(row.role for row in cluster.rows()) == ["follower", "follower", "leader"])
+            wait_until(
+                lambda: sorted(row.role for row in cluster.rows()) == ["follower", "follower", "leader"],
+                "the expected state of the cluster",
+                60,
+            )
         assert terms == ([10, 20] if "term" in leader else [1, 2])
 
 
