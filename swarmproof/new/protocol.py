@@ -49,7 +49,8 @@ STORE_CONTENTS = {
 }
 
 CLUSTER_CONTENTS = {
-    "plan.toml": "kills, pauses and partitions the leader; put your program in `command`",
+    "plan.toml": "kills, pauses and partitions the leader; put your program in `command` and `leader`",
+    "locustfile.py": "maps each operation to your client library",
     "cluster.secret": "only for the example nodes, which authenticate each other",
 }
 
