@@ -8,7 +8,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from swarmproof.network.namespaces.entering import enter
-from swarmproof.network.namespaces.forwarding import LOOPBACK, Forwarder, new_listeners, udp_listeners
+from swarmproof.network.namespaces.forwarding import LOOPBACK, TCP, UDP, Forwarder, new_listeners, udp_listeners
 from swarmproof.plan.networks import NetworkChoice
 from swarmproof.plan.outside import local_ports
 from swarmproof.plan.schema import Plan
@@ -18,6 +18,9 @@ from swarmproof.targets.base import Context, Target
 if TYPE_CHECKING:
     from swarmproof.network.namespaces.hub import Hub
 
+ADDRESS_NOTE: Final = (
+    f"nodes have network namespaces: 198.18.0.x works only inside the run; use their forwarded ports on {LOOPBACK}"
+)
 _SCAN_EVERY_S: Final = 1.0
 _ENDPOINT: Final = re.compile(r"([\d.]+):(\d+)")
 
@@ -25,11 +28,23 @@ _ENDPOINT: Final = re.compile(r"([\d.]+):(\d+)")
 class PrivateNetwork:
     """Create it before any thread starts. The process never returns to the machine's network. Errors: TargetError."""
 
-    def __init__(self, isolated: Collection[str], outside_ports: Iterable[int], warn: Callable[[str], None]) -> None:
+    def __init__(
+        self,
+        isolated: Collection[str],
+        outside_ports: Iterable[int],
+        warn: Callable[[str], None],
+        named_ports: Iterable[int] = (),
+    ) -> None:
+        """A port that the plan names is outside it if something listens there before the run."""
         self.isolated = isolated
         self._warn = warn
-        self._outside = set(outside_ports)
-        self._shared: set[int] = set()
+        listed = set(outside_ports)
+        self._named = {*listed, *named_ports}
+        self._outside: dict[int, set[int]] = {
+            TCP: listed | (self._named & new_listeners(set())),
+            UDP: self._named & udp_listeners(self._named),
+        }
+        self._shared: dict[int, set[int]] = {TCP: set(), UDP: set()}
         self._lock = threading.Lock()
         self._forwarded: dict[str, str] = {}
         self._closed = threading.Event()
@@ -38,8 +53,9 @@ class PrivateNetwork:
         try:
             enter()
             self._forwarder.start()
-            for port in self._outside:
-                self._forwarder.to_machine(port)
+            for kind, ports in self._outside.items():
+                for port in ports:
+                    self._forwarder.to_machine(port, kind)
         except OSError as error:
             self.close()
             raise TargetError(f"cannot set up the network namespaces: {error.strerror or error}") from error
@@ -60,13 +76,18 @@ class PrivateNetwork:
     def share_listeners(self) -> None:
         """Make each port of the hub's loopback reachable under the same number from the nodes and the machine."""
         with self._lock:
-            for port in new_listeners(self._shared):
-                self._shared.add(port)
-                for name in self._hub.addresses:
-                    with suppress(OSError), self._hub.inside(name):  # the node may use that port itself
-                        self._forwarder.to_hub(port)
-                if port not in self._outside and (outer := self._forward(LOOPBACK, port)) != port:
-                    self._warn(f"port {port} is taken on this machine; that of the run is at {LOOPBACK}:{outer}")
+            for port in new_listeners(self._shared[TCP]):
+                self._share(port, TCP)
+            for port in udp_listeners(self._named) - self._shared[UDP]:
+                self._share(port, UDP)
+
+    def _share(self, port: int, kind: int) -> None:
+        self._shared[kind].add(port)
+        for name in self._hub.addresses:
+            with suppress(OSError), self._hub.inside(name):  # the node may use that port itself
+                self._forwarder.to_hub(port, kind)
+        if port not in self._outside[kind] and (outer := self._forward(LOOPBACK, port, kind)) != port:
+            self._warn(f"port {port} is taken on this machine; that of the run is at {LOOPBACK}:{outer}")
 
     def publish(self, targets: Iterable[Target]) -> None:
         """Forward ports of the machine to the started nodes, and from now on to everything that listens in the hub."""
@@ -76,8 +97,6 @@ class PrivateNetwork:
         shown = _ENDPOINT.findall(" ".join(row.address for target in isolated for row in target.rows()))
         for host, port in dict.fromkeys((host, int(port)) for host, port in shown if host in hosts):
             self._forward(host, port)
-        for port in sorted(udp_listeners()):
-            self._warn(f'nodes cannot reach UDP port {port} on {LOOPBACK}; if they need it, set network = "namespaces"')
         self._scanner.start()
 
     def seen_from_machine(self, address: str) -> str:
@@ -92,9 +111,11 @@ class PrivateNetwork:
         self._closed.set()
         self._forwarder.close()
 
-    def _forward(self, host: str, port: int) -> int:
-        outer = self._forwarder.from_machine(port, host, port) or self._forwarder.from_machine(0, host, port)
-        self._forwarded[f"{host}:{port}"] = f"{LOOPBACK}:{outer}"
+    def _forward(self, host: str, port: int, kind: int = TCP) -> int:
+        forward = self._forwarder.from_machine
+        outer = forward(port, host, port, kind) or forward(0, host, port, kind)
+        if kind == TCP or f"{host}:{port}" not in self._forwarded:
+            self._forwarded[f"{host}:{port}"] = f"{LOOPBACK}:{outer}"
         return outer
 
     def _keep_publishing(self) -> None:
@@ -104,8 +125,6 @@ class PrivateNetwork:
 
 
 def enter_if_chosen(plan: Plan, choice: NetworkChoice, warn: Callable[[str], None]) -> PrivateNetwork | None:
-    """A port that the plan names is outside it if something listens there before the run."""
     if not choice.isolated:
         return None
-    outside = {*plan.forward_ports, *(local_ports(plan) & new_listeners(set()))}
-    return PrivateNetwork(choice.isolated, outside, warn)
+    return PrivateNetwork(choice.isolated, plan.forward_ports, warn, local_ports(plan))

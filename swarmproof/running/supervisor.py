@@ -23,7 +23,7 @@ from swarmproof.plan.graph import Graph
 from swarmproof.records.faults import FaultRecord, append_fault
 from swarmproof.records.run_directory import CONTROL_SOCKET, FAULTS_JSONL, RunDirectory
 from swarmproof.running.building import build_targets
-from swarmproof.running.private_network import PrivateNetwork
+from swarmproof.running.private_network import ADDRESS_NOTE, PrivateNetwork
 from swarmproof.running.sampler import Sampler
 from swarmproof.running.services import start_all, stop_all
 from swarmproof.runtime.control import ControlServer, Reply, Request
@@ -150,6 +150,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         start_all(self.targets, self.say, self._graph.start_order(), share)
         if self.private is not None:
             self.private.publish(self.targets)
+            self.say(ADDRESS_NOTE)
         self._start_sampler()
 
     def stop_targets(self) -> None:

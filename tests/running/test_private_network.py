@@ -16,16 +16,27 @@ import psutil
 import pytest
 
 from swarmproof import run_plan
+from swarmproof.network.namespaces.relay import MAX_SENDERS
 from swarmproof.plan.toml import dump_toml
 from swarmproof.runtime.ports import free_ports, is_free
 from tests.components import require_clocks, require_disks, require_namespaces, require_rabbitmq
 from tests.processes import Process, wait_until
+from tests.running.fetching_server import exchange
 
 SERVER = [sys.executable, "-IS", str(Path(__file__).with_name("fetching_server.py"))]
 SWARMPROOF = [sys.executable, "-m", "swarmproof"]
 # An ordinary user id without capabilities, which can still read our files.
 WITHOUT_ROOT = [] if os.geteuid() else ["unshare", "--map-user=1000", "--map-group=1000"]
 WITHIN_S = 90
+UDP_SERVER = """
+import socket, sys
+server = socket.socket(type=socket.SOCK_DGRAM)
+server.bind(("127.0.0.1", int(sys.argv[1])))
+print("up", flush=True)
+while True:
+    data, sender = server.recvfrom(65536)
+    server.sendto(data.upper(), sender)
+"""
 USERS = """
 from locust import HttpUser, constant, task
 
@@ -143,15 +154,62 @@ def test_disks_and_clocks_need_no_root(tmp_path: Path, plan: dict[str, Any]) -> 
         assert process.wait(WITHIN_S) == 0
 
 
+def test_nodes_reach_udp_services_and_only_the_listed_outside_ports(tmp_path: Path, plan: dict[str, Any]) -> None:
+    listed, unlisted, udp = free_ports(3)
+    server = [sys.executable, "-ISc", UDP_SERVER]
+    plan["target"][2] = {"kind": "command", "name": "dns", "command": [*server, "{port}"], "ready": "log:^up"}
+    plan["load"]["host"] = "http://{back.nodes}"
+    plan["forward_ports"] = [listed, udp]
+    words = [f"{key}=127.0.0.1:{port}" for key, port in [("listed", listed), ("unlisted", unlisted), ("udp2", udp)]]
+    (tmp_path / "node.sh").write_text(f'exec "$@" {" ".join(words)}')  # the plan itself must not name these ports
+    db = plan["target"][0]
+    db["command"] = ["sh", str(tmp_path / "node.sh"), *db["command"], "udp={dns.nodes}"]
+    with (
+        closing(Process([*server, str(udp)])) as outside,
+        closing(Process([*SERVER, "127.0.0.1", str(unlisted), "unlisted"])),
+    ):
+        outside.read_line(WITHIN_S)
+        wait_until(lambda: fetch(f"127.0.0.1:{unlisted}"), "the unlisted server")
+        with started(tmp_path, plan, "up") as (process, rows):
+            node = rows["db-n1"]["forwarded"]
+            assert "forwarded" not in rows["dns"]
+            wait_until(lambda: fetch(node, "/udp/" + "a" * 60_000) == "A" * 60_000, "a UDP service of the plan")
+            wait_until(lambda: fetch(node, "/2/udp2/b") == "B", "a UDP service outside the plan")
+            for number in range(MAX_SENDERS + 50):
+                assert exchange(rows["dns"]["address"].rpartition("/")[2], f"c{number}", WITHIN_S) == b"C%d" % number
+            assert fetch(node, "/listed") == fetch(node, "/unlisted") == "unreachable"
+            with closing(Process([*SERVER, "127.0.0.1", str(listed), "late"])):
+                wait_until(lambda: fetch(node, "/listed") == "late", "a listed server that starts later")
+            process.signal(signal.SIGINT)
+            assert process.wait(WITHIN_S) == 0
+
+
 @pytest.mark.extended
-def test_a_udp_service_that_nodes_cannot_reach_is_named(tmp_path: Path, plan: dict[str, Any]) -> None:
-    (port,) = free_ports(1)
-    code = f"import socket as s; u = s.socket(type=s.SOCK_DGRAM); u.bind(('127.0.0.1', {port})); print('up'); u.recv(1)"
-    plan["target"][2] |= {"command": [sys.executable, "-uc", code, "{port}"], "ready": "log:^up"}
-    with started(tmp_path, plan, "up") as (process, _):
-        process.wait_for_log(f"UDP port {port}")
-        process.signal(signal.SIGINT)
-        assert process.wait(WITHIN_S) == 0
+def test_sigkill_with_mounted_disks_leaves_nothing(tmp_path: Path, plan: dict[str, Any]) -> None:
+    require_disks()
+    db = plan["target"][0]
+    db["command"] = ["sh", "-c", 'exec 3> "$DATA/open"; echo unsynced >&3; exec "$@"', "-", *db["command"]]
+    with started(tmp_path, plan, "up", "--disks") as (process, rows):
+        data = Path(psutil.Process(rows["db-n1"]["pid"]).environ()["DATA"])
+        mounts = map(str.split, Path(f"/proc/{process.pid}/mounts").read_text().splitlines())
+        (point,) = [Path(at) for _, at, kind, *_ in mounts if kind.startswith("fuse") and data.is_relative_to(at)]
+        command(tmp_path, "fault", "pause", "db-n2")
+        process.signal(signal.SIGKILL)
+    for pid in psutil.pids():
+        with suppress(OSError):
+            assert str(point) not in Path(f"/proc/{pid}/mounts").read_text()
+    assert os.listdir(data) == ["open"], "the run directory keeps the files of the node, and none of the disk"
+
+
+@pytest.mark.extended
+def test_a_node_that_exits_with_0_during_the_run_has_died(tmp_path: Path, plan: dict[str, Any]) -> None:
+    db = plan["target"][0]
+    script = f'"$@" & until [ -e {tmp_path}/exit{{n}} ]; do sleep 0.1; done'
+    db["command"] = ["sh", "-c", script, "-", *db["command"]]
+    (tmp_path / "users.py").write_text(USERS.replace("/1/2", "/1") + f"        open('{tmp_path}/exit2', 'w').close()")
+    result = run_plan(plan | {"network": "namespaces"}, out=tmp_path, run_time="4s")
+    assert result.verdict == "unknown", result.output
+    assert "db-n2 died: it exited with code 0" in result.output
 
 
 @pytest.mark.extended

@@ -1,4 +1,4 @@
-"""Forwarded TCP ports between the machine, the hub and the nodes: the supervisor's side of `relay`."""
+"""Forwarded ports between the machine, the hub and the nodes: the supervisor's side of `relay`."""
 
 import contextlib
 import json
@@ -7,6 +7,7 @@ import socket
 import subprocess
 import sys
 import threading
+from collections.abc import Collection
 from pathlib import Path
 from typing import Final
 
@@ -15,6 +16,8 @@ from swarmproof.runtime.errors import TargetError
 from swarmproof.runtime.ports import EPHEMERAL_RANGE
 
 LOOPBACK: Final = "127.0.0.1"
+TCP: Final = socket.SOCK_STREAM
+UDP: Final = socket.SOCK_DGRAM
 _ANSWER_WITHIN_S: Final = 30.0
 _LISTENING: Final = "0A"
 
@@ -45,22 +48,24 @@ class Forwarder:
         code = self._relay.poll()
         return None if code is None else f"the relay for forwarded ports has ended with code {code}"
 
-    def from_machine(self, listen: int, host: str, port: int) -> int:
+    def from_machine(self, listen: int, host: str, port: int, kind: int = TCP) -> int:
         """Forward a loopback port of the machine (0: any) to an address in the hub. Returns it, or 0 if it is taken."""
-        return self._order([listen, host, port], [])
+        return self._order([kind, listen, host, port], [])
 
-    def to_machine(self, port: int) -> None:
+    def to_machine(self, port: int, kind: int = TCP) -> None:
         """Forward a loopback port of this thread's namespace to the machine's. Errors: OSError."""
-        self._listen(None, port)
+        self._listen(None, port, kind)
 
-    def to_hub(self, port: int) -> None:
+    def to_hub(self, port: int, kind: int = TCP) -> None:
         """Forward a loopback port of this thread's namespace to the hub's. Errors: OSError."""
-        self._listen(LOOPBACK, port)
+        self._listen(LOOPBACK, port, kind)
 
-    def _listen(self, host: str | None, port: int) -> None:
+    def _listen(self, host: str | None, port: int, kind: int) -> None:
+        from swarmproof.network.namespaces.relay import open_listener  # imports asyncio, which is slow
+
         require_entered()
-        with socket.create_server((LOOPBACK, port)) as listener:
-            if not self._order([None, host, port], [listener.fileno()]):
+        with open_listener(kind, port) as listener:
+            if not self._order([kind, None, host, port], [listener.fileno()]):
                 raise TargetError(f"cannot forward port {port}: the relay has too many open files")
 
     def close(self) -> None:
@@ -78,9 +83,9 @@ class Forwarder:
 
     def _supply_sockets(self) -> None:
         with self._sockets, contextlib.suppress(OSError):
-            while self._sockets.recv(1):
+            while kind := self._sockets.recv(1):
                 try:
-                    with socket.socket() as fresh:
+                    with socket.socket(type=kind[0]) as fresh:
                         socket.send_fds(self._sockets, [b"+"], [fresh.fileno()])
                 except OSError:
                     self._sockets.send(b"-")
@@ -98,12 +103,15 @@ def new_listeners(known: set[int]) -> set[int]:
     return {found[link] for link in _listeners() if link in found}
 
 
-def udp_listeners() -> set[int]:
-    """The ports of unconnected UDP sockets, other than the ephemeral ones of clients."""
-    rows = map(str.split, Path("/proc/thread-self/net/udp").read_text().splitlines()[1:])
+def udp_listeners(named: Collection[int]) -> set[int]:
+    """The ports of unconnected UDP sockets. One in the ephemeral range is taken for a client's unless it is `named`."""
+    ports: set[int] = set()
+    for name in "udp", "udp6":
+        with contextlib.suppress(FileNotFoundError):
+            rows = map(str.split, Path("/proc/thread-self/net", name).read_text().splitlines()[1:])
+            ports.update(int(fields[1].rpartition(":")[2], 16) for fields in rows if fields[2].endswith(":0000"))
     low, high = map(int, EPHEMERAL_RANGE.read_text().split())
-    ports = {int(fields[1].rpartition(":")[2], 16) for fields in rows if fields[2].endswith(":0000")}
-    return {port for port in ports if not low <= port <= high}
+    return {port for port in ports if port in named or not low <= port <= high}
 
 
 def _listeners() -> dict[str, int]:

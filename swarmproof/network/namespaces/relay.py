@@ -1,4 +1,4 @@
-"""The process that stays in the machine's network and copies TCP connections from one namespace to another.
+"""The process that stays in the machine's network and copies TCP and UDP traffic from one namespace to another.
 
     python -I -S relay.py ORDERS_FD SOCKETS_FD
 
@@ -20,6 +20,22 @@ from typing import Final
 _LOOPBACK: Final = "127.0.0.1"
 _CHUNK: Final = 64 * 1024
 _RETRY_S: Final = 0.1
+#: For each forwarded UDP port. Beyond that, the sender that has been silent longest gets no more replies.
+MAX_SENDERS: Final = 512
+
+
+def open_listener(kind: int, port: int) -> socket.socket:
+    """On the loopback interface of this thread's namespace. Errors: OSError."""
+    if kind == socket.SOCK_STREAM:
+        return socket.create_server((_LOOPBACK, port), backlog=socket.SOMAXCONN)
+    with socket.socket(type=kind) as listener:
+        listener.bind((_LOOPBACK, port))
+        return listener.dup()
+
+
+def _return_datagram(server: socket.socket, listener: socket.socket, sender: tuple[str, int]) -> None:
+    with contextlib.suppress(OSError):
+        listener.sendto(server.recv(_CHUNK), sender)
 
 
 class Relay:
@@ -41,15 +57,15 @@ class Relay:
             os._exit(0)
         if not message:
             os._exit(0)
-        listen, host, port = json.loads(message)
+        kind, listen, host, port = json.loads(message)
         try:
-            listener = socket.socket(fileno=passed[0]) if listen is None else socket.create_server((_LOOPBACK, listen))
-            listener.listen(socket.SOMAXCONN)
+            listener = socket.socket(fileno=passed[0]) if listen is None else open_listener(kind, listen)
         except (OSError, IndexError):
             self._orders.send(b"0")
             return
         listener.setblocking(False)
-        self._spawn(self._accept(listener, host, port))
+        serve = self._accept if kind == socket.SOCK_STREAM else self._forward_datagrams
+        self._spawn(serve(listener, host, port))
         self._orders.send(b"%d" % listener.getsockname()[1])
 
     def _spawn(self, work: Coroutine[None, None, None]) -> None:
@@ -66,10 +82,30 @@ class Relay:
             else:
                 self._spawn(self._serve(client, host, port))
 
-    async def _hub_socket(self) -> socket.socket:
+    async def _forward_datagrams(self, listener: socket.socket, host: str | None, port: int) -> None:
+        """Each sender gets its own socket to the service, so that replies can be told apart."""
+        servers: dict[tuple[str, int], socket.socket] = {}
+        while True:
+            await asyncio.sleep(0)
+            with contextlib.suppress(OSError):  # the datagram is lost, as on any network
+                data, sender = await self._loop.sock_recvfrom(listener, _CHUNK)
+                if (server := servers.pop(sender, None)) is None:
+                    if len(servers) >= MAX_SENDERS:
+                        with servers.pop(next(iter(servers))) as oldest:
+                            self._loop.remove_reader(oldest)
+                    server = await self._socket_for(host, socket.SOCK_DGRAM)
+                    server.setblocking(False)
+                    server.connect((host or _LOOPBACK, port))
+                    self._loop.add_reader(server, _return_datagram, server, listener, sender)
+                servers[sender] = server
+                server.send(data)
+
+    async def _socket_for(self, host: str | None, kind: int) -> socket.socket:
+        if not host:
+            return socket.socket(type=kind)
         async with self._asking:
             answered = asyncio.Event()
-            self._sockets.send(b"?")
+            self._sockets.send(bytes([kind]))
             self._loop.add_reader(self._sockets, answered.set)
             await answered.wait()
             self._loop.remove_reader(self._sockets)
@@ -82,7 +118,7 @@ class Relay:
         """`host` is an address in the hub; None is the machine's loopback."""
         ends = [client]
         try:
-            ends.append(server := await self._hub_socket() if host else socket.socket())
+            ends.append(server := await self._socket_for(host, socket.SOCK_STREAM))
             for end in ends:
                 end.setblocking(False)
                 end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
