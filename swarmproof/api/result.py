@@ -63,6 +63,8 @@ class Outage:
     delayed: int | None = None
     not_recovered: int | None = None
     source: str = ""
+    #: The longest single outage; 0 without one. None also if it had not ended: see `not_recovered`.
+    outage_s: float | None = None
 
 
 @dataclass(frozen=True)

@@ -32,6 +32,8 @@ from swarmproof.records.run_directory import OUTAGES_CSV, RUN_JSON, RunDirectory
 AROUND_NS = 5 * NS_PER_S
 # Slower than this is delayed: many times a healthy answer, shorter than an election.
 DELAYED_NS = NS_PER_S // 10
+# CSV readers limit the size of a cell.
+MAX_PERIODS = 200
 
 COLUMNS = (
     "id",
@@ -59,6 +61,8 @@ COLUMNS = (
     "source",
     "recovery_s",
     "not_recovered",
+    "outage_s",
+    "outage_periods_s",
 )
 SUMMED_UP = ("detection_s", "new_leader_s", "first_ack_s", "recovery_s", "back_to_baseline_s", "worst_client_gap_s")
 
@@ -77,7 +81,13 @@ def write_outages(run: RunDirectory) -> dict[str, dict[str, float]]:
     facts, latency, exact = _facts_of(run), LatencyStore.load(run), _exact(run, operations)
     impacts = impacts_of(faults, latency, facts, exact)
     clients = Clients(facts, latency.operations())
+    periods = []
     for impact in impacts:
+        # As in the liveness check, the outage covers all names, including those that only depend on the target.
+        longest = sorted(impact.downtime, key=lambda period: period[0] - period[1])[:MAX_PERIODS]
+        periods.append(" ".join(f"{begin:.3f}..{end:.3f}" for begin, end in sorted(longest)))
+        if impact.outage_s or (impact.outage_s == 0 and not clients.misses(impact.fault)):
+            impact.fault.figures["outage_s"] = impact.outage_s
         if clients.misses(impact.fault):
             impact.outages = {}
             impact.fault.figures.pop("first_ack_s", None)
@@ -87,7 +97,10 @@ def write_outages(run: RunDirectory) -> dict[str, dict[str, float]]:
         append_fault(run, impact.fault)
     costs = Costs(facts, operations, latency)
     faults = [impact.fault for impact in impacts]
-    rows = [costs.of(fault, faults[place + 1 :]) for place, fault in enumerate(faults)]
+    rows = [
+        costs.of(fault, faults[place + 1 :]) | {"outage_periods_s": periods[place]}
+        for place, fault in enumerate(faults)
+    ]
     with run.file(OUTAGES_CSV).open("w", newline="", encoding="utf-8") as file:
         write_csv(file, [COLUMNS, *([row.get(column) for column in COLUMNS] for row in rows)])
     return summary_of(rows)
@@ -162,6 +175,8 @@ class Costs:
         self._clients = Clients(facts, latency.operations())
         self._seconds: dict[tuple[str, ...], WholeSeconds] = {}
         self._charged: set[int] = set()
+        # By request name: when the latest fault so far was over.
+        self._over_ns: dict[str, int] = {}
 
     def of(self, fault: FaultRecord, later: Sequence[FaultRecord] = ()) -> dict[str, Any]:
         """One row; None where there is nothing to know it by. `later`: the faults after it, by time."""
@@ -182,7 +197,9 @@ class Costs:
             source, found = SECONDS, seconds.figures(strike_ns, end_ns, next_ns)
         back_s = found.get("back_to_baseline_s")
         over_ns = strike_ns + round(back_s * NS_PER_S) - 1 if back_s is not None else end_ns
-        phases = seconds.percentiles(strike_ns, max(over_ns, strike_ns))
+        previous_ns = max((self._over_ns[name] for name in names if name in self._over_ns), default=None)
+        phases = seconds.percentiles(strike_ns, max(over_ns, strike_ns), previous_ns, next_ns)
+        self._over_ns |= dict.fromkeys(names, over_ns)
         if fault.not_recovered or (fault.figures.get("recovery_s") == 0 and not _was_slower(phases)):
             found.pop("back_to_baseline_s", None)  # it never came back, or never left
         return {
@@ -198,6 +215,7 @@ class Costs:
             **found,
             **phases,
             "recovery_s": fault.figures.get("recovery_s") if found else None,
+            "outage_s": fault.figures.get("outage_s"),
             "not_recovered": len(fault.not_recovered) if found else None,
         }
 
@@ -227,6 +245,8 @@ class Costs:
 
 def _was_slower(phases: dict[str, int | None]) -> bool:
     """Whether the median rose, or the p99 rose to a delay. A p99 of milliseconds doubles by chance."""
+    if phases["p50_before_us"] is None:
+        return False
     p50, p99 = (BACK_FACTOR * (phases[f"{name}_before_us"] or 0) for name in ("p50", "p99"))
     return (phases["p50_during_us"] or 0) > p50 or (phases["p99_during_us"] or 0) > max(p99, DELAYED_US)
 

@@ -41,6 +41,27 @@ class Exact:
         times = self._acknowledged[begin : end + 1]
         return int(times[np.diff(times, prepend=begin_ns).argmax()])
 
+    def successes_s(self, name: str, begin_s: float, end_s: float) -> list[float]:
+        """The successes that show `name` to work: only writes, unless it is a read or nothing is ever written."""
+        reads = name.partition(" ")[2] in ("get", "read") or not len(self._acknowledged)
+        column = self._successes if reads else self._acknowledged
+        return [at_ns / NS_PER_S for at_ns in _within(column, int(begin_s * NS_PER_S), int(end_s * NS_PER_S)).tolist()]
+
+    def failing_s(self, name: str, begin_s: float, end_s: float, luck: float) -> list[tuple[float, float]]:
+        """The series of failures in this period, each extended to the successes on either side.
+
+        A series ends at a run of successes that lasts as long as a stall and is less likely than `luck`.
+        """
+        failed = _within(self._failures, int(begin_s * NS_PER_S), int(end_s * NS_PER_S)) / NS_PER_S
+        if not len(failed):
+            return [(begin_s, end_s)]
+        good = np.array([begin_s, *self.successes_s(name, begin_s, end_s), end_s])
+        following = np.searchsorted(good, failed).clip(1, len(good) - 1)
+        between = np.diff(following)
+        success_share = between.sum() / (between.sum() + len(failed))
+        breaks = np.flatnonzero((success_share**between < luck) & (np.diff(failed) >= STALLED_US / 1e6))
+        return [(float(good[part[0] - 1]), float(good[part[-1]])) for part in np.split(following, breaks + 1)]
+
     def end_of_trouble_ns(self, begin_ns: int, end_ns: int, *, failures: bool) -> int:
         """The last moment in this period at which a gap ended or, with `failures`, a failing operation was sent."""
         moments = [begin_ns, *_within(self._failures, begin_ns, end_ns)[-1:]] if failures else [begin_ns]

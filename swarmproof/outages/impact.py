@@ -11,6 +11,7 @@ from enum import Enum
 from typing import Any, Final
 
 from swarmproof.outages.affected import is_connection_attempt
+from swarmproof.outages.downtime import Period, joined, split, without_delays
 from swarmproof.outages.exact import Exact
 from swarmproof.outages.timeline import Timeline, Trouble
 from swarmproof.records.faults import FaultRecord
@@ -54,10 +55,12 @@ class Outage:
     is_exact: bool = False
     #: Whether it was seen to end, in time or not.
     has_ended: bool = True
+    #: The separate outages within `periods`.
+    downtime: list[Period] = field(default_factory=list)
 
     @property
     def longest_s(self) -> float:
-        return max((end - begin for begin, end in self.periods), default=0.0)
+        return max((end - begin for begin, end in self.downtime), default=0.0)
 
     @property
     def end_s(self) -> float:
@@ -94,12 +97,25 @@ class Impact:
         return any(outage.state is not State.UNTRIED for outage in self.outages.values())
 
     @property
+    def outage_s(self) -> float | None:
+        """The longest single outage of any name; 0 without one, None if its end was not seen."""
+        if self.unrecovered or not self.is_observed:
+            return None
+        return round(max(outage.longest_s for outage in self.outages.values()), 4)
+
+    @property
+    def downtime(self) -> list[Period]:
+        """When any name had an outage, in seconds since the fault."""
+        periods = joined(period for outage in self.outages.values() for period in outage.downtime)
+        return [(begin - self.begin_s, end - self.begin_s) for begin, end in periods]
+
+    @property
     def recovery_s(self) -> float | None:
         """From the fault until every name worked again; 0 without an outage, None if that was not seen."""
         if self.unrecovered or not self.is_observed:
             return None
         if self.fault.kind in IN_TURN:
-            return round(max(outage.longest_s for outage in self.outages.values()), 4)
+            return self.outage_s
         return round(max(0.0, *(outage.end_s - self.begin_s for outage in self.outages.values())), 4)
 
     @property
@@ -131,6 +147,7 @@ def impacts_of(
         line = Timeline(latency, name, impacts[0].first, span.end_s, unanswered.get(name, (0, 0))[0])
         own = exact if exact is not None and exact.covers(name) else None
         later = None
+        failures: list[Trouble] = []
         for impact in reversed(impacts):
             if not line.good or line.good[0] > impact.begin_s:
                 break
@@ -141,7 +158,11 @@ def impacts_of(
                 hangs = blocked_s >= RELAPSE_S and span.end_s > impact.healed_s + bound_s
                 outage.state = State.FAILS if hangs or outage.state is State.FAILS else State.OPEN
                 outage.has_ended = False
-                outage.periods = _joined([*outage.periods, (max(line.good[-1], impact.begin_s), span.end_s)])
+                outage.periods = joined([*outage.periods, (max(line.good[-1], impact.begin_s), span.end_s)])
+            failures += line.failures(impact.first, impact.stop)
+            ended = outage.periods if outage.has_ended else outage.periods[:-1]
+            outage.downtime = [part for period in ended for part in split(period, line, failures, own)]
+            outage.downtime += outage.periods[len(ended) :]  # occasional successes did not end this one
             impact.outages[name] = later = outage
     for impact in impacts:
         _excuse_untried(impact, span.end_s)
@@ -160,6 +181,8 @@ def _outage(line: Timeline, impact: Impact, bound_s: float, end_s: float, exact:
     failed = line.counts(first, stop).failed
     waits = list(line.waits(first, stop, int(impact.injected_s), int(impact.healed_s), bound_s))
     failures = list(line.failures(first, stop))
+    if not failures:
+        waits = without_delays(waits, line, impact.fault, min(impact.healed_s, stop))
     # Brief waits occur throughout a rolling fault. Requests succeed between them, so they do not add up to one outage.
     stalls = [one for one in waits if one.is_brief and impact.fault.kind in IN_TURN and _has_ended(line, one, impact)]
     troubles = _merged({*failures, *waits}.difference(stalls))
@@ -188,7 +211,7 @@ def _outage(line: Timeline, impact: Impact, bound_s: float, end_s: float, exact:
         never_worked = not line.counts(int(impact.healed_s) + 1, stop).ok
         is_lasting = never_worked or last.first <= deadline_s or last.last - last.first >= RELAPSE_S
         state = State.FAILS if last.last >= deadline_s and is_lasting else State.OPEN
-    return Outage(state, failed, _joined(periods), exact is not None, has_ended)
+    return Outage(state, failed, joined(periods), exact is not None, has_ended)
 
 
 def _is_lasting(line: Timeline, trouble: Trouble, impact: Impact) -> bool:
@@ -261,16 +284,6 @@ def _merged(troubles: Iterable[Trouble]) -> list[Trouble]:
         elif (trouble.last, not trouble.is_brief) > (merged[-1].last, not merged[-1].is_brief):
             merged[-1] = trouble._replace(first=merged[-1].first)
     return merged
-
-
-def _joined(periods: Iterable[tuple[float, float]]) -> list[tuple[float, float]]:
-    joined: list[tuple[float, float]] = []
-    for begin, end in sorted(periods):
-        if joined and begin <= joined[-1][1]:
-            joined[-1] = (joined[-1][0], max(joined[-1][1], end))
-        else:
-            joined.append((begin, end))
-    return joined
 
 
 def _number(facts: Mapping[str, Any], table: str, key: str, default: float) -> float:

@@ -22,7 +22,13 @@ HISTORY: Final = "history"
 SECONDS: Final = "seconds"
 
 #: Of whole seconds: what is timed is at most so long, a silence at least.
-_BOUNDS: Final = {"detection_s": "≤ ", "recovery_s": "≤ ", "back_to_baseline_s": "≤ ", "worst_client_gap_s": "≥ "}
+_BOUNDS: Final = {
+    "outage_s": "≤ ",
+    "detection_s": "≤ ",
+    "recovery_s": "≤ ",
+    "back_to_baseline_s": "≤ ",
+    "worst_client_gap_s": "≥ ",
+}
 _SPOKEN: Final = {"≤ ": "within", "≥ ": "after at least", "": "after"}
 
 _TOLD: Final = ("detection_s", "new_leader_s", "first_ack_s", "recovery_s", "back_to_baseline_s")

@@ -52,6 +52,7 @@ class Timeline:
     """`fault_s`: the second of the first fault. `end_s`: the end of the load. Both are of the monotonic clock."""
 
     def __init__(self, latency: LatencyStore, name: str, fault_s: int, end_s: float, unanswered: int = 0) -> None:
+        self.name, self._latency = name, latency
         usual_us = latency.histogram(name, RESPONSE, None, fault_s).percentile_us(99)
         stalled_us = max(STALLED_US, STALL_FACTOR * usual_us)
         self._ok: Counter[int] = Counter()
@@ -97,6 +98,13 @@ class Timeline:
         seconds = self._between(first, stop)
         return Counts(sum(self._ok[at_s] for at_s in seconds), sum(self._failed[at_s] for at_s in seconds))
 
+    def median_s(self, first: int, stop: int) -> float:
+        """The median service time in these seconds; 0 unless most requests succeeded."""
+        ok, failed = self.counts(first, stop)
+        if ok <= failed:
+            return 0.0
+        return self._latency.histogram(self.name, SERVICE, first, stop).percentile_us(50) / US_PER_S
+
     def success_after(self, at_s: int) -> int | None:
         """The next second with a success."""
         place = bisect_right(self.good, at_s)
@@ -124,10 +132,10 @@ class Timeline:
         """Periods with more failures than usual, after a fault in second `first`."""
         seconds = self._between(first, stop)
         place = 0
-        while place < len(seconds) and seconds[place] <= first + 1 and not self._is_failing(seconds[place]):
+        while place < len(seconds) and seconds[place] <= first + 1 and not self.is_failing(seconds[place]):
             place += 1
         begin = place
-        while place < len(seconds) and self._is_failing(seconds[place]):
+        while place < len(seconds) and self.is_failing(seconds[place]):
             place += 1
         if place > begin and (not self.usual.failed or self._is_unusual(seconds[begin:place], self.usual)):
             yield self._trouble(seconds[begin:place])
@@ -181,7 +189,7 @@ class Timeline:
         since = self.good[place - 1] if place else first
         return self.counts(since + 1, at_s + 1).failed >= (1 if since <= first else MIN_FAILURES)
 
-    def _is_failing(self, at_s: int) -> bool:
+    def is_failing(self, at_s: int) -> bool:
         return self._excess(at_s) > 0
 
     def _excess(self, at_s: int) -> float:

@@ -95,19 +95,27 @@ class WholeSeconds:
             if at_s in self._seconds:
                 yield at_s, max(DELAYED_US, _at_least_us(at_s, end_ns))
 
-    def percentiles(self, strike_ns: int, over_ns: int) -> dict[str, int | None]:
+    def percentiles(
+        self, strike_ns: int, over_ns: int, previous_ns: int | None = None, next_ns: int | None = None
+    ) -> dict[str, int | None]:
         """`p50_before_us`, `p99_before_us`, and the same for during and after; None where too few ended.
 
-        What was under way before all was over is of the fault, however late it ended.
+        What was under way before all was over is of the fault, however late it ended. No phase includes a second
+        of the previous fault, which was over at `previous_ns`, or of the next, which began at `next_ns`.
         """
         struck_s, end_s = strike_ns // NS_PER_S, over_ns // NS_PER_S + 1
+        first_s, stop_s = struck_s - AROUND_S, end_s + AROUND_S
+        if previous_ns is not None:
+            first_s = min(max(first_s, previous_ns // NS_PER_S + 1), struck_s)
+        if next_ns is not None:
+            end_s, stop_s = min(end_s, next_ns // NS_PER_S), min(stop_s, next_ns // NS_PER_S)
         late, after = [], []
-        for at_s in range(end_s, end_s + AROUND_S):
+        for at_s in range(end_s, stop_s):
             begun_before, begun_after = _split(self._times(range(at_s, at_s + 1)), _at_least_us(at_s, over_ns))
             late.append(begun_before)
             after.append(begun_after)
         phases = {
-            "before": self._times(range(struck_s - AROUND_S, struck_s)),
+            "before": self._times(range(first_s, struck_s)),
             "during": merge([self._times(range(struck_s, end_s)), *late]),
             "after": merge(after),
         }

@@ -26,7 +26,7 @@ from swarmproof.report.lines import (
 )
 from swarmproof.report.table import names_with_total, table_lines
 from swarmproof.report.terminal import printable
-from swarmproof.report.wording import encodable, fault_line
+from swarmproof.report.wording import encodable, fault_summary
 
 #: What stands before lines that are not of the table.
 _LABELS = frozenset(
@@ -81,7 +81,7 @@ def report_lines(contents: Contents) -> list[Line]:
 
 def _fault(contents: Contents, fault: FaultRecord) -> Line:
     style = "" if fault.took_effect else "yellow"
-    return style, labelled("fault", fault_line(fault, contents.fault_at_s(fault)))
+    return style, labelled("fault", fault_summary(contents, fault))
 
 
 def _verdict(contents: Contents) -> list[Line]:

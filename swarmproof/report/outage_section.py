@@ -11,10 +11,11 @@ from swarmproof.report.contents import Contents
 from swarmproof.report.json_values import mapping, objects
 from swarmproof.report.numbers import count, duration
 from swarmproof.report.page import element, render, svg
-from swarmproof.report.wording import fault_line
+from swarmproof.report.wording import fault_summary
 
 #: Columns of outages.csv that the table shows: name, heading, unit.
 _TABLE: Final = (
+    ("outage_s", "longest outage", "s"),
     *((name, words, "s") for name, words in WORDS.items()),
     ("failed", "failed", ""),
     ("unknown", "unknown", ""),
@@ -36,9 +37,7 @@ def faults_section(contents: Contents) -> str:
     """All about the faults of a run, "" when there were none."""
     if not contents.faults:
         return ""
-    faults = [
-        (fault, fault_line(fault, contents.fault_at_s(fault)), _healed(contents, fault)) for fault in contents.faults
-    ]
+    faults = [(fault, fault_summary(contents, fault), _healed(contents, fault)) for fault in contents.faults]
     return render(
         "faults.html", faults=faults, requests=_requests(contents), outages=_outages(contents), spread=_spread(contents)
     )

@@ -2,6 +2,7 @@
 
 import heapq
 import itertools
+import re
 from typing import Any, Final
 
 from swarmproof.judge.checks.limits import PHASES, Stretch
@@ -247,19 +248,20 @@ def _term(state: dict[str, Any]) -> int:
 
 
 def fault_bands(contents: Contents) -> list[dict[str, Any]]:
-    """Per fault: ``from`` its effect ``to`` the end of the outage: the first acknowledged write or new leader after it,
-    without them its heal, and without that the end of the run. ``to`` = ``from`` when it took no effect."""
+    """Per fault: ``from`` its effect ``to`` its heal or the end of the run, and the clients' ``outages``."""
     seconds = contents.latency.seconds()
     end_s = seconds[-1] + 1 - zero_of(contents) if seconds else 0.0
     bands = []
     for fault in contents.faults:
         at_s = contents.fault_at_s(fault)
         healed_s = contents.elapsed_s(fault.healed_ns) if fault.healed_ns is not None else None
+        until_s = end_s if healed_s is None else healed_s
         bands.append(
             {
                 "from": round(at_s, 3),
-                "to": round(max(at_s, _outage_end_s(contents, fault, healed_s, end_s)), 3),
+                "to": round(max(at_s, until_s) if fault.took_effect else at_s, 3),
                 "healed": round(healed_s, 3) if healed_s is not None and fault.took_effect else None,
+                "outages": _outage_bands(contents, fault, end_s),
                 "text": f"{fault.kind} {fault.chosen or fault.target}",
                 "took_effect": fault.took_effect,
             }
@@ -267,12 +269,13 @@ def fault_bands(contents: Contents) -> list[dict[str, Any]]:
     return bands
 
 
-def _outage_end_s(contents: Contents, fault: FaultRecord, healed_s: float | None, end_s: float) -> float:
-    if not fault.took_effect:
-        return contents.fault_at_s(fault)
-    if fault.not_recovered:
-        return end_s
-    for name in ("recovery_s", "first_ack_s", "new_leader_s"):
-        if figure_s := fault.figures.get(name):  # counted from the injection, not from when its effect was seen
-            return contents.elapsed_s(fault.requested_ns) + figure_s
-    return end_s if healed_s is None else healed_s
+def _outage_bands(contents: Contents, fault: FaultRecord, end_s: float) -> list[tuple[float, float]]:
+    zero_s = contents.elapsed_s(fault.requested_ns)
+    row = next((row for row in contents.outages if row.get("id") == str(fault.id)), {})
+    if "outage_periods_s" in row:
+        periods = [(float(a), float(b)) for a, b in re.findall(r"(\d+\.\d+)\.\.(\d+\.\d+)", row["outage_periods_s"])]
+    elif fault.not_recovered:
+        periods = [(0.0, end_s - zero_s)]
+    else:  # earlier releases recorded only the end
+        periods = [(0.0, fault.figures.get("recovery_s", fault.figures.get("first_ack_s")) or 0.0)]
+    return [(round(zero_s + begin, 3), round(zero_s + end, 3)) for begin, end in periods if end > begin]

@@ -1,12 +1,14 @@
 """How faults, operations and verdicts are put into words, the same in the console and in the page."""
 
 import json
+import math
 import re
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any, Final
 
-from swarmproof.outages.impact import IN_TURN
+from swarmproof.outages.impact import IN_FLIGHT_S, IN_TURN
 from swarmproof.records.faults import FaultRecord
+from swarmproof.records.leadership import Leader
 from swarmproof.report.failures import cut
 from swarmproof.report.numbers import count, duration, times_of
 
@@ -123,6 +125,12 @@ def _what_clients_saw(fault: FaultRecord) -> list[str]:
         first, *others = fault.not_recovered
         return [f"{first}{f' and {len(others)} more' if others else ''} had not recovered when the load ended"]
     recovery_s = fault.figures.get("recovery_s")
+    outage_s = fault.figures.get("outage_s")
+    if recovery_s and outage_s and outage_s < recovery_s - IN_FLIGHT_S:
+        return [
+            f"the longest outage lasted up to {outage_s:.2f} s",
+            f"all requests recovered within {recovery_s:.2f} s",
+        ]
     if recovery_s is None or (recovery_s <= (fault.figures.get("first_ack_s") or -1) + _SAME_MOMENT_S):
         return []
     if recovery_s and fault.kind in IN_TURN:  # a duration, not a time since the fault began
@@ -143,6 +151,39 @@ def effect_of(fault: FaultRecord) -> str:
 def fault_line(fault: FaultRecord, at_s: float) -> str:
     """``leader n1 killed at 10.0 s; n3 leads term 2 after 0.41 s; first acknowledged write after 0.47 s``."""
     return "; ".join([what_happened(fault, at_s), *what_came_of_it(fault)])
+
+
+def fault_summary(contents: "Contents", fault: FaultRecord) -> str:
+    """The fault's line, with any further elections before the next fault."""
+    line, elections = fault_line(fault, contents.fault_at_s(fault)), further_elections(contents, fault)
+    if not elections:
+        return line
+    last = elections[-1]
+    what = "further election" if fault.figures.get("new_leader_s") is not None else "election"
+    what = f"{len(elections)} {what}s, the last" if len(elections) > 1 else what
+    cluster = f" of {last.cluster}" if len({one.cluster for one in contents.leaders}) > 1 else ""
+    term, after_s = f" term {last.term}" if last.term else "", (last.at_ns - fault.requested_ns) / 1e9
+    return f"{line}; {what}: {last.leader}{cluster} leads{term} after {after_s:.2f} s"
+
+
+def further_elections(contents: "Contents", fault: FaultRecord) -> list[Leader]:
+    """The elections between this fault and the next, except the one that the fault's record has."""
+    later = (one.requested_ns for one in contents.faults if one.took_effect and one.requested_ns > fault.requested_ns)
+    until_ns = min(later, default=math.inf)
+    known = node(fault.after.get("leader")) if fault.figures.get("new_leader_s") is not None else None
+    current: dict[str, tuple[str, int]] = {}
+    elections = []
+    for change in contents.leaders if fault.took_effect else ():
+        if change.leader is None:
+            continue
+        state = change.leader, change.term
+        if current.get(change.cluster, state) != state and fault.requested_ns <= change.at_ns < until_ns:
+            if change.leader == known:
+                known = None
+            else:
+                elections.append(change)
+        current[change.cluster] = state
+    return elections
 
 
 def verdict_sentence(contents: "Contents") -> str:

@@ -61,6 +61,7 @@ def test_the_result_agrees_with_the_servers_log(tmp_path) -> None:
     assert served[refused[-1]].began_s - 1 <= injected_s + outage.recovery_s
     assert injected_s + outage.recovery_s <= served[refused[-1] + 2].began_s + OUTAGE_ERROR_S
     gap_s = max(b - a for a, b in pairwise(one.ended_s for one in served if one.status == 200))
+    assert outage.outage_s == pytest.approx(gap_s, abs=OUTAGE_ERROR_S)
     assert outage.worst_client_gap_s == pytest.approx(gap_s, abs=OUTAGE_ERROR_S)
 
 

@@ -79,7 +79,7 @@ def test_leaders_as_recorded_win_over_what_faults_tell(tmp_path: Path) -> None:
     assert ribbon[-1]["to"] == pytest.approx(time_series(read_contents(run))["all operations"]["t"][-1], abs=1)
 
 
-def test_a_fault_without_a_new_leader_is_a_band_until_its_heal(tmp_path: Path) -> None:
+def test_a_fault_is_a_band_until_its_heal(tmp_path: Path) -> None:
     run = made.valid_run(tmp_path)
     contents = read_contents(run)
     leader, slow = contents.faults
@@ -91,12 +91,13 @@ def test_a_fault_without_a_new_leader_is_a_band_until_its_heal(tmp_path: Path) -
     contents.faults += [elected, endless, without]
     bands = fault_bands(contents)
     assert [(band["from"], band["to"]) for band in bands] == [
-        (4.002, 4.47),
+        (4.002, 7.0),
         (9.002, 12.0),
-        (4.1, 4.41),
+        (4.1, 7.0),
         (9.002, pytest.approx(time_series(contents)["all operations"]["t"][-1] + 0.5, abs=0.01)),
         (9.0, 9.0),
     ]
+    assert [band["outages"] for band in bands] == [[(4.0, 4.47)], [], [], [], []]
     assert [band["healed"] for band in bands] == [7.0, 12.0, 7.0, None, None]
 
 

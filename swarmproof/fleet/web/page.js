@@ -187,8 +187,11 @@ function drawRate() {
   const half = s.width / 2;
   s.t.forEach((at, place) => {
     let below = 0;
-    const begin = f.x(at - half), width = Math.max(1, f.x(at + half) - begin - 1);
+    const fault = data.faults.find((one) => one.took_effect && Math.abs(one.at - at) < half);
     for (const name of stack) {
+      // Errors that begin in the interval of a fault must not appear to precede it.
+      const begin = f.x(fault && name !== "ok" && !s[name][place - 1] ? fault.at : at - half);
+      const width = Math.max(1, f.x(at + half) - begin - 1);
       const value = s[name][place];
       // A single failure beside a thousand successes must still be seen.
       const height = value ? Math.max(name === "ok" ? 0.5 : 2, y(0) - y(value)) : 0;

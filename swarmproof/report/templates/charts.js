@@ -16,11 +16,10 @@ function faultMarks() {
     const colour = fault.took_effect ? css("--orange") : css("--grey");
     shapes.push({type: "line", xref: "x", yref: "paper", x0: fault.from, x1: fault.from, y0: 0, y1: 1,
       line: {color: colour, width: 1, dash: "dot"}});
-    const band = to => shapes.push({type: "rect", xref: "x", yref: "paper", x0: fault.from, x1: to, y0: 0, y1: 1,
-      fillcolor: css("--band"), line: {width: 0}, layer: "below"});
-    const healed = fault.healed === null ? fault.to : fault.healed;
-    if (fault.took_effect) band(Math.max(healed, fault.to));
-    if (fault.to > fault.from && fault.to < healed) band(fault.to);  // twice the colour
+    const band = (x0, x1, more) => shapes.push({type: "rect", xref: "x", yref: "paper", x0, x1, y0: 0, y1: 1,
+      fillcolor: css("--band"), line: {width: 0}, layer: "below", ...more});
+    if (fault.took_effect) band(fault.from, fault.to);
+    for (const [from, to] of fault.outages) band(from, to, {y0: 0.96, fillcolor: css("--invalid"), layer: "above"});
     if (fault.healed !== null)
       shapes.push({type: "line", xref: "x", yref: "paper", x0: fault.healed, x1: fault.healed, y0: 0, y1: 1,
         line: {color: css("--valid"), width: 1, dash: "dot"}});
@@ -93,21 +92,33 @@ function drawLedgers(seconds) {
   Plotly.react("ledger-marks", rows, layout({...marks, xaxis: seconds, showlegend: false, hovermode: "closest",
     yaxis: {showticklabels: false, dtick: 1, fixedrange: true, range: [0.5 - rows.length, 0.7]}}), options);
 }
+// Counts cover whole intervals. What an interval with a fault shows must not appear to precede that fault.
+const faultIn = t => data.faults.find(f => f.took_effect && Math.abs(f.from - t) < step / 2)?.from;
+const placed = times => times.map(t => faultIn(t) === undefined ? t : (faultIn(t) + t + step / 2) / 2);
+function steps(times, rates, areErrors) {
+  const points = times.flatMap((t, i) => {
+    const begin = t - step / 2, fault = faultIn(t);
+    if (fault === undefined) return [[begin, rates[i]]];
+    return [[begin, areErrors ? Math.min(rates[i], rates[i - 1] ?? 0) : rates[i]], [fault, rates[i]]];
+  });
+  points.push([times.at(-1) + step / 2, rates.at(-1)]);
+  return {x: points.map(point => point[0]), y: points.map(point => point[1])};
+}
 function draw() {
-  const s = data.series[pick.value], slow = data.slow[pick.value];
+  const s = data.series[pick.value], slow = data.slow[pick.value], t = placed(s.t);
   const seconds = {title: {text: "seconds from the start of the load", standoff: 4}, range};
   if (data.ledgers.length) drawLedgers(seconds);
-  const dots = {x: slow.t, y: slow.ms, name: "slowest", mode: "markers", type: "scatter",
+  const dots = {x: step < 1.5 ? placed(slow.t) : slow.t, y: slow.ms, name: "slowest", mode: "markers", type: "scatter",
     marker: {size: slow.count.map(n => Math.min(14, 5 + 2 * Math.log2(n))), color: css("--orange"), opacity: 0.55},
     text: slow.ms.map((v, i) => `${duration(v)}${slow.count[i] > 1 ? ` (${slow.count[i]} times)` : ""}`),
     hovertemplate: "%{text}"};
-  Plotly.react("latency", [dots, line(s.t, s.max, "max", css("--grey")), line(s.t, s.p99, "p99", css("--orange")),
-    line(s.t, s.p50, "p50", css("--blue"))],
+  Plotly.react("latency", [dots, line(t, s.max, "max", css("--grey")), line(t, s.p99, "p99", css("--orange")),
+    line(t, s.p50, "p50", css("--blue"))],
     layout({...ribbon(faultMarks()), xaxis: {...seconds, anchor: "free", position: 0},
       yaxis: {...timeAxis([s.p50, s.max, slow.ms].flat()),
         domain: [clusters.length ? clusters.length * strip + 0.02 : 0, 1]}}), options);
-  const area = (y, name, colour) => ({x: s.t, y, name, mode: "lines", stackgroup: "all",
-    line: {width: 0.8, color: colour}, hovertemplate: "%{y:,.1f}/s"});
+  const area = (y, name, colour) => ({...steps(s.t, y, y !== s.ok), name, mode: "lines", stackgroup: "all",
+    line: {width: 0, color: colour, shape: "hv"}, hovertemplate: "%{y:,.1f}/s"});
   const rates = [area(s.ok, "acknowledged", css("--blue")), area(s.failed, "failed", css("--invalid")),
     area(s.unknown, "unknown", css("--unknown"))];
   const come = data.arrivals;
