@@ -37,7 +37,9 @@ LOG_TAIL_LINES = 30
 T = TypeVar("T")
 
 
-def wait_until(condition: Callable[[], T], what: str, deadline_s: float = CONDITION_DEADLINE_S) -> T:
+def wait_until(
+    condition: Callable[[], T], what: str, deadline_s: float = CONDITION_DEADLINE_S, poll_s: float = POLL_S
+) -> T:
     """Poll `condition` until it is true and return its value; AssertionError saying `what` never came."""
     end = time.monotonic() + deadline_s
     while True:
@@ -46,7 +48,7 @@ def wait_until(condition: Callable[[], T], what: str, deadline_s: float = CONDIT
             return value
         if time.monotonic() > end:
             raise AssertionError(f"waited {deadline_s} s in vain for: {what} (last: {value!r})")
-        time.sleep(POLL_S)
+        time.sleep(poll_s)
 
 
 class Process:

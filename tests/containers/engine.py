@@ -6,6 +6,9 @@ from pathlib import Path
 
 import pytest
 
+#: Options of `wait_until`: a busy engine is slow, and each call of `docker` costs CPU time.
+SLOWLY = {"deadline_s": 150, "poll_s": 0.3}
+
 
 def require_engine() -> Path:
     """The engine's directory. Skips the test (fails it in CI) unless the wrapper started this process."""

@@ -5,14 +5,14 @@ import os
 import signal
 import subprocess
 import sys
-import time
 from contextlib import contextmanager
 
 import pytest
 
 from swarmproof.systems.compose.cleanup import labels_for, remove_abandoned
 from swarmproof.systems.compose.engine import find_engine
-from tests.containers.engine import docker, inventory
+from tests.containers.engine import SLOWLY, docker, inventory
+from tests.processes import wait_until
 
 pytestmark = pytest.mark.containers
 
@@ -80,14 +80,6 @@ def write(folder, files):
         (folder / name).write_text(text)
 
 
-def wait_for(condition):
-    deadline = time.monotonic() + 150
-    while not (found := condition()):
-        assert time.monotonic() < deadline
-        time.sleep(0.3)
-    return found
-
-
 def everything():
     return inventory(), sorted(docker("images", "--all", "--format={{.ID}}={{.Repository}}:{{.Tag}}").split())
 
@@ -109,7 +101,7 @@ def real_stack(tmp_path_factory, busybox_image):
     write(folder, {"image/Dockerfile": f"FROM {busybox_image}\nRUN echo old > /built\n"})
     docker("compose", "build", cwd=folder)
     docker("compose", "up", "-d", cwd=folder)
-    wait_for((folder / "single").read_text)
+    wait_until((folder / "single").read_text, "the real stack", **SLOWLY)
     write(folder, {"image/Dockerfile": f"FROM {busybox_image}\nRUN echo new > /built\n"})
     write(folder, {"compose.override.yml": "services: {web: {environment: {OVERRIDDEN: 'yes'}}}"})
     write(folder, {"store.yml": STORE + "    scale: 2\n"})
@@ -144,7 +136,7 @@ def running(plan, folder):
 
 
 def wait_for_load(run, folder):
-    wait_for(lambda: run.poll() is not None or " users " in (folder / "output").read_text())
+    wait_until(lambda: run.poll() is not None or " users " in (folder / "output").read_text(), "the load", **SLOWLY)
     assert run.poll() is None
 
 
@@ -159,7 +151,7 @@ def faults(folder):
 
 def heal(folder):
     command(folder, "heal")
-    wait_for(lambda: faults(folder)[-1]["healed_ns"])
+    wait_until(lambda: faults(folder)[-1]["healed_ns"], "the heal", **SLOWLY)
 
 
 @pytest.mark.timeout(600)
@@ -177,11 +169,11 @@ def test_faults_and_a_crash_agree_with_the_engine(real, tmp_path):
             heal(tmp_path)
             assert (state("web")["Status"], docker("port", ours("web"))) == ("running", port)
         command(tmp_path, "fault", "rolling-restart", "db")  # its process 1 ignores SIGTERM
-        wait_for(lambda: faults(tmp_path)[-1]["healed_ns"])
+        wait_until(lambda: faults(tmp_path)[-1]["healed_ns"], "the rolling restart", **SLOWLY)
         first, second = state("db"), state("db-replica-2")
         assert "2000" < first["FinishedAt"] < first["StartedAt"] < second["FinishedAt"] < second["StartedAt"]
         os.kill(pid := state("web")["Pid"], signal.SIGKILL)
-        wait_for(lambda: state("web")["Pid"] not in (0, pid))
+        wait_until(lambda: state("web")["Pid"] not in (0, pid), "the restart", **SLOWLY)
         os.killpg(run.pid, signal.SIGINT)
         run.wait()
     records = tmp_path / "runs/latest"
@@ -197,14 +189,14 @@ def test_faults_and_a_crash_agree_with_the_engine(real, tmp_path):
 def test_nothing_remains_after_a_signal(real, tmp_path, number, moment):
     before = everything()
     with running(real / "plan.toml", tmp_path) as run:
-        wait_for(lambda: ours("db"))
+        wait_until(lambda: ours("db"), "a container", **SLOWLY)
         if moment == "paused":
             wait_for_load(run, tmp_path)
             command(tmp_path, "fault", "pause", "web")
         os.killpg(run.pid, signal.Signals[number])
         run.wait()
     if number == "SIGKILL":
-        wait_for(lambda: everything() == before)
+        wait_until(lambda: everything() == before, "the cleanup", **SLOWLY)
 
 
 def one_service(folder, service, keys=""):
@@ -217,9 +209,9 @@ def test_nothing_remains_of_a_killed_build(busybox_image, tmp_path):
     one_service(tmp_path, {"build": "image"})
     write(tmp_path, {"image/Dockerfile": f"FROM {busybox_image}\nENV A=1\nRUN sleep 600\n"})
     with running("plan.toml", tmp_path) as run:
-        wait_for(lambda: "sleep 600" in docker("ps", "--no-trunc"))
+        wait_until(lambda: "sleep 600" in docker("ps", "--no-trunc"), "the build", **SLOWLY)
         run.kill()
-    wait_for(lambda: everything() == before)
+    wait_until(lambda: everything() == before, "the cleanup", **SLOWLY)
 
 
 @pytest.mark.parametrize(

@@ -3,14 +3,14 @@
 import json
 import subprocess
 import sys
-import time
 
 import pytest
 
 from swarmproof.plan.errors import PlanError
 from swarmproof.plan.schema import load_plan
-from tests.containers.engine import docker, inventory
+from tests.containers.engine import SLOWLY, docker, inventory
 from tests.leftovers import swarmproof
+from tests.processes import wait_until
 
 pytestmark = pytest.mark.containers
 COMPOSE = """\
@@ -53,13 +53,6 @@ def faults_in(folder):
     return {record["kind"]: record for record in map(json.loads, lines)}
 
 
-def wait_for(condition):
-    deadline = time.monotonic() + 120
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.3)
-
-
 def test_each_fault_takes_effect(folder):
     before = everything()
     faults = [
@@ -81,11 +74,11 @@ def test_nothing_remains_after_sigkill_during_a_partition(folder):
     command = [sys.executable, "-m", "swarmproof", "run", "plan.toml", "--fault=partition db at 1s for 25s"]
     with subprocess.Popen(command, cwd=folder) as run:
         try:
-            wait_for(lambda: faults_in(folder).get("partition", {}).get("took_effect"))
+            wait_until(lambda: faults_in(folder).get("partition", {}).get("took_effect"), "the partition", **SLOWLY)
             assert everything()[1] != before[1]
         finally:
             run.kill()
-    wait_for(lambda: everything() == before)
+    wait_until(lambda: everything() == before, "the cleanup", **SLOWLY)
 
 
 def test_impossible_faults_are_refused_with_the_plan(folder):

@@ -22,6 +22,7 @@ from swarmproof.systems.compose.network.control import ContainerNetwork
 from swarmproof.systems.compose.network.image import IMAGE_VARIABLE
 from tests.containers import peer
 from tests.containers.engine import docker, inventory
+from tests.processes import wait_until
 
 pytestmark = pytest.mark.containers
 AB, BA, CUT = Route("a", "b"), Route("b", "a"), Impairment(loss=1)
@@ -37,20 +38,14 @@ def ask(name, *request):
         return json.loads(connection.makefile().read())
 
 
-def eventually(condition):
-    deadline = time.monotonic() + 30
-    while time.monotonic() < deadline:
-        with suppress(OSError, ValueError):
-            if condition():
-                return
-        time.sleep(0.05)
-    pytest.fail("the condition was not met")
-
-
 def hears(listener, sender):
-    eventually(lambda: ask(listener, "heard", sender))
-    before = ask(listener, "heard", sender)
-    eventually(lambda: ask(listener, "heard", sender) > before + 10)
+    def count():
+        with suppress(OSError, ValueError):  # it may be starting
+            return ask(listener, "heard", sender)
+        return 0
+
+    before = wait_until(count, "a first datagram", 30)
+    wait_until(lambda: count() > before + 10, "more datagrams", 30)
 
 
 def create(name, folder, *arguments):
@@ -92,7 +87,7 @@ def prepared(containers):
     network.prepare()
     yield network
     network.close()
-    eventually(lambda: not any(map(sidecars_of, containers.values())))
+    wait_until(lambda: not any(map(sidecars_of, containers.values())), "the removal of the sidecars", 30)
 
 
 @pytest.fixture
@@ -125,7 +120,7 @@ def test_delays_add_up_and_keep_the_data_intact(network):
     assert 0.1 <= min(ask("a", "echo", "b") for _ in range(8)) < 0.15
     assert ask("a", "echo", "b", 1_000_000) < 20
     ask("a", "send", "b", "fragmented", 20, 5001)
-    eventually(lambda: ask("b", "heard", "fragmented") == 20)
+    wait_until(lambda: ask("b", "heard", "fragmented") == 20, "all datagrams", 30)
     counts = total(network.withdraw(2).values())
     assert counts.delayed > 16
     assert counts.dropped == counts.overflowed == 0
@@ -177,7 +172,7 @@ def test_a_cut_has_no_gap_when_containers_restart_and_swap_addresses(network, co
     for pair in "bc", "cb", "ac", "ca":
         hears(*pair)
     assert (ask("b", "heard", "a"), ask("a", "heard", "b")) == (heard, 0)
-    eventually(lambda: network.counts(1)[BA].dropped > dropped)
+    wait_until(lambda: network.counts(1)[BA].dropped > dropped, "more drops", 30)
 
     with ThreadPoolExecutor() as pool:
         for step in Container.kill, Container.start:
@@ -189,7 +184,7 @@ def test_a_cut_has_no_gap_when_containers_restart_and_swap_addresses(network, co
 
 def test_a_dead_sidecar_is_an_error_and_the_cut_still_heals(network, containers):
     network.apply(1, {AB: CUT})
-    eventually(lambda: len(sidecars_of(containers["b"])) == 1)
+    wait_until(lambda: len(sidecars_of(containers["b"])) == 1, "a single sidecar", 30)
     docker("kill", *sidecars_of(containers["b"]))
     with pytest.raises(TargetError):
         network.withdraw(1)
