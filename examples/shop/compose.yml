@@ -17,7 +17,7 @@ x-shop: &shop
 
 x-health: &health
   interval: 2s
-  timeout: 2s # `docker pause` can block for this long if it freezes a check that is starting
+  timeout: 2s
   retries: 90
 
 x-postgres: &postgres

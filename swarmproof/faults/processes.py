@@ -1,6 +1,7 @@
 """What can be done to a process: killed, asked to end, stopped for a while."""
 
 import signal
+import time
 from collections.abc import Mapping, Sequence
 
 from swarmproof.aliases import keep_released_names
@@ -12,6 +13,8 @@ from swarmproof.records.periods import parse_duration_s, show_s
 from swarmproof.runtime.process import KILL_WITHIN_S, State
 from swarmproof.targets.base import Member
 
+MAX_PAUSE_DELAY_S = 2.0
+PAUSE_POLL_S = 0.02
 CUT_LINKS = Option("cut_links", read_cut_s, example="50ms", help="How long the node is isolated before it is killed.")
 
 
@@ -138,6 +141,11 @@ class Term(EndsTheProcess):
 class Pause(Signal):
     name = "pause"
     summary = "SIGSTOP: pauses the process until SIGCONT; its connections stay open"
+
+    def before_injection(self, injection: Injection) -> None:
+        deadline = time.monotonic() + MAX_PAUSE_DELAY_S
+        while not all(member.can_pause_now() for member in injection.members) and time.monotonic() < deadline:
+            time.sleep(PAUSE_POLL_S)
 
     def inject(self, injection: Injection) -> None:
         for member in injection.choice.members:  # at the same moment; what they have started follows one by one

@@ -84,6 +84,10 @@ class Member(ABC):
         """Whether its own restart policy applied to its last crash."""
         return False
 
+    def can_pause_now(self) -> bool:
+        """False for a moment in which a pause could not be ended on time."""
+        return True
+
     @abstractmethod
     def start(self, timeout_s: float = READY_WITHIN_S) -> None:
         """Start the process (again) and wait until it answers. Errors: TargetError."""

@@ -55,6 +55,8 @@ class Container:
         self.grace_s = DEFAULT_GRACE_S
         self.starts = self.started_ns = 0
         self.ended_ns: int | None = None
+        #: By the wall clock, for comparison with the engine's times.
+        self.resumed_at = 0.0
         #: Whether its restart policy applied to its last crash.
         self.recovers = False
         self._policy, self._restarts, self._delay_s = policy, 0, 0.0
@@ -116,7 +118,7 @@ class Container:
     def usage(self) -> Usage | None:
         if self.pid is None or self._meter is None:
             return Usage()
-        return self._meter.latest
+        return self._meter.read()
 
     def describe_end(self) -> str:
         if not self._exited.is_set():
@@ -197,7 +199,7 @@ class Container:
 
     def resume(self) -> None:
         if self.state is State.PAUSED and (self._request("unpause") or not self.is_stopped_by_kernel()):
-            self._paused = False
+            self._paused, self.resumed_at = False, time.time()
 
     def signal(self, number: Signals, *, ends_it: bool = False) -> bool:
         """With `ends_it`, SIGKILL follows after the grace period, as with `docker stop`."""

@@ -5,8 +5,10 @@ import json
 import socket
 import struct
 import threading
+import time
 from contextlib import suppress
 from http.client import HTTPException
+from itertools import pairwise
 from pathlib import Path, PurePath
 from signal import Signals
 from typing import Any, Final
@@ -20,6 +22,10 @@ _INITS: Final = ("docker-init", "tini", "tini-static", "dumb-init", "catatonit")
 _IGNORED_BY_DEFAULT: Final = ("SIGCHLD", "SIGCONT", "SIGURG", "SIGWINCH", "SIGTSTP", "SIGTTIN", "SIGTTOU")
 _CLOSED_WITHIN_S: Final = 0.3
 _LISTEN: Final = "0A"
+# The engine samples about once a second, with gaps while it is busy.
+_KEPT_SAMPLES: Final = 10
+_USUAL_LAG_S: Final = 1.2
+_CATCH_UP_PACE: Final = 1.05
 
 
 def family_in(engine: Engine, container: str, pid: int) -> list[Child]:
@@ -94,8 +100,24 @@ class Meter:
     """Follows the statistics of one start. A single request would block until the engine's next sample."""
 
     def __init__(self, engine: Engine, container: str, exited: threading.Event) -> None:
-        self.latest: Usage | None = None
+        #: Each with the time of its arrival.
+        self._samples: list[tuple[float, Usage]] = []
+        self._read_at = self._replayed_to = 0.0
         threading.Thread(target=self._follow, args=(engine, container, exited), name="stats", daemon=True).start()
+
+    def read(self) -> Usage | None:
+        """CPU time is replayed at the pace at which it was used: two samples between reads would double the peak."""
+        if not (samples := self._samples):
+            return None
+        now, (newest_at, newest) = time.monotonic(), samples[-1]
+        pace = _CATCH_UP_PACE if self._read_at - self._replayed_to > _USUAL_LAG_S else 1.0
+        at = min(newest_at, max(samples[0][0], self._replayed_to + pace * (now - self._read_at)))
+        self._read_at, self._replayed_to = now, at
+        for (began, earlier), (ended, later) in pairwise(samples):
+            if began <= at < ended:
+                share = (at - began) / (ended - began)
+                return newest._replace(cpu_s=earlier.cpu_s + share * (later.cpu_s - earlier.cpu_s))
+        return newest
 
     def _follow(self, engine: Engine, container: str, exited: threading.Event) -> None:
         path = f"/containers/{container}/stats"
@@ -104,8 +126,9 @@ class Meter:
             engine.open("GET", path, timeout_s=None) as lines,
         ):
             while not exited.is_set():
-                self.latest = _usage(json.loads(lines.readline())) or self.latest
-        self.latest = None
+                if usage := _usage(json.loads(lines.readline())):
+                    self._samples = [*self._samples[-_KEPT_SAMPLES:], (time.monotonic(), usage)]
+        self._samples = []
 
 
 def _usage(stats: dict[str, Any]) -> Usage | None:

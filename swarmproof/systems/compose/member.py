@@ -9,6 +9,7 @@ from swarmproof.runtime.node import State
 from swarmproof.systems.compose.container import EXIT_REPORTED_WITHIN_S, POLL_S, Container
 from swarmproof.systems.compose.definition import Service
 from swarmproof.systems.compose.engine import EngineError
+from swarmproof.systems.compose.health import check_is_starting
 from swarmproof.systems.compose.inspection import listeners, stays_open
 from swarmproof.targets.base import LOOPBACK, Member
 
@@ -41,6 +42,9 @@ class ContainerMember(Member):
         """Whether it has finished as a one-shot job. Any service without ports or a health check may be one."""
         may_be_job = self.service.is_job or not (self.ports or self.process.has_health_check)
         return may_be_job and self.process.has_ended and self.process.exit_code == 0
+
+    def can_pause_now(self) -> bool:
+        return not (self.process.has_health_check and check_is_starting(self.process))
 
     def addresses(self) -> dict[str, str]:
         """The values of references such as `{web:8080}`."""
