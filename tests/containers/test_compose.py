@@ -231,7 +231,7 @@ def test_a_failed_start_gives_one_message(busybox_image, tmp_path, service, with
     write(tmp_path, {"image/Dockerfile": f"FROM {busybox_image}\nENV A=1\nRUN echo compiler error; false\n"})
     with running("plan.toml", tmp_path) as run:
         assert run.wait() not in (0, 1)
-    [message] = [line for line in (tmp_path / "output").read_text().splitlines() if line.startswith("error:")]
+    [message] = ("\n" + (tmp_path / "output").read_text()).split("\nerror:")[1:]
     assert expected in message
     assert everything() == before
 

@@ -15,7 +15,7 @@ from typing import Any, Final, NamedTuple
 
 from swarmproof.runtime.errors import TargetError, TargetNotReady, TargetNotStarted
 from swarmproof.runtime.node import Child, Delivery, Node, Result, State, Usage
-from swarmproof.runtime.process import KILL_WITHIN_S, LOG_NAME, STOP_WITHIN_S, TAIL_LINES
+from swarmproof.runtime.process import KILL_WITHIN_S, LOG_NAME, STOP_WITHIN_S, TAIL_LINES, describe_log, log_tail
 from swarmproof.systems.compose import inspection, logs
 from swarmproof.systems.compose.engine import Engine, EngineError, frames
 
@@ -130,11 +130,11 @@ class Container:
         return f"exited with code {self._code}"
 
     def last_lines(self, count: int = TAIL_LINES) -> list[str]:
-        return logs.tail(self.log_path, self.log_offset).splitlines()[-count:]
+        return log_tail(self.log_path, self.log_offset).splitlines()[-count:]
 
     def with_log(self, message: str) -> str:
-        lines = self.last_lines() or logs.tail(self.log_path).splitlines()[-TAIL_LINES:]
-        return f"{message}; {logs.quoted(lines, self.log_path)}"
+        lines = self.last_lines() or log_tail(self.log_path).splitlines()[-TAIL_LINES:]
+        return f"{message}; {describe_log(self.log_path, lines)}"
 
     def is_stopped_by_kernel(self) -> bool:
         with suppress(EngineError):
@@ -253,7 +253,7 @@ class Container:
 
     def wait_for_line(self, pattern: re.Pattern[str], timeout_s: float) -> re.Match[str]:
         what = f"write a line like {pattern.pattern!r} to its log"
-        return self.wait_until(lambda: pattern.search(logs.tail(self.log_path, self.log_offset)), timeout_s, what)
+        return self.wait_until(lambda: pattern.search(log_tail(self.log_path, self.log_offset)), timeout_s, what)
 
     def wait_for_exit(self, timeout_s: float | None = None) -> bool:
         return not self.starts or self._exited.wait(timeout_s)

@@ -1,6 +1,5 @@
 """Copies a container's output into its log, without secrets."""
 
-import os
 from collections import defaultdict
 from collections.abc import Iterable
 from contextlib import suppress
@@ -8,10 +7,8 @@ from pathlib import Path
 from typing import Final
 
 from swarmproof.redaction import redact
-from swarmproof.runtime.process import TAIL_BYTES
 
 _MAX_LINE_BYTES: Final = 1024 * 1024
-_SHOWN_CHARS: Final = 300
 
 
 def copy_redacted(chunks: Iterable[tuple[int, bytes]], path: Path) -> None:
@@ -30,16 +27,3 @@ def copy_redacted(chunks: Iterable[tuple[int, bytes]], path: Path) -> None:
 def _append(path: Path, lines: bytes) -> None:
     with suppress(OSError), path.open("a", encoding="utf-8") as log:  # a full disk must not block the container
         log.write(redact(lines.decode("utf-8", "replace")) + "\n")
-
-
-def tail(path: Path, offset: int = 0) -> str:
-    with suppress(OSError), path.open("rb") as log:
-        log.seek(max(offset, log.seek(0, os.SEEK_END) - TAIL_BYTES))
-        return log.read().decode("utf-8", "replace")
-    return ""
-
-
-def quoted(lines: Iterable[str], path: Path) -> str:
-    """For the end of an error message."""
-    shown = " | ".join(line.strip()[:_SHOWN_CHARS] for line in lines if line.strip())
-    return f"its log ends with: {shown} ({path})" if shown else f"its log is empty ({path})"

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from swarmproof.runtime.errors import TargetNotStarted
 from swarmproof.runtime.guard import Guard
-from swarmproof.runtime.process import TAIL_LINES
+from swarmproof.runtime.process import TAIL_LINES, describe_log, log_tail
 from swarmproof.systems.compose import logs
 from swarmproof.systems.compose.cleanup import RUN_LABEL
 from swarmproof.systems.compose.cli import Model, find_compose
@@ -110,8 +110,8 @@ class Project:
         copier.join()
         self.check_cancelled()
         if tree.poll() != 0:
-            lines = logs.tail(self.log_path, offset).splitlines()[-TAIL_LINES:]
-            raise TargetNotStarted(f"{failure}: Docker Compose failed; {logs.quoted(lines, self.log_path)}")
+            lines = log_tail(self.log_path, offset).splitlines()[-TAIL_LINES:]
+            raise TargetNotStarted(f"{failure}: Docker Compose failed; {describe_log(self.log_path, lines)}")
 
     def _copy(self, descriptor: int) -> None:
         with open(descriptor, "rb") as output:
