@@ -31,10 +31,11 @@ def test_a_pause_does_not_last_until_a_health_check_times_out(member):
     fault, injection = Pause(), SimpleNamespace(members=[member], choice=SimpleNamespace(members=[member]))
     log = wait_until(lambda: member.process.inspect()["State"]["Health"]["Log"], "the first check")
     due = datetime.fromisoformat(log[-1]["End"]).timestamp() + INTERVAL_S
-    for offset_ms in range(-10, 30, 5):
+    for offset_ms in (-300, *range(0, 70, 10)):
         time.sleep(max(0, due + offset_ms / 1000 - time.time()))
         began = time.monotonic()
         fault.before_injection(injection)
+        assert offset_ms >= 0 or time.time() > due, "it must wait for the check that is due"
         fault.inject(injection)
         assert docker("inspect", "--format={{.State.Status}}", member.process.id) == "paused"
         fault.heal(member)
