@@ -12,7 +12,7 @@ import typer.core
 
 from swarmproof.aliases import keep_released_names
 from swarmproof.api.startup import import_supervisor
-from swarmproof.commands import acceptance, clean, results, targets
+from swarmproof.commands import acceptance, clean, results, search, targets
 from swarmproof.commands.faults import faults, proxy
 from swarmproof.commands.plans import RunCommand, plans, run
 from swarmproof.commands.raft import app as raft_app
@@ -36,6 +36,9 @@ app.add_typer(new_app)
 for command in (
     targets.up,
     run,
+    search.capacity,
+    search.explore,
+    search.shrink,
     plans,
     targets.status,
     targets.fault,

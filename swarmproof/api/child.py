@@ -1,4 +1,8 @@
-"""The supervisor process of `run_plan`. Its standard input is a file with the request; it appends its replies."""
+"""The supervisor process of `run_plan`. Its standard input is a file with the request; it appends its replies.
+
+A request has `caller` (a pid), `plan` and `options`. That of a search also has `launch` (fields of Launch), `directory`
+(an empty run directory), `file` (what the plan is a variant of) and `shown_as` (the plan's name in the report).
+"""
 
 import contextlib
 import json
@@ -9,6 +13,7 @@ import threading
 import time
 from collections.abc import Callable
 from dataclasses import asdict
+from pathlib import Path
 from typing import Any, Final
 
 from swarmproof.api.startup import import_supervisor
@@ -62,8 +67,13 @@ def _run(request: dict[str, Any], reply: Callable[..., None]) -> None:
 
     plan, options = request["plan"], request["options"]
     # The report shows these arguments as the command that repeats the run.
-    sys.argv[1:] = ["run", plan if isinstance(plan, str) else "PLAN.toml", *command_line(options)]
+    sys.argv[1:] = ["run", request.get("shown_as", plan if isinstance(plan, str) else "PLAN.toml")]
+    launch = request.get("launch", {})
+    sys.argv += [*command_line(options), *launch.get("classes", ()), *launch.get("passed", ())]
     remember(sys.argv[1:])
+    session: dict[str, Any] = {"file": Path(request["file"])} if request.get("file") else {}
+    if "directory" in request:
+        session["directory"] = RunDirectory(Path(request["directory"]))
 
     def on_start(run: RunDirectory) -> None:
         # Not earlier: a process with threads cannot enter a user namespace.
@@ -71,7 +81,7 @@ def _run(request: dict[str, Any], reply: Callable[..., None]) -> None:
         reply(directory=run.path.resolve())
 
     try:
-        result = run_in_process(plan, options, {}, on_start=on_start)
+        result = run_in_process(plan, options, launch, on_start=on_start, **session)
     except LoadRefused as error:  # an error in the plan that only Locust can find
         reply(error=redact(str(error)), refused=True)
     except PLAN_ERRORS + common_errors() as error:

@@ -47,7 +47,7 @@ def run_in_process(
         markdown=Path(options["markdown"]) if options.get("markdown") else None,
         launch=Launch(**{key: options[key] for key in _LAUNCH_OPTIONS if key in options}, **launch),
         only_summary=options.get("only_summary", False),
-        **session,
+        **{"file": plan_file(plan), **session},
     )
     request.launch.check(web=request.web, workers=request.plan.load.workers)
     exit_code, contents = supervise(request)
@@ -56,20 +56,31 @@ def run_in_process(
 
 def open_plan(name: str | dict[str, Any]) -> tuple[str, Plan, str, Path | None]:
     """As `load_plan`, also for a dict, several locustfiles or a folder; and the plan's folder. Errors: PlanError."""
+    short_name, plan, text = _read_plan(name)
+    file = plan_file(name)
+    return short_name, plan, text, plan.folder_from(file.parent if file else None)
+
+
+def plan_file(name: str | dict[str, Any]) -> Path | None:
+    """None for a built-in plan, a dict, or several locustfiles."""
+    return Path(name) if isinstance(name, str) and os.path.isfile(name) else None
+
+
+def _read_plan(name: str | dict[str, Any]) -> tuple[str, Plan, str]:
     if isinstance(name, dict):
         text = dump_toml(name)
         try:
-            return "plan", parse_plan(text, "plan"), text, None
+            return "plan", parse_plan(text, "plan"), text
         except PlanError as error:  # the caller has never seen this text, so its line numbers would mislead
             raise PlanError(re.sub(r"^plan, line \d+", "plan", str(error))) from error
     if not is_several(name):
-        return *load_plan(name), Path(name).parent if Path(name).is_file() else None
+        return load_plan(name)
     parts = [part.strip() for part in name.split(",")]
     if missing := [part for part in parts if not os.path.exists(part)]:
         raise PlanError(f"there is no locustfile {missing[0]}")
     # The slash distinguishes a folder from a built-in scenario.
     text = text_for_locustfile(",".join(os.path.join(part, "") if os.path.isdir(part) else part for part in parts))
-    return Path(parts[0]).resolve().stem, parse_plan(text, name), text, None
+    return Path(parts[0]).resolve().stem, parse_plan(text, name), text
 
 
 def is_several(name: str) -> bool:
@@ -90,7 +101,9 @@ def _result(exit_code: int, contents: Contents) -> RunResult:
         not_checked=result.not_checked,
         operations=contents.verdict.get("operations", 0),
         services={
-            name: ServiceStats(one.mean_cpu_percent, one.peak_cpu_percent, one.peak_memory_mib, len(one.restarts_s))
+            name: ServiceStats(
+                one.mean_cpu_percent, one.peak_cpu_percent, one.peak_memory_mib, len(one.restarts_s), one.peak_processes
+            )
             for name, one in contents.services.items()
         },
         total=_stats(latency.summary()),

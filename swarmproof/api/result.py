@@ -95,6 +95,7 @@ class ServiceStats:
     peak_cpu_percent: float
     peak_memory_mib: float
     restarts: int
+    peak_processes: int = 0
 
 
 @dataclass(frozen=True, repr=False)

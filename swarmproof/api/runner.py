@@ -52,10 +52,17 @@ def run_plan(
     options = check_options(overrides)
     options |= {name: with_home(options[name]) for name in ("out", "markdown") if name in options}
     source = as_json(plan, "plan") if isinstance(plan, Mapping) else with_home(os.fspath(plan))
-    request = {"caller": os.getpid(), "plan": source, "options": options}
+    return run_in_child({"plan": source, "options": options}, variables, quiet=quiet, timeout=timeout)
+
+
+def run_in_child(
+    request: Mapping[str, Any], variables: Mapping[str, str], *, quiet: bool = True, timeout: float | None = None
+) -> RunResult:
+    """`run_plan` with checked arguments; see `child` for the keys of the request."""
+    __tracebackhide__ = True
     # Unnamed files, not pipes: the supervisor never blocks on its caller, and can clean up after the caller's death.
     with tempfile.TemporaryFile() as channel, tempfile.TemporaryFile() as output:
-        size = channel.write(json.dumps(request).encode())
+        size = channel.write(json.dumps({"caller": os.getpid(), **request}).encode())
         channel.seek(0)
         process = _Process(channel.fileno(), output.fileno(), variables, quiet=quiet)
         try:

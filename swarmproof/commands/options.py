@@ -15,6 +15,27 @@ Run = Annotated[
 Markdown = Annotated[
     Path | None, typer.Option("--markdown", metavar="FILE", help="Also write a Markdown summary, for CI.")
 ]
+Host = Annotated[
+    str | None, typer.Option("--host", "-H", metavar="URL", help="Address to test; overrides the plan's host.")
+]
+Workers = Annotated[int | None, typer.Option(min=0, help="Locust worker processes; 0 = one process.")]
+Seed = Annotated[int | None, typer.Option(min=0, help="Random seed.")]
+Thresholds = Annotated[
+    list[str] | None,
+    typer.Option(
+        "--threshold", metavar="LIMIT", help='Such as "p99{envelope echo}<5ms", "fail_ratio over 9s<5% abort".'
+    ),
+]
+Claims = Annotated[
+    str | None,
+    typer.Option(metavar="CLAIM", help="Consistency model to check: sequential, 'no lost writes', serializable ..."),
+]
+Options = Annotated[
+    list[str] | None,
+    typer.Option("--option", "-o", metavar="NAME=VALUE", help="Scenario option, such as depth=16; repeatable."),
+]
+Budget = Annotated[str | None, typer.Option("--for", metavar="TIME", help="The time budget of all runs together.")]
+MaxDisk = Annotated[str | None, typer.Option(metavar="SIZE", help="The disk space of all runs together.")]
 
 
 def say(text: str) -> None:

@@ -6,7 +6,22 @@ from typing import Annotated, Any
 import typer
 import typer.core
 
-from swarmproof.commands.options import RUNS, Markdown, Out, Quiet, say
+from swarmproof.commands.options import (
+    RUNS,
+    Budget,
+    Claims,
+    Host,
+    Markdown,
+    MaxDisk,
+    Options,
+    Out,
+    Quiet,
+    Seed,
+    Thresholds,
+    Workers,
+    say,
+)
+from swarmproof.commands.search import repeat_run
 
 _LAUNCH = "swarmproof.launch"
 
@@ -40,9 +55,7 @@ def run(
         float | None, typer.Option("--spawn-rate", "-r", min=0.001, help="Users started per second; default all.")
     ] = None,
     run_time: Annotated[str | None, typer.Option("--run-time", "-t", metavar="TIME", help="30s, 1m30s, 1h.")] = None,
-    host: Annotated[
-        str | None, typer.Option("--host", "-H", metavar="URL", help="Address to test; overrides the plan's host.")
-    ] = None,
+    host: Host = None,
     rate: Annotated[
         str | None,
         typer.Option(metavar="RATE", help='Open-loop rate: 2000/s, "0..5000 in 30s", "500 for 10s then 900".'),
@@ -50,7 +63,7 @@ def run(
     arrivals: Annotated[
         str | None, typer.Option(metavar="KIND", help="Open-loop arrivals: constant (default) or poisson.")
     ] = None,
-    workers: Annotated[int | None, typer.Option(min=0, help="Locust worker processes; 0 = one process.")] = None,
+    workers: Workers = None,
     expect_workers: Annotated[
         int, typer.Option(min=0, metavar="N", help="Wait for N workers that you start; their command is printed.")
     ] = 0,
@@ -60,27 +73,19 @@ def run(
     master_bind_port: Annotated[
         int | None, typer.Option(min=1, max=65535, metavar="PORT", help="The master's port; default 5557.")
     ] = None,
-    seed: Annotated[int | None, typer.Option(min=0, help="Random seed.")] = None,
+    seed: Seed = None,
     faults: Annotated[
         list[str] | None,
         typer.Option("--fault", metavar="FAULT", help='Such as "kill leader @10s restart 5s"; repeatable.'),
     ] = None,
-    thresholds: Annotated[
-        list[str] | None,
-        typer.Option(
-            "--threshold", metavar="LIMIT", help='Such as "p99{envelope echo}<5ms", "fail_ratio over 9s<5% abort".'
-        ),
+    thresholds: Thresholds = None,
+    claims: Claims = None,
+    options: Options = None,
+    repeat: Annotated[
+        int | None, typer.Option(min=1, max=10_000, metavar="N", help="Run it with N seeds, and count the verdicts.")
     ] = None,
-    claims: Annotated[
-        str | None,
-        typer.Option(
-            metavar="CLAIM", help="Consistency model to check: sequential, 'no lost writes', serializable ..."
-        ),
-    ] = None,
-    options: Annotated[
-        list[str] | None,
-        typer.Option("--option", "-o", metavar="NAME=VALUE", help="Scenario option, such as depth=16; repeatable."),
-    ] = None,
+    budget: Budget = None,
+    max_disk: MaxDisk = None,
     web: Annotated[bool, typer.Option("--web", help="Control the run from Locust's web UI.")] = False,
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Print the schedule without running.")] = False,
     keep_data: Annotated[
@@ -107,9 +112,14 @@ def run(
 
     from swarmproof.api.execution import run_in_process
     from swarmproof.api.options import RunOptions
+    from swarmproof.plan.errors import PlanError
 
     overrides = {name: given[name] for name in RunOptions.__annotations__}
     launch = context.meta.get(_LAUNCH, {}) if context else {}
+    if repeat is not None:
+        raise typer.Exit(repeat_run(plan, given, launch))
+    if budget or max_disk:
+        raise PlanError("--for and --max-disk limit the runs of --repeat; the duration of one run is -t")
     result = run_in_process(plan, overrides, launch, web=web, quiet=quiet, dry_run=dry_run)
     raise typer.Exit(0 if result is None else result.exit_code)
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from swarmproof.api.execution import is_several, open_plan
 from swarmproof.launcher.argument_check import check_arguments
-from swarmproof.launcher.locust_arguments import SCRIPT_FIRST, SHARED, Answer, Question
+from swarmproof.launcher.locust_arguments import ALWAYS_SCRIPT_FIRST, SCRIPT_FIRST, SHARED, Answer, Question
 from swarmproof.launcher.scenarios import find_locustfiles, is_built_in
 from swarmproof.plan.early_environment import early_environment
 from swarmproof.plan.for_locustfile import LOCUSTFILE_SUFFIX
@@ -81,6 +81,6 @@ def _needs_check(words: Sequence[str], own_files: Sequence[Path]) -> bool:
     flags = {word.partition("=")[0] for word in words if word.startswith("-")} - SHARED
     if any(flag.startswith(("-o", "--option")) for flag in flags):
         return True
-    if own_files and flags & SCRIPT_FIRST:
+    if own_files and flags & (SCRIPT_FIRST | ALWAYS_SCRIPT_FIRST):
         return True
     return bool(flags) and any("add_argument" in file.read_text("utf-8", "replace") for file in own_files)

@@ -76,7 +76,7 @@ def _for_plan(words: Sequence[str], equip: _Equip, root: Path, printer: Printer)
     network = choose_network(plan, by_hand=True)
     for sentence in network.warnings:
         printer.warn(sentence)
-    folder = Path(words[0]).parent
+    folder = Path(words[0]).parent / (plan.folder or "")
     tables = [table.relative_to(folder) for table in network.tables]
     run = RunDirectory.create(root, "up")
     private = enter_if_chosen(plan, network, printer.warn)

@@ -81,7 +81,8 @@ def _set_hosts(environment: Any, addresses: Sequence[str], links: Mapping[int, i
         if is_listed or port_of(user_class.host or "") in known or (len(ports) > 1 and ports <= nodes):
             user_class.host = through_links(user_class.host, links)
         elif addresses:
-            user_class.host = _for_http(addresses[0]) if _is_http(user_class) else addresses[0]
+            takes_http = _is_http(user_class) or "http" in getattr(user_class, "schemes", ())
+            user_class.host = _for_http(addresses[0]) if takes_http else addresses[0]
     hosts = {user_class.host for user_class in environment.user_classes}
     if len(hosts) == 1:
         (environment.host,) = hosts

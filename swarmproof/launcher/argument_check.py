@@ -92,12 +92,14 @@ def _answer(question: Question) -> Answer:
             raise ArgumentMistake(f"-f {name} does not work with `swarmproof run`: it takes local files and folders")
         if not os.path.exists(name):
             raise ArgumentMistake(f"there is no locustfile {name}")
-    user_classes = locust_main.merge_locustfiles_content(argument_parser.parse_locustfile_paths(names))[0]
+    user_classes, shapes = locust_main.merge_locustfiles_content(argument_parser.parse_locustfile_paths(names))[:2]
     parser = argument_parser.get_parser()
     if log.unhandled_greenlet_exception:  # a listener has raised, and its traceback is in the log
         sys.exit(1)
     answer = sort_arguments(question, parser, user_classes)
     answer.locustfiles = ",".join(names)
+    answer.follows_rate = all(getattr(one, "follows_rate", False) is True for one in user_classes.values())
+    answer.shapes = list(shapes)
     return answer
 
 

@@ -52,6 +52,8 @@ REFUSED: Final = {
 }
 #: If a locustfile defines one of these, it gets it even without -f.
 SCRIPT_FIRST: Final = frozenset({"--rate", "--arrivals", "--threshold"})
+#: And these even with a plan: released scripts may have used the names.
+ALWAYS_SCRIPT_FIRST: Final = frozenset({"--repeat", "--for", "--max-disk"})
 
 
 @dataclass
@@ -83,6 +85,10 @@ class Answer:
     warnings: list[str] = field(default_factory=list)
     #: The values of options with `is_secret=True`.
     secrets: list[str] = field(default_factory=list)
+    #: Whether all user classes follow `--rate`.
+    follows_rate: bool = False
+    #: The names of its load shapes.
+    shapes: list[str] = field(default_factory=list)
 
 
 class ArgumentMistake(Exception):
@@ -129,7 +135,7 @@ class _Sorter:
         words = self._question.words
         cut = words.index("--") if "--" in words else len(words)
         self._split(words[:cut], self._run_flags())
-        self._split(words[cut + 1 :], {flag: flag for flag in SHARED})
+        self._split(words[cut + 1 :], {flag: flag for flag in SHARED if flag in self._question.run_options})
         options = self._read_options()
         # Not passed on: this shows whether the locustfile can make an open load.
         rate = [f"{PREFIX}rate", "1"] if "--rate" in dict(self._for_run) else []
@@ -161,6 +167,7 @@ class _Sorter:
         flags = {PREFIX + flag[2:]: flag for flag in question.run_options if flag.startswith("--")}
         for flag in question.run_options:
             script_first = not question.locustfiles or (flag in SCRIPT_FIRST and not question.has_plan)
+            script_first |= flag in ALWAYS_SCRIPT_FIRST
             if not (self._is_contested(flag) and script_first) or key_of(flag) in with_o:
                 flags[flag] = flag
         return flags

@@ -55,6 +55,8 @@ class ProtocolUser(User):
     wait_time = constant(0)
 
     client_class: ClassVar[type[BaseClient]]
+    #: `swarmproof capacity` reads this: stock users ignore --rate.
+    follows_rate: ClassVar[bool] = True
     #: Host schemes that this protocol is reached by.
     schemes: ClassVar[tuple[str, ...]] = ("tcp",)
     #: Scenarios with several targets name the option that holds this user's host; it then goes before --host.

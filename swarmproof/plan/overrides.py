@@ -41,15 +41,15 @@ def override(plan: Plan, given: Overrides) -> Plan:
         if (value := getattr(given, name)) is not None:
             load[name] = value
     if given.run_time is not None:
-        load["run_time"] = _parsed("-t: ", parse_duration_s, given.run_time)
+        load["run_time"] = parsed("-t: ", parse_duration_s, given.run_time)
     if given.rate is not None:
-        load |= {"rate": _parsed("--rate: ", parse_load_rate, given.rate), "stage": []}
+        load |= {"rate": parsed("--rate: ", parse_load_rate, given.rate), "stage": []}
     if given.arrivals is not None:
         if given.arrivals not in ("constant", "poisson"):
             raise PlanError(f"--arrivals {given.arrivals!r} must be constant or poisson")
         load["arrivals"] = given.arrivals
     if given.options:
-        load["options"] = {**plan.load.options, **_parsed("", read_options, given.options)}
+        load["options"] = {**plan.load.options, **parsed("", read_options, given.options)}
     changes: dict[str, Any] = {"load": plan.load.model_copy(update=load)}
     if given.seed is not None:
         changes["seed"] = given.seed
@@ -58,7 +58,7 @@ def override(plan: Plan, given: Overrides) -> Plan:
             raise PlanError(f"--claims {given.claims!r} must be one of: {', '.join(known_claims())}")
         changes["claims"] = claims
     if given.thresholds:
-        added = dict(_parsed("--threshold ", split_limit, text) for text in given.thresholds)
+        added = dict(parsed("--threshold ", split_limit, text) for text in given.thresholds)
         changes["thresholds"] = plan.thresholds | added
     if given.faults:
         changes["fault"] = [*plan.fault, *(_fault(text) for text in given.faults)]
@@ -76,7 +76,8 @@ def override(plan: Plan, given: Overrides) -> Plan:
     return changed
 
 
-def _parsed(prefix: str, parse: Callable[[Any], T], text: str | list[str]) -> T:
+def parsed(prefix: str, parse: Callable[[Any], T], text: str | list[str]) -> T:
+    """Errors: PlanError that begins with `prefix`."""
     try:
         return parse(text)
     except (ValueError, ThresholdError) as error:

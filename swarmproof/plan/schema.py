@@ -35,7 +35,7 @@ from swarmproof.records.workloads import installed
 from swarmproof.redaction import remember
 from swarmproof.stores.systems import SYSTEMS
 from swarmproof.targets.references import Reference
-from swarmproof.targets.tables import STRICT, TABLES, Port, TargetTable
+from swarmproof.targets.tables import STRICT, TABLES, PathText, Port, TargetTable
 
 BUILT_IN_PACKAGE = "swarmproof.plans"
 SUFFIX = ".toml"
@@ -67,6 +67,8 @@ class Plan(BaseModel):
     """Seeds all random choices: fault times, fault targets and arrivals."""
     claims: AnyClaim = LINEARIZABLE
     """The [consistency model](verdicts.md#claims) to check. Each workload has its default."""
+    folder: PathText | None = None
+    """The folder that the plan's relative paths start from, itself relative to the plan. Default: the plan's own."""
     network: Literal["auto", "namespaces", "proxy"] = "auto"
     """[How network faults are injected](networks.md). `"auto"` uses namespaces only where a fault needs them."""
     forward_ports: list[Port] = Field([], max_length=256)
@@ -98,9 +100,12 @@ class Plan(BaseModel):
 
     @model_validator(mode="after")
     def _names_are_unique(self, info: ValidationInfo) -> "Plan":
+        folder = self.folder_from((info.context or {}).get("folder")) or Path()
+        if self.folder is not None and not folder.is_dir():
+            raise PlacedError(f"there is no folder {folder}", ("folder",))
         for number, table in enumerate(self.target):
             try:
-                table.read_files((info.context or {}).get("folder") or Path())
+                table.read_files(folder)
             except ValueError as error:
                 raise PlacedError(str(error), ("target", number, "files")) from error
         self.target.extend([part for table in self.target for part in table.parts() if part not in self.target])
@@ -118,6 +123,10 @@ class Plan(BaseModel):
             except FaultMistake as error:
                 raise PlacedError(str(error), ("fault", number, "target")) from error
         return self
+
+    def folder_from(self, home: Path | None) -> Path | None:
+        """Where its relative paths start if its file is in `home`. None stands for the working directory."""
+        return home if self.folder is None else (home or Path()) / self.folder
 
     def check_references(self) -> list[Reference]:
         """Check all references and dependencies; returns the references of the load's host. Errors: PlacedError."""

@@ -20,6 +20,7 @@ _PASSED_ON: Final = frozenset(
 )
 MAX_TABLES: Final = {"target": 256, "fault": 1_000}
 
+_BARE_KEY: Final = re.compile(r"[A-Za-z0-9_-]{1,64}")
 _TOKEN: Final = re.compile(
     r'''"""(?:[^"\\]|\\.|"(?!""))*+"{0,5}|"(?:[^"\\\n]|\\.)*+"?'''
     r"""|'''(?:[^']|'(?!''))*+'{0,5}|'[^'\n]*+'?|#[^\n]*+|(?P<word>[\w-]++)|[\[\]{}.,\n]""",
@@ -93,8 +94,21 @@ def dump_toml(values: dict[str, Any]) -> str:
     return "".join(f"{pair}\n" for pair in _pairs(values))
 
 
+def format_plan(values: dict[str, Any]) -> str:
+    """As `dump_toml`, with a header for each table, as people write plans."""
+    top, sections = {}, []
+    for key, value in values.items():
+        if isinstance(value, dict):
+            sections.append(f"[{key}]\n{dump_toml(value)}")
+        elif isinstance(value, list) and value and all(isinstance(one, dict) for one in value):
+            sections += [f"[[{key}]]\n{dump_toml(one)}" for one in value]
+        else:
+            top[key] = value
+    return "\n".join([dump_toml(top), *sections])
+
+
 def _pairs(table: dict[str, Any]) -> list[str]:
-    return [f"{toml_text(key)} = {_inline(value)}" for key, value in table.items()]
+    return [f"{key if _BARE_KEY.fullmatch(key) else toml_text(key)} = {_inline(value)}" for key, value in table.items()]
 
 
 def _inline(value: Any) -> str:

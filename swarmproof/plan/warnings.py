@@ -4,7 +4,7 @@ import resource
 from collections.abc import Sequence
 
 from swarmproof.faults.schedule import FaultSpec, ScheduledFault
-from swarmproof.judge.checks.limits import RECOVERY, read_limit
+from swarmproof.judge.checks.limits import read_limit
 from swarmproof.plan.aims import Aims
 from swarmproof.plan.schema import Plan
 from swarmproof.records.periods import show_s
@@ -61,7 +61,7 @@ def _never_reached(plan: Plan, schedule: Sequence[ScheduledFault]) -> list[str]:
         found += [
             f"the threshold {limit.left} cannot be measured, and will count as missed: no fault is injected in this run"
             for limit in limits
-            if limit.metric == RECOVERY or limit.phase
+            if limit.needs_a_fault
         ]
     return [f"{sentence}; a longer run (-t) would reach it" if plan.fault else sentence for sentence in found]
 

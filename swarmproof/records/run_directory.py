@@ -5,11 +5,13 @@ run writes files of its own (``operations/<process>.msgpack`` and so on), so not
 whatever was written survives the process that wrote it.
 """
 
+import contextlib
 import json
 import os
 import re
 import tempfile
 import time
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -47,18 +49,10 @@ class RunDirectory:
     def create(cls, root: Path | str, name: str) -> "RunDirectory":
         """Make ``root/<time>-<name>`` and point ``root/latest`` at it. Errors: RunDirectoryError."""
         root = Path(root)
-        slug = re.sub(r"[^A-Za-z0-9_.-]+", "-", name).strip("-") or "run"
-        stamp = time.strftime("%Y%m%d-%H%M%S")
-        try:
-            root.mkdir(parents=True, exist_ok=True)
-            path = _make_unique(root, f"{stamp}-{slug}")
-            run = cls(path)
+        run = cls(new_folder(root, name))
+        with _creating_under(root):
             run.prepare()
-            _point_latest_at(root, path)
-        except OSError as error:
-            raise RunDirectoryError(
-                f"cannot create a run directory under {root}: {error.strerror or error}; choose another with --out"
-            ) from error
+            point_latest_at(root, run.path)
         return run
 
     @classmethod
@@ -149,6 +143,27 @@ def write_atomically(path: Path, text: str) -> None:
         raise
 
 
+def slug_of(name: str) -> str:
+    return re.sub(r"[^A-Za-z0-9_.-]+", "-", name).strip("-") or "run"
+
+
+def new_folder(root: Path, name: str) -> Path:
+    """Make ``root/<time>-<name>``. Errors: RunDirectoryError."""
+    with _creating_under(root):
+        root.mkdir(parents=True, exist_ok=True)
+        return _make_unique(root, f"{time.strftime('%Y%m%d-%H%M%S')}-{slug_of(name)}")
+
+
+@contextlib.contextmanager
+def _creating_under(root: Path) -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        raise RunDirectoryError(
+            f"cannot create a run directory under {root}: {error.strerror or error}; choose another with --out"
+        ) from error
+
+
 def _make_unique(root: Path, stem: str) -> Path:
     for number in range(1, 1000):
         path = root / (stem if number == 1 else f"{stem}-{number}")
@@ -160,12 +175,12 @@ def _make_unique(root: Path, stem: str) -> Path:
     raise FileExistsError(0, f"a thousand directories named {stem} exist already")
 
 
-def _point_latest_at(root: Path, path: Path) -> None:
+def point_latest_at(root: Path, path: Path) -> None:
     """Move the ``latest`` link in one step; a file of that name which is not ours is left alone."""
     link = root / LATEST
     if link.exists() and not link.is_symlink():
         return
     temporary = root / f".{LATEST}.{os.getpid()}"
     temporary.unlink(missing_ok=True)
-    temporary.symlink_to(path.name)
+    temporary.symlink_to(path.relative_to(root))
     os.replace(temporary, link)

@@ -83,13 +83,13 @@ def _reference(match: "re.Match[str]") -> str:
 
 def table(head: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
     """The first column holds names, the others figures; "" without rows."""
-    lines = [f"| {' | '.join([inline(row[0]), *(_cell(cell) for cell in row[1:])])} |" for row in rows]
+    lines = [f"| {' | '.join([inline(row[0]), *(plain(cell) for cell in row[1:])])} |" for row in rows]
     if not lines:
         return ""
     return "\n".join([f"| {' | '.join(head)} |", f"|{'---|' * len(head)}", *lines])
 
 
-def _cell(text: str) -> str:
+def plain(text: str) -> str:
     """Figures and our own words; whatever has another sign in it is taken for somebody's text."""
     return text if re.fullmatch(r"[\w .,/%()+–-]*", text) else inline(text)
 

@@ -43,6 +43,11 @@ class Result:
         return _HEADLINES[self.exit_code][1]
 
 
+def headline_of(exit_code: int) -> tuple[str, str]:
+    """The headline and its colour."""
+    return _HEADLINES[exit_code]
+
+
 def result_of(verdict: Mapping[str, Any], problems: Sequence[str] = ()) -> Result:
     """Of a verdict.json, which may be damaged. `problems`: harness errors that happened after it was written."""
     harness = tuple(dict.fromkeys([*texts(verdict.get("harness_problems")), *problems]))

@@ -38,7 +38,7 @@ from swarmproof.running.own_clusters import prepare_own_clusters
 from swarmproof.running.private_network import enter_if_chosen
 from swarmproof.running.read_back import print_cleanup, print_preflight, read_back
 from swarmproof.running.recovery_wait import finish_failover
-from swarmproof.running.run_facts import facts_at_start
+from swarmproof.running.run_facts import facts_at_start, origin_of
 from swarmproof.running.supervisor import Supervisor
 from swarmproof.runtime.ending import undisturbed
 from swarmproof.runtime.errors import TargetError
@@ -78,6 +78,7 @@ class RunRequest:
     directory: RunDirectory | None = None  # instead of a new one under `root`
     only_summary: bool = False  # no progress
     on_start: Callable[[RunDirectory], None] | None = None  # called when the plan is accepted, before anything starts
+    file: Path | None = None  # the plan or locustfile that `text` is from, or is a variant of
 
 
 class HarnessFailed(Exception):
@@ -131,7 +132,8 @@ def supervise(request: RunRequest) -> tuple[int, Contents | None]:
         printer.say("")
         if supervisor.targets and not request.quiet:
             printer.table(targets_table(supervisor.rows()))
-        directory.write_json(RUN_JSON, facts_at_start(request.name, plan, request.text, schedule, supervisor.targets))
+        facts = facts_at_start(request.name, plan, request.text, schedule, supervisor.targets)
+        directory.write_json(RUN_JSON, facts | {"origin": origin_of(request.file, request.beside, request.launch)})
         session = (WebSession if request.web else Session)(request, supervisor, schedule, scenario, printer)
         session.load()
         session.settle()

@@ -8,10 +8,12 @@ import time
 from collections.abc import Sequence
 from contextlib import suppress
 from importlib import metadata
+from pathlib import Path
 from typing import Any
 
 from swarmproof.faults import power
 from swarmproof.faults.schedule import ScheduledFault
+from swarmproof.fleet.launch import Launch
 from swarmproof.plan.graph import Graph
 from swarmproof.plan.schema import Plan
 from swarmproof.plan.toml import redact_plan_text
@@ -77,6 +79,17 @@ def facts_at_start(
     }
     hidden: dict[str, Any] = redact_data(facts)
     return hidden
+
+
+def origin_of(file: Path | None, folder: Path | None, launch: Launch) -> dict[str, Any]:
+    """What `swarmproof shrink` needs besides the plan to repeat the run."""
+    return {
+        "file": str(file.absolute()) if file else None,
+        "folder": str(folder.resolve()) if folder else None,
+        "cwd": os.getcwd(),
+        "classes": list(launch.classes),
+        "passed": list(launch.passed),
+    }
 
 
 def _limits(schedule: Sequence[ScheduledFault], targets: Sequence[Target]) -> list[str]:

@@ -50,6 +50,7 @@ class FastHttpUser(ProtocolUser, RestMixin[Any]):
 
     abstract = True
     client: FastHttpSession
+    schemes = ("http", "https")
 
     #: Seconds without a byte from the server after which a request has failed.
     network_timeout: float = 60.0

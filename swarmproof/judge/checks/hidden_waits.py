@@ -1,7 +1,7 @@
 """Whether the samples can show that a latency limit was kept, although waiting users sent no further requests."""
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any, Protocol
 
 from swarmproof.judge.checks.limits import BEFORE, PERCENTILES, Limit, Stretch, find_operation
 from swarmproof.judge.verdict import plural
@@ -22,7 +22,17 @@ def blocked_text(evidence: Evidence) -> str:
     return f"{users} blocked until stopped without reporting a request, one for at least {longest_s:.1f} s in {place}"
 
 
-def why_undecided(case: "Case", limit: Limit) -> str:
+class Measured(Protocol):
+    """The judge's `Case`, or a report's `Contents`."""
+
+    @property
+    def latency(self) -> LatencyStore | None: ...
+
+    @property
+    def load(self) -> dict[str, Any]: ...
+
+
+def why_undecided(case: Measured, limit: Limit) -> str:
     """Why a limit that the samples keep is unknown nevertheless; "" when it is kept."""
     store = case.latency
     is_upper_limit = limit.metric in (*PERCENTILES, "mean", "max") and limit.sign in ("<", "<=")
@@ -76,7 +86,7 @@ def hidden_wait(case: "Case", limit: Limit, store: LatencyStore, stretches: Sequ
     )
 
 
-def _tolerated_s(case: "Case", limit: Limit, period_s: float) -> float:
+def _tolerated_s(case: Measured, limit: Limit, period_s: float) -> float:
     """The share of all users' time that the percentile leaves out."""
     users: int = case.load.get("users") or 1
     return (1 - PERCENTILES.get(limit.metric, 99.0) / 100) * users * period_s

@@ -79,6 +79,10 @@ class Limit:
     unit: str | None
     aborts: bool
 
+    @property
+    def needs_a_fault(self) -> bool:
+        return self.metric == RECOVERY or self.phase is not None
+
     def holds(self, measured: float) -> bool:
         return {
             "<": measured < self.value,

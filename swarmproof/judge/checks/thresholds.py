@@ -73,10 +73,9 @@ def check(case: "Case") -> Check:
 
 def _needs_a_fault(left: str, right: str) -> bool:
     try:
-        limit = read_limit(left, right)
+        return read_limit(left, right).needs_a_fault
     except ThresholdError:
         return False
-    return limit.metric == RECOVERY or limit.phase is not None
 
 
 def limits_of(facts: dict[str, Any]) -> dict[str, str]:

@@ -1,0 +1,22 @@
+"""The load shape with which `swarmproof capacity` changes the number of users during a run.
+
+It is added to the user's locustfile. The underscore keeps it out of the scenarios of plans.
+"""
+
+import json
+import os
+
+from locust import LoadTestShape
+
+#: Pairs of a number of users and the second until which it applies; the last applies until -t.
+_STEPS = "SWARMPROOF_USER_STEPS"
+
+
+class SwarmproofUserSteps(LoadTestShape):
+    use_common_options = True
+
+    def tick(self) -> tuple[int, float]:
+        steps = json.loads(os.environ[_STEPS])
+        elapsed_s = self.get_run_time()  # type: ignore[no-untyped-call]
+        users = next((users for users, until_s in steps if elapsed_s < until_s), steps[-1][0])
+        return users, max(users for users, _ in steps)

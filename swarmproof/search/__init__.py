@@ -1,0 +1,1 @@
+"""Commands that run a plan many times: `capacity`, `explore`, `shrink` and `run --repeat`."""

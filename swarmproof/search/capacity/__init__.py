@@ -1,0 +1,1 @@
+"""`swarmproof capacity`: the highest load that meets the thresholds."""

@@ -1,0 +1,116 @@
+"""The search itself, without any I/O: raise the load until it fails, bisect, and confirm."""
+
+import math
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from typing import Final, Generic, Protocol, TypeVar
+
+GROWTH: Final = 4.0
+#: The search ends when the failing load is within this factor of the passing one.
+RESOLUTION: Final = 1.031
+#: A lower bound, which is all that a doubtful step leaves, is not worth that many steps.
+_DOUBTFUL_RESOLUTION: Final = 1.3
+_BELOW_DOUBT: Final = 0.85
+#: Multiples of an overloaded step's estimate. The first two end the search if the estimate is right.
+_GUESSES: Final = (0.985, 1.015, 0.9, 1.1)
+#: After each failed confirmation the load is lowered by the next of these factors.
+_RETREATS: Final = (0.97, 0.94, 0.88, 0.75, 0.5)
+#: A system that fails at this share of the first load fails for another reason than load.
+_LOWEST_SHARE: Final = 1 / 50
+
+
+class Probe(Protocol):
+    @property
+    def level(self) -> float: ...
+
+    @property
+    def passed(self) -> bool: ...
+
+    @property
+    def doubt(self) -> str:
+        """Why its failure says nothing about the system, or ""."""
+
+    @property
+    def estimate(self) -> float | None:
+        """The level that it could have passed, if it was clearly overloaded."""
+
+    @property
+    def ceiling(self) -> float:
+        """The highest level worth trying after it has passed."""
+
+
+P = TypeVar("P", bound=Probe)
+
+
+@dataclass
+class Bracket(Generic[P]):
+    """`measure(level, confirming)` runs a step. Levels are rates, or users if `whole`."""
+
+    measure: Callable[[float, bool], P]
+    whole: bool = False
+    passing: P | None = None
+    failing: P | None = None
+    is_confirmed: bool = False
+
+    def search(self, start: float) -> None:
+        lowest = 1 if self.whole else start * _LOWEST_SHARE
+        self._try(start)
+        while self.failing is None and self.passing is not None:
+            level = self._rounded(min(self.passing.level * GROWTH, self.passing.ceiling))
+            if level <= self.passing.level:
+                break
+            self._try(level)
+        guesses = self._guesses()
+        while self.failing is not None and (level := self._between(guesses, lowest)):
+            self._try(level)
+        self._confirm(lowest)
+
+    def _try(self, level: float) -> None:
+        step = self.measure(level, False)
+        if not step.passed and step.estimate is None and not self._is_expected(level):
+            step = self.measure(level, False)  # one stall of the machine must not cap the whole search
+        if step.passed:
+            self.passing = step
+        else:
+            self.failing = step
+
+    def _is_expected(self, level: float) -> bool:
+        return self.failing is not None and level > 0.9 * self.failing.level
+
+    def _guesses(self) -> Iterator[float]:
+        if self.failing is None or not (estimate := self.failing.estimate):
+            return iter(())
+        return iter(
+            [self._rounded(estimate * factor) for factor in ((_BELOW_DOUBT,) if self.failing.doubt else _GUESSES)]
+        )
+
+    def _between(self, guesses: Iterator[float], lowest: float) -> float:
+        """The next level, or 0 if the bracket is narrow enough."""
+        assert self.failing is not None
+        low, high = self.passing.level if self.passing is not None else 0, self.failing.level
+        if high <= low * (_DOUBTFUL_RESOLUTION if self.failing.doubt else RESOLUTION):
+            return 0
+        middle = self._rounded(math.sqrt(low * high) if low else high / GROWTH)
+        level = next((guess for guess in guesses if max(low * 1.005, lowest) <= guess < high / 1.005), middle)
+        return level if low < level < high and level >= lowest else 0
+
+    def _confirm(self, lowest: float) -> None:
+        if self.passing is None:
+            return
+        level = self.passing.level
+        for factor in (*_RETREATS, 0):
+            step = self.measure(level, True)
+            if step.passed:
+                self.passing, self.is_confirmed = step, True
+                return
+            self.passing, self.failing = None, step
+            level = min(self._rounded(level * min(factor, _BELOW_DOUBT if step.doubt else 1)), level - self.whole)
+            if level < lowest:
+                return
+
+    def _rounded(self, level: float) -> float:
+        """Downwards, so that no bound is exceeded."""
+        if self.whole:
+            return max(1, math.floor(level + 1e-9))
+        unit = 10.0 ** (math.floor(math.log10(level)) - 3) if level > 0 else 1
+        return float(f"{math.floor(level / unit + 1e-6) * unit:.4g}")

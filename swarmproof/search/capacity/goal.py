@@ -1,0 +1,146 @@
+"""What a capacity search is asked for, checked before anything starts."""
+
+import math
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from typing import Final, NamedTuple
+
+from swarmproof.faults.catalogue import CATALOGUE
+from swarmproof.faults.schedule import FaultSpec, parse_fault
+from swarmproof.judge.checks.limits import Limit, read_limit, split_limit
+from swarmproof.launcher.argument_check import check_arguments
+from swarmproof.launcher.locust_arguments import Answer, Question
+from swarmproof.launcher.scenarios import find_locustfiles, is_built_in
+from swarmproof.plan.early_environment import early_environment
+from swarmproof.plan.errors import PlanError
+from swarmproof.plan.overrides import Overrides, override, parsed
+from swarmproof.records.periods import parse_duration_s
+from swarmproof.records.rates import MAX_RATE_PER_S, parse_stages
+from swarmproof.search.variants import BasePlan
+
+#: A server that sheds load answers quickly, and would meet any limit on latency.
+DEFAULT_FAILURES: Final = read_limit("fail_ratio", "< 1%")
+#: The faults of `--fault` are injected so long after the start, under a light load.
+FAULT_AT_S: Final = 2.0
+#: A growing backlog shows only in three whole seconds.
+MIN_HOLD_S: Final = 4
+
+
+class Wishes(NamedTuple):
+    """The options as typed."""
+
+    thresholds: Sequence[str]
+    faults: Sequence[str]
+    by: str | None
+    arrivals: str | None
+    max_rate: str | None
+    max_users: int
+    warm_up: str
+    hold: str
+
+
+@dataclass(frozen=True)
+class Goal:
+    limits: tuple[Limit, ...]
+    by_rate: bool = True
+    faults: tuple[FaultSpec, ...] = ()
+    arrivals: str | None = None
+    max_rate_per_s: float = MAX_RATE_PER_S
+    max_users: int = 5000
+    warm_up_s: float = 1.0
+    hold_s: float = MIN_HOLD_S
+    #: What the search leaves out of the plan.
+    notes: tuple[str, ...] = ()
+
+    @property
+    def latency_limit(self) -> Limit | None:
+        """The tightest upper limit on response times."""
+        limits = [one for one in self.limits if not one.metric.endswith("_ratio")]
+        return min(limits, key=lambda one: one.value, default=None)
+
+    @property
+    def failure_limit(self) -> Limit:
+        """The limit on all failed and unanswered requests together."""
+        own = [one for one in self.limits if one.metric.endswith("_ratio")]
+        return max(own, key=lambda one: one.value, default=DEFAULT_FAILURES)
+
+
+def read_goal(base: BasePlan, wishes: Wishes) -> Goal:
+    """Errors: PlanError, TargetError."""
+    plan = base.plan
+    limits, notes = _limits(plan.thresholds, wishes.thresholds)
+    if plan.fault:
+        notes.append("the plan's own faults were left out; --fault gives the capacity under a fault")
+    if wishes.by not in (None, "rate", "users"):
+        raise PlanError(f"--by {wishes.by!r} must be rate or users")
+    if wishes.arrivals not in (None, "constant", "poisson"):
+        raise PlanError(f"--arrivals {wishes.arrivals!r} must be constant or poisson")
+    hold_s = parsed("--hold: ", parse_duration_s, wishes.hold)
+    if hold_s < MIN_HOLD_S:
+        raise PlanError(f"--hold must be at least {MIN_HOLD_S}s, or a growing backlog would go unnoticed")
+    goal = Goal(
+        limits,
+        faults=tuple(_fault(base, text) for text in wishes.faults),
+        arrivals=wishes.arrivals,
+        max_rate_per_s=parsed("--max-rate: ", _one_rate, wishes.max_rate) if wishes.max_rate else MAX_RATE_PER_S,
+        max_users=wishes.max_users,
+        warm_up_s=parsed("--warm-up: ", parse_duration_s, wishes.warm_up),
+        hold_s=max(hold_s, *(one.window_s or 0 for one in limits)),
+        notes=tuple(notes),
+    )
+    script = _inspect(base)
+    if script.shapes:
+        raise PlanError(f"the load shape {script.shapes[0]} would override the search; set `abstract = True` in it")
+    by_rate = script.follows_rate and wishes.by != "users"
+    if not by_rate and (wishes.by == "rate" or wishes.arrivals):
+        why = "" if script.follows_rate else "; for HTTP, write `from swarmproof import FastHttpUser`"
+        raise PlanError(f"{'--arrivals' if wishes.arrivals else '--by rate'} needs users that follow a rate{why}")
+    return replace(goal, by_rate=by_rate)
+
+
+def _limits(of_plan: dict[str, str], given: Sequence[str]) -> tuple[tuple[Limit, ...], list[str]]:
+    typed = dict(parsed("--threshold ", split_limit, text) for text in given)
+    limits, notes = [], []
+    for left, right in (of_plan | typed).items():
+        limit = read_limit(left, right)
+        if not limit.needs_a_fault and limit.metric != "rate" and limit.sign in ("<", "<="):
+            limits.append(limit)
+        elif left in typed:
+            raise PlanError(
+                f"--threshold '{left} {right}' cannot limit the load; use an upper limit on latency or failures "
+                "without a phase, such as 'p99 < 200ms'"
+            )
+        else:
+            notes.append(f"the plan's threshold '{left} {right}' does not limit the load, and was left out")
+    if not limits:
+        raise PlanError("capacity needs a limit on latency or failures, such as --threshold 'p99 < 200ms'")
+    return tuple(limits), notes
+
+
+def _fault(base: BasePlan, text: str) -> FaultSpec:
+    advice = f'--fault {text!r}: here a fault lasts for the whole step, so give it no times, as in "kill follower"'
+    if "@" in text or "at" in text.lower().split():
+        raise PlanError(advice)
+    timed = f"{text} @{FAULT_AT_S:g}s"
+    override(base.plan.model_copy(update={"fault": []}), Overrides(faults=[timed]))
+    spec = parse_fault(timed)
+    if spec.every_s or spec.heal_after_s is not None or spec.is_conditional:
+        raise PlanError(advice)
+    if CATALOGUE[spec.kind].is_instant or not CATALOGUE[spec.kind].has_one_outage:
+        raise PlanError(f"--fault {text!r}: {spec.kind} ends by itself, so it cannot last for a whole step")
+    return spec
+
+
+def _one_rate(text: str) -> float:
+    first, *others = parse_stages(text)
+    if others or first.duration_s is not None or not math.isclose(first.first_per_s, first.last_per_s):
+        raise ValueError(f"{text!r} must be one rate, such as 500/s")
+    return first.first_per_s
+
+
+def _inspect(base: BasePlan) -> Answer:
+    """Import the locustfile in a process of its own."""
+    load = base.plan.load
+    files = find_locustfiles(load.locustfile, base.folder)
+    question = Question([], {}, ",".join(map(str, files)), all(map(is_built_in, files)), True, load.locust_options)
+    return check_arguments(question, early_environment(base.plan))

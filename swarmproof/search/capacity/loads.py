@@ -1,0 +1,75 @@
+"""Runs a plan at given loads, in requests per second or in users, and chooses how many users a rate needs."""
+
+import itertools
+import json
+import math
+from collections.abc import Sequence
+from importlib import resources
+from typing import Any, Final, NamedTuple
+
+from swarmproof.fleet.option_words import key_of
+from swarmproof.plan.schema import Plan
+from swarmproof.report.numbers import count, some
+from swarmproof.search.capacity.goal import Goal
+from swarmproof.search.series import Series
+from swarmproof.search.trial import Trial
+
+#: An open load begins this long after its users (START_LEAD_NS).
+ARRIVALS_LEAD_S: Final = 0.5
+#: The kernel's timestamps can halve a process's highest rate. Its own can only overstate a response time.
+KERNEL_TIMES_BELOW_PER_S: Final = 8000
+_SHAPE: Final = str(resources.files("swarmproof") / "locustfiles" / "_user_steps.py")
+
+
+class Stage(NamedTuple):
+    level: float
+    duration_s: int
+
+
+def run_stages(series: Series, goal: Goal, label: str, stages: Sequence[Stage], users: int) -> Trial:
+    """`users` carry an open load; in a closed one the levels are the users. Errors: OutOfTime, PlanError."""
+    base = series.base
+    load: dict[str, Any] = {"users": users, "spawn_rate": None, "stage": None, "rate": None}
+    if goal.by_rate:
+        rates = [*(f"{one.level:.12g} for {one.duration_s}s" for one in stages[:-1]), f"{stages[-1].level:.12g}"]
+        load |= {"rate": " then ".join(rates), **({"arrivals": goal.arrivals} if goal.arrivals else {})}
+        if (
+            max(one.level for one in stages) >= KERNEL_TIMES_BELOW_PER_S
+            and plan_option(base.plan, "receive_times") is None
+        ):
+            load["options"] = base.values["load"].get("options", {}) | {"receive_times": "process"}
+    else:
+        load |= {"arrivals": None, "max_lateness": None}
+    if not goal.by_rate and len(stages) > 1:
+        ends_s = itertools.accumulate(one.duration_s for one in stages)
+        steps = [[int(one.level), end_s - 0.1] for one, end_s in zip(stages, ends_s, strict=True)]
+        load["env"] = base.values["load"].get("env", {}) | {"SWARMPROOF_USER_STEPS": json.dumps(steps)}
+        load["locustfile"] = f"{base.values['load']['locustfile']},{_SHAPE}"
+    values = base.variant(f"{base.name}: {label}", goal.faults, sum(one.duration_s for one in stages), **load)
+    values.pop("thresholds", None)  # they apply to the measured seconds, which only the search knows
+    if goal.faults:  # the light load before a fault is not meant to put writes at risk
+        values["evidence"] = values.get("evidence", {}) | {"writes_before_kill": 0}
+    return series.run(label, values)
+
+
+def plan_option(plan: Plan, name: str) -> Any:
+    """Of `[load.options]`, in either spelling; None if it is not set."""
+    return {key_of(key): value for key, value in plan.load.options.items()}.get(name)
+
+
+def level_text(goal: Goal, level: float) -> str:
+    return f"{per_second(level)}/s" if goal.by_rate else some(round(level), "user")
+
+
+def per_second(rate: float) -> str:
+    """At least three digits."""
+    return count(round(rate)) if rate >= 99.95 else f"{rate:.3g}"
+
+
+def slots_for(goal: Goal, rate: float, service_s: float, headroom: float) -> float:
+    """How many requests may be in flight: enough for replies that take `headroom` times as long, up to the limit.
+
+    One user for each request that could wait would be thousands of connections, which many servers cannot hold.
+    """
+    allowed_s = 1.5 * goal.latency_limit.value if goal.latency_limit else math.inf
+    return rate * min(headroom * service_s, max(allowed_s, 2 * service_s))

@@ -1,0 +1,117 @@
+"""Whether a system kept up in some seconds of a run, and what it delivered."""
+
+import itertools
+import math
+import statistics
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Final, NamedTuple
+
+from swarmproof.judge.checks.limits import Limit, measure
+from swarmproof.outages.affected import is_connection_attempt
+from swarmproof.records.histogram import Histogram, merge
+from swarmproof.records.latency import RESPONSE, SERVICE, LatencyStore
+from swarmproof.search.capacity.goal import Goal
+
+#: An offered rate of 1 % above capacity adds 10 ms to response times each second. A short step would pass a generous
+#: limit on latency nevertheless, so this growth fails it.
+BACKLOG_GROWTH: Final = 0.01
+#: Fewer samples of a request name show no trend.
+_TREND_SAMPLES: Final = 10
+#: Counts in whole seconds may differ from the offered rate by this share, and by two requests.
+_SHORTFALL: Final = 0.05
+BACKLOG: Final = "growing backlog"
+SHORTFALL: Final = "unanswered requests"
+
+
+class Breach(NamedTuple):
+    """`limit` names what was broken, such as `p99 < 200ms`; `text` has the measured value."""
+
+    limit: str
+    text: str
+
+
+@dataclass(frozen=True)
+class Window:
+    """The monotonic seconds [start, end) give the throughput. Latencies count until `until`, which may be later."""
+
+    store: LatencyStore
+    start: int
+    end: int
+    until: int
+
+    @property
+    def names(self) -> list[str]:
+        """Connection attempts and the gaps between pushed messages are no requests."""
+        intervals = self.store.evidence.intervals
+        return [name for name in self.store.operations() if not is_connection_attempt(name) and name not in intervals]
+
+    def successes(self) -> list[int]:
+        """For each second."""
+        seconds = range(self.start, self.end)
+        return [sum(self.store.outcomes(name, at, at + 1)[0] for name in self.names) for at in seconds]
+
+    def throughput(self) -> tuple[float, float]:
+        """Successful requests per second, and the standard error of that."""
+        counts = self.successes() or [0]
+        return statistics.fmean(counts), statistics.stdev(counts) / len(counts) ** 0.5 if len(counts) > 1 else 0.0
+
+    def fail_ratio(self) -> float:
+        """Of failed and unanswered requests. Those that the end of the run cut off count only as slow."""
+        rows = [self.store.outcomes(name, self.start, self.end) for name in self.names]
+        ok, bad = sum(row[0] for row in rows), sum(row[1] + row[2] for row in rows)
+        return bad / (ok + bad) if bad else 0.0
+
+    def times(self, kind: str = RESPONSE) -> Histogram:
+        return merge([self.store.histogram(name, kind, self.start, self.until) for name in self.names])
+
+    def mean_s(self, kind: str = SERVICE) -> float:
+        times = self.times(kind)
+        return times.sum_us / times.total / 1e6 if times.total else 0.0
+
+    def measure(self, limit: Limit) -> float | None:
+        return measure(self.store, limit, [(self.start, self.until)], self.store.span())
+
+    def breaches(self, goal: Goal, offered_per_s: float | None) -> Iterator[Breach]:
+        """The thresholds first, then the signs of overload that they may not show yet."""
+        for limit in goal.limits:
+            if (value := self.measure(limit)) is None:
+                yield Breach(name_of(limit), f"{limit.left} was not measured: no such request ended")
+            elif not limit.holds(value):
+                yield Breach(name_of(limit), limit.show(value))
+        tolerated = goal.failure_limit
+        if not tolerated.holds(ratio := self.fail_ratio()):
+            yield Breach(name_of(tolerated), f"{ratio:.1%} of the requests failed or were not answered")
+        throughput = self.throughput()[0]
+        if offered_per_s is not None and (growth := self.growth()):
+            yield Breach(BACKLOG, f"a backlog grows: response times rise by {growth * 1000:.0f} ms each second")
+        expected = (offered_per_s or 0) * (1 - _SHORTFALL - tolerated.value) * (self.end - self.start)
+        spread = 2 + (3 * math.sqrt(max(0.0, expected)) if goal.arrivals == "poisson" else 0)
+        if not throughput or throughput * (self.end - self.start) < expected - spread:
+            yield Breach(SHORTFALL, f"only {throughput:.4g} requests a second succeeded")
+
+    def growth(self) -> float:
+        """By how many seconds per second the median of some request name rises steadily; 0 if none does."""
+        length = (self.end - self.start) // 3
+        if not length:
+            return 0.0
+        starts = (self.start, (self.start + self.end - length) // 2, self.end - length)
+        thirds = ([self.store.histogram(name, RESPONSE, at, at + length) for at in starts] for name in self.names)
+        return max((_growth(parts, starts[-1] - starts[0]) for parts in thirds), default=0.0)
+
+
+def _growth(thirds: list[Histogram], apart_s: int) -> float:
+    if min(part.total for part in thirds) < _TREND_SAMPLES:
+        return 0.0
+    quartiles = [[time_us / 1e6 for time_us in part.percentiles_us((25, 50, 75))] for part in thirds]
+    medians = [median for _, median, _ in quartiles]
+    rise = medians[-1] - medians[0]
+    # A median's standard error is about the interquartile range over the root of the count.
+    errors = [(high - low) / math.sqrt(part.total) for (low, _, high), part in zip(quartiles, thirds, strict=True)]
+    is_steady = all(later - earlier > rise / 5 for earlier, later in itertools.pairwise(medians))
+    is_real = rise > max(BACKLOG_GROWTH * apart_s, 3 * math.hypot(errors[0], errors[-1]))
+    return rise / apart_s if is_steady and is_real else 0.0
+
+
+def name_of(limit: Limit) -> str:
+    return f"{limit.left} {limit.right.removesuffix('abort').strip()}"

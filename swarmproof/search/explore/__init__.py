@@ -1,0 +1,1 @@
+"""`swarmproof explore`: which faults a system survives."""

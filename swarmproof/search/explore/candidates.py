@@ -1,0 +1,132 @@
+"""Applies the recipes to a plan: which fault can be injected into which service, and why the others are left out."""
+
+import functools
+from collections.abc import Iterator, Mapping, Sequence, Set
+from dataclasses import dataclass, replace
+from string import Formatter
+
+from swarmproof.disks import disk
+from swarmproof.faults.catalogue import CATALOGUE
+from swarmproof.faults.fault import MEMBER_TARGETS
+from swarmproof.faults.schedule import FaultMistake, FaultSpec, parse_fault
+from swarmproof.plan.aims import Aims
+from swarmproof.plan.errors import PlanError
+from swarmproof.plan.fault_table import FaultTable
+from swarmproof.plan.networks import choose_network
+from swarmproof.plan.routes import routes_of
+from swarmproof.plan.schema import Plan
+from swarmproof.search.explore.recipes import RECIPES, Hold, Recipe
+from swarmproof.stores.systems import DATA, LEADER
+from swarmproof.targets.tables import TargetTable
+
+_why_no_disks = functools.cache(disk.why_unavailable)
+
+
+@dataclass(frozen=True)
+class Candidate:
+    """One fault on one service, without its times. `label` leaves out the service's name where it can."""
+
+    service: str
+    label: str
+    spec: FaultSpec
+    hold: Hold
+    #: How many processes the service has.
+    size: int = 1
+    #: Why it is not tried.
+    excluded: str = ""
+
+    @property
+    def replaces_leader(self) -> bool:
+        """Whether a cluster with automatic failover must elect another leader if the fault lasts long enough."""
+        return self.label in ("kill leader", "pause leader", "partition leader")
+
+
+def candidates_of(plan: Plan, parents: Set[str], *, all_faults: bool) -> list[Candidate]:
+    """By recipe, then by service with clusters first. `parents`: the processes that were seen to have children."""
+    plan = plan.model_copy(update={"fault": []})
+    tables = sorted(services_of(plan), key=lambda table: not table.cluster_size)
+    words = [_words(plan, table, parents) for table in tables]
+    found = []
+    for recipe in (*RECIPES, *_of_other_kinds()):
+        for table, values in zip(tables, words, strict=True):
+            for text in _filled(recipe.fault, values):
+                if (candidate := _candidate(plan, table, text, recipe)) is not None:
+                    is_optional = recipe.beyond and not (all_faults or candidate.excluded)
+                    why = f"{recipe.beyond}; --all-faults includes it" if is_optional else candidate.excluded
+                    found.append(replace(candidate, excluded=why))
+    return found
+
+
+def services_of(plan: Plan) -> list[TargetTable]:
+    return [table for table in plan.target if table.names_among(plan.target)]
+
+
+def why_impossible(plan: Plan, specs: Sequence[FaultSpec]) -> str:
+    """Why these faults, each of which fits its target, cannot be injected in one run on this machine; or ""."""
+    changed = plan.model_copy(update={"fault": list(map(FaultTable.from_spec, specs))})
+    try:
+        tables = choose_network(changed).tables
+    except PlanError as error:
+        return str(error).removeprefix(specs[0].what).lstrip(": ")
+    for table, written in zip(tables, plan.target, strict=True):
+        if table.disk_names and not written.disk_names and (why := _why_no_disks()):
+            return why
+    return ""
+
+
+def _of_other_kinds() -> Iterator[Recipe]:
+    """Faults of plugins. Nothing is known about what they do, so they are optional."""
+    for kind, fault in CATALOGUE.usable().items():
+        is_plugin = not type(fault).__module__.startswith("swarmproof.")
+        if is_plugin and fault.hits_members and set(fault.selectors) & set(MEMBER_TARGETS):
+            options = [f"{option.name}={option.example}" for option in fault.accepts if option.required]
+            hold = Hold.NONE if fault.is_instant else Hold.FAILOVER
+            text = " ".join([kind, "{main}", *(word.replace("{", "{{").replace("}", "}}") for word in options)])
+            yield Recipe(text, hold, "it comes from a plugin")
+
+
+def _words(plan: Plan, table: TargetTable, parents: Set[str]) -> dict[str, list[str]]:
+    """The values of each placeholder."""
+    name, nodes = table.name or table.kind, table.names_among(plan.target)
+    size = table.cluster_size or 0
+    roles = {"majority": size >= 3, "bridge": size >= 3, "halves": size >= 4}
+    roles |= dict.fromkeys(("leader", "follower"), size >= 2 and LEADER in table.capabilities)
+    of = f" of {name}" if sum(bool(one.cluster_size) for one in plan.target) > 1 else ""
+    words = {role: [f"{role}{of}"] for role, exists in roles.items() if exists}
+    routes = routes_of(plan.target)
+    callers = [
+        other.name or other.kind
+        for other in services_of(plan)
+        if routes.get(other.names_among(plan.target)[0], set()) & {name, *table.instance_fields}
+    ]
+    return words | {
+        "name": [name],
+        "main": words.get("leader", nodes[:1]),
+        "several": [f"all of {name}"] if len(nodes) > 1 else [],
+        "caller": callers,
+        "parent": nodes[:1] if nodes[0] in parents and not size else [],
+        "companion": table.companions[:1],
+    }
+
+
+def _filled(template: str, words: Mapping[str, Sequence[str]]) -> Iterator[str]:
+    keys = [key for _, key, _, _ in Formatter().parse(template) if key]
+    if all(words.get(key) for key in keys):
+        first = {key: words[key][0] for key in keys}
+        yield from (template.format_map(first | {keys[-1]: last}) for last in words[keys[-1]])
+
+
+def _candidate(plan: Plan, table: TargetTable, text: str, recipe: Recipe) -> Candidate | None:
+    """None if the service has no such thing as the fault acts on."""
+    name = table.name or table.kind
+    try:
+        spec = parse_fault(f"{text} @0s")
+        Aims(plan.target).check(FaultTable.from_spec(spec))
+    except FaultMistake:
+        return None
+    if DATA in CATALOGUE[spec.kind].requires and getattr(table, "data", None) is not None:
+        why = "it could damage the existing folder that `data` names"
+    else:
+        why = why_impossible(plan, [spec])
+    label = text.replace(f" of {name}", "") + (", restarted at once" if recipe.hold is Hold.BRIEF else "")
+    return Candidate(name, label, spec, recipe.hold, len(table.names_among(plan.target)), why)

@@ -1,0 +1,72 @@
+"""`swarmproof run --repeat N`: the same plan with N seeds, and how often each outcome may be expected."""
+
+import math
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
+
+from swarmproof.exit_codes import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.report.numbers import some
+from swarmproof.report.result import headline_of
+from swarmproof.search.intervals import confidence_interval, share_text
+from swarmproof.search.series import Series, Settings
+from swarmproof.search.summary import COST_COLUMNS, Row, Summary, cost_cells, reasons_of
+from swarmproof.search.trial import SEVERITY, Trial, worst_code
+from swarmproof.search.variants import BasePlan
+
+#: So many runs without a result, before any with one, show that the plan cannot start.
+_FAILED_STARTS: Final = 2
+
+
+def repeat(base: BasePlan, source: str, options: Mapping[str, Any], runs: int, settings: Settings) -> int:
+    """`source` and `options` are the arguments of `swarmproof run`. Returns the exit code."""
+    series = Series("repeat", base, settings)
+    load_s = base.plan.load.run_time
+    series.remaining_s = lambda: (
+        (runs - len(series.trials)) * series.cost_s(load_s or 0) if load_s or series.trials else math.inf
+    )
+
+    def search() -> None:
+        for number in range(runs):
+            series.say_verdict(series.run_as_given(source, options, base.plan.seed + number))
+            if len(series.trials) == _FAILED_STARTS and all(trial.result is None for trial in series.trials):
+                return
+
+    return series.conduct(search, lambda: summary_of(base.plan.title or base.name, series.trials, runs))
+
+
+def summary_of(title: str, trials: Sequence[Trial], wanted: int) -> Summary:
+    total = len(trials)
+    counts = {code: sum(trial.exit_code == code for trial in trials) for code in SEVERITY}
+    code = worst_code(list(trials))
+    if code == EXIT_VALID and total < wanted:
+        code = EXIT_UNKNOWN
+    names = {one: headline_of(one)[0] for one in SEVERITY}
+    failures = total - counts[EXIT_VALID]
+    low, high = confidence_interval(failures, total)
+    if not total:
+        lead = "no run finished"
+    elif failures:
+        lead = f"{failures} of {some(total, 'run')} did not pass; expect that in {low:.0%} to {high:.0%} of all runs"
+    else:
+        lead = f"{total} of {some(total, 'run')} passed; expect a failure in at most {high:.0%} of all runs"
+    if total < wanted:
+        lead += f"; {wanted - total} of {wanted} were not run"
+    shown = [one for one in SEVERITY if total and (counts[one] or one in (EXIT_VALID, EXIT_INVALID))]
+    return Summary(
+        f"Repeat: {title}",
+        names[code],
+        lead,
+        code,
+        facts=[(names[one].split()[0].lower(), share_text(counts[one], total)) for one in shown],
+        columns=("seed", "verdict", *COST_COLUMNS),
+        rows=[Row([str(trial.seed), trial.headline, *cost_cells(trial)], trial, trial.colour) for trial in trials],
+        lists=[reasons_of(trials)],
+        data={
+            "requested": wanted,
+            "completed": total,
+            "outcomes": {
+                names[one].lower().replace(" ", "_"): {"count": number, "interval": confidence_interval(number, total)}
+                for one, number in counts.items()
+            },
+        },
+    )

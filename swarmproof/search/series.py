@@ -1,0 +1,221 @@
+"""A series of runs in one folder, within a time budget and a disk limit, with progress on standard error."""
+
+import contextlib
+import math
+import shutil
+import statistics
+import time
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Final
+
+from rich.live import Live
+from rich.text import Text
+
+from swarmproof.api.errors import RunError, RunTimeout
+from swarmproof.api.runner import run_in_child
+from swarmproof.exit_codes import EXIT_INTERRUPTED, EXIT_INVALID, EXIT_TERMINATED, EXIT_VALID
+from swarmproof.plan.errors import PlanError
+from swarmproof.plan.toml import format_plan
+from swarmproof.records.periods import show_s
+from swarmproof.records.run_directory import RunDirectory, new_folder, point_latest_at, slug_of
+from swarmproof.redaction import redact, redact_data
+from swarmproof.report.numbers import some
+from swarmproof.report.printer import Printer
+from swarmproof.report.terminal import printable
+from swarmproof.runtime.ending import Terminated, undisturbed
+from swarmproof.search.disk_limit import DiskLimit
+from swarmproof.search.summary import Summary, print_summary, write_summary
+from swarmproof.search.trial import Trial
+from swarmproof.search.variants import BasePlan, Values
+
+PLAN_TOML: Final = "plan.toml"
+#: The start, final reads and report of a small plan. Later estimates use the measured times.
+FIRST_OVERHEAD_S: Final = 3.0
+_NAME_CHARS: Final = 60
+_REASON_CHARS: Final = 200
+_SIGNALS: Final = {"interrupted": EXIT_INTERRUPTED, "terminated": EXIT_TERMINATED}
+_ENDINGS: Final = {
+    "budget": "the time budget ended; give a longer one with --for",
+    "interrupted": "Ctrl-C",
+    "terminated": "SIGTERM or SIGHUP",
+}
+
+
+class OutOfTime(Exception):
+    """The next run does not fit into the budget."""
+
+
+@dataclass(frozen=True)
+class Settings:
+    """The options that all series have."""
+
+    out: Path
+    budget_s: float = math.inf
+    max_disk_bytes: int = 10**9
+    markdown: Path | None = None
+    as_json: bool = False
+    quiet: bool = False
+
+
+class Series:
+    def __init__(self, command: str, base: BasePlan, settings: Settings) -> None:
+        self.base, self.settings = base, settings
+        self.trials: list[Trial] = []
+        #: "finished", or a key of _ENDINGS; "running" until then.
+        self.ending = "running"
+        #: The command's estimate of the time that it still needs.
+        self.remaining_s: Callable[[], float] = lambda: self.left_s
+        self._command = command
+        self._began = time.monotonic()
+        self._printer = Printer(quiet=settings.quiet)
+        self._disk = DiskLimit(settings.max_disk_bytes)
+        self._overheads_s: list[float] = []
+        self._summarize: Callable[[], Summary] | None = None
+        self._root = settings.out.absolute()
+        self.folder = new_folder(self._root, f"{command}-{base.name}")
+
+    @property
+    def elapsed_s(self) -> float:
+        return time.monotonic() - self._began
+
+    @property
+    def left_s(self) -> float:
+        return max(0.0, self.settings.budget_s - self.elapsed_s)
+
+    def cost_s(self, load_s: float) -> float:
+        """How long a run with that much load is expected to take."""
+        return load_s + statistics.median(self._overheads_s[-5:] or [FIRST_OVERHEAD_S])
+
+    def conduct(self, search: Callable[[], None], summarize: Callable[[], Summary]) -> int:
+        """Run `search` until it returns or is stopped, and report what it has found by then. Returns the exit code."""
+        self._summarize = summarize
+        try:
+            search()
+            self.ending = "finished"
+        except OutOfTime:
+            self.ending = "budget"
+        except KeyboardInterrupt:
+            self.ending = "interrupted"
+        except Terminated:
+            self.ending = "terminated"
+        except PlanError:
+            if not self.trials:
+                shutil.rmtree(self.folder, ignore_errors=True)
+            raise
+        with undisturbed():
+            summary = self._save(self.settings.markdown)
+            kept = [trial for trial in self.trials if trial.directory.is_dir()]
+            if kept:
+                self._point_at(max(kept, key=lambda trial: trial.severity).directory)
+            print_summary(summary, self.folder, self._printer, as_json=self.settings.as_json)
+        return summary.exit_code
+
+    def run(self, label: str, values: Values, seed: int | None = None) -> Trial:
+        """Run a variant, and keep it in its directory. Errors: OutOfTime, PlanError."""
+        values = values | {"seed": self.base.plan.seed if seed is None else seed}
+        load_s = float(values["load"]["run_time"].removesuffix("s"))
+        trial = self._new_trial(label, values["seed"], load_s)
+        (trial.directory / PLAN_TOML).write_text(format_plan(redact_data(values)), "utf-8")
+        request = {"plan": values, "options": {}, "shown_as": str(trial.directory / PLAN_TOML)}
+        return self._execute(trial, load_s, request)
+
+    def run_as_given(self, source: str, options: Mapping[str, Any], seed: int) -> Trial:
+        """Run the plan as `swarmproof run` does. Errors: OutOfTime, PlanError."""
+        load_s = self.base.plan.load.run_time or 0.0
+        trial = self._new_trial(f"seed {seed}", seed, load_s)
+        return self._execute(trial, load_s, {"plan": source, "options": {**options, "seed": seed}})
+
+    def say(self, text: str) -> None:
+        """A line of progress."""
+        if not self.settings.quiet:
+            self._printer.err.print(Text(printable(redact(text))))
+
+    def say_verdict(self, trial: Trial) -> None:
+        reason = "" if trial.exit_code == EXIT_VALID else f": {trial.reason.splitlines()[0][:_REASON_CHARS]}"
+        self.say(f"     {trial.headline}{reason}")
+
+    def _new_trial(self, label: str, seed: int, load_s: float) -> Trial:
+        if self.trials:
+            self._save()  # so that not even SIGKILL loses the finished runs
+        if self.cost_s(load_s) > self.left_s:
+            raise OutOfTime
+        number = len(self.trials) + 1
+        directory = RunDirectory(self.folder / f"{number:03}-{slug_of(redact(label))[:_NAME_CHARS]}")
+        directory.prepare()
+        return Trial(number, label, seed, directory.path)
+
+    def _execute(self, trial: Trial, load_s: float, request: dict[str, Any]) -> Trial:
+        base, began = self.base, time.monotonic()
+        request |= {"directory": str(trial.directory), "file": base.file and str(base.file), "launch": base.launch}
+        request["options"]["only_summary"] = True
+        try:
+            with self._showing(trial):
+                trial.result = run_in_child(request, {}, timeout=max(self.left_s, 0.001))
+        except RunTimeout:
+            self.say("     stopped at the end of the time budget; it does not count")
+            raise OutOfTime from None
+        except RunError as error:
+            trial.error = str(error)
+        except PlanError as error:
+            if not self.trials:
+                raise
+            trial.error = str(error)
+        trial.wall_s = time.monotonic() - began
+        if trial.result is not None:
+            self._overheads_s.append(max(0.0, trial.wall_s - load_s))
+        self.trials.append(trial)
+        return trial
+
+    @contextlib.contextmanager
+    def _showing(self, trial: Trial) -> Iterator[None]:
+        """Announce the run; a terminal also counts down."""
+        self._point_at(trial.directory)
+        end = time.monotonic() + min(self.remaining_s(), self.left_s)
+
+        def clock() -> str:
+            left_s = end - time.monotonic()
+            left = "" if math.isinf(left_s) else f", about {show_s(max(1, round(left_s)))} left"
+            return f"{show_s(round(self.elapsed_s))} elapsed{left}"
+
+        if self.settings.quiet or not self._printer.err.is_interactive:
+            self.say(f"{trial.number:>3}  {trial.label}  ({clock()})")
+            yield
+            return
+        self.say(f"{trial.number:>3}  {trial.label}")
+        with Live(get_renderable=lambda: Text(f"     {clock()}", "dim"), console=self._printer.err, transient=True):
+            yield
+
+    def _point_at(self, run: Path) -> None:
+        with contextlib.suppress(OSError):
+            point_latest_at(self._root, run)
+
+    def _save(self, markdown: Path | None = None) -> Summary:
+        assert self._summarize is not None
+        self._disk.apply(self.trials)
+        summary = self._summarize()
+        if self.ending in _SIGNALS and summary.exit_code != EXIT_INVALID:
+            summary.exit_code = _SIGNALS[self.ending]
+        if self.ending in _SIGNALS or (self.ending == "budget" and not summary.fills_budget):
+            summary.facts.append(("stopped", _ENDINGS[self.ending]))
+        if self.ending == "running":
+            summary.facts.append(("partial", "the command had not finished when it wrote this"))
+        summary.facts.append(("time", f"{some(len(self.trials), 'run')} in {show_s(round(self.elapsed_s))}"))
+        if self._disk.removed_data:
+            runs = f" and {some(self._disk.removed_runs, 'whole run')}" if self._disk.removed_runs else ""
+            summary.facts.append(("disk", f"the nodes' data{runs} had to be removed to stay within --max-disk"))
+        summary.data = {
+            "command": self._command,
+            "plan": self.base.name,
+            "headline": summary.headline,
+            "exit_code": summary.exit_code,
+            "ending": self.ending,
+            "elapsed_s": round(self.elapsed_s, 1),
+            "directory": str(self.folder),
+            **summary.data,
+            "runs": [trial.to_json() for trial in self.trials],
+        }
+        for problem in write_summary(summary, self.folder, markdown):
+            self._printer.warn(problem)
+        return summary

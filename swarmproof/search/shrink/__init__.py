@@ -1,0 +1,1 @@
+"""`swarmproof shrink`: the shortest plan that repeats a violation."""

@@ -1,0 +1,169 @@
+"""Reads an invalid run back into a plan that can be run again: with its options, its faults and its secrets."""
+
+import os
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any, Final
+
+from pydantic import TypeAdapter
+
+from swarmproof.api.execution import open_plan
+from swarmproof.api.options import as_json
+from swarmproof.api.result import CheckResult
+from swarmproof.faults.engine import FIRST_LIVE_ID
+from swarmproof.faults.schedule import FaultSpec, build_schedule, parse_fault
+from swarmproof.launcher.scenarios import find_locustfiles, scenario_names
+from swarmproof.plan.errors import PlanError
+from swarmproof.plan.fault_table import FaultTable
+from swarmproof.plan.schema import SUFFIX, parse_plan
+from swarmproof.plan.toml import dump_toml, parse_toml
+from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory, RunDirectoryError
+from swarmproof.redaction import HIDDEN, redact_data
+from swarmproof.report.contents import BROKEN, Contents, read_contents
+from swarmproof.search.shrink.violations import violations_of
+from swarmproof.search.variants import BasePlan, Values, dump, with_changes
+
+#: Locust's options that write files. The runs of `shrink` must not overwrite those of the original.
+_OUTPUTS: Final = ("--csv", "--html", "--json-file", "--logfile")
+
+
+@dataclass(frozen=True)
+class Finding:
+    """`faults`: each injection by itself, by time. `suspect`: the place of the one nearest to the counterexample."""
+
+    base: BasePlan
+    kind: str
+    faults: tuple[FaultSpec, ...]
+    run_time_s: float
+    suspect: int | None
+
+
+def read_finding(path: Path, plan_file: Path | None) -> Finding:
+    """Errors: RunDirectoryError, PlanError."""
+    contents = read_contents(RunDirectory.open(_first_invalid_in(path)))
+    if contents.verdict.get("verdict") != "invalid":
+        raise PlanError(f"only an invalid run can be shrunk, and {path} is {contents.result.headline}")
+    if not contents.facts.get("plan_text"):
+        raise PlanError(f"{path} was not started from a plan; repeat it with `swarmproof run`, and shrink that run")
+    if plan_file is not None and not plan_file.is_file():
+        raise PlanError(f"there is no plan file {plan_file}")
+    try:
+        base = _base_plan(contents, plan_file)
+        kind, check = next(iter(violations_of(TypeAdapter(list[CheckResult]).validate_python(contents.checks)).items()))
+        span = contents.latency.span()
+        faults = dict(sorted(_injections(contents, base), key=lambda one: one[1].at_s or 0))
+        example = check.counterexample or {}
+        nearest = (example.get("fault") or {}).get("id")
+        suspect = list(faults).index(nearest) if nearest in faults else None
+        return Finding(base, kind, tuple(faults.values()), span.end_s - span.begin_s, suspect)
+    except PlanError:
+        raise
+    except (*BROKEN, StopIteration) as error:
+        raise RunDirectoryError(f"the {RUN_JSON} or {VERDICT_JSON} of {path} is damaged") from error
+
+
+def _first_invalid_in(path: Path) -> Path:
+    """The folder of a series stands for its first invalid run."""
+    runs = [] if (path / RUN_JSON).exists() else sorted(file.parent for file in path.glob(f"[0-9]*-*/{VERDICT_JSON}"))
+    verdicts = ((run, RunDirectory(run).read_json(VERDICT_JSON)) for run in runs)
+    found = (run for run, verdict in verdicts if isinstance(verdict, dict) and verdict.get("verdict") == "invalid")
+    return next(found, runs[0] if runs else path)
+
+
+def _base_plan(contents: Contents, given: Path | None) -> BasePlan:
+    facts = contents.facts
+    origin: dict[str, Any] = facts.get("origin") or _origin_of_old_run(facts)
+    file = given or (Path(origin["file"]) if origin.get("file") else None)
+    values = parse_toml(facts["plan_text"], RUN_JSON)
+    folder = origin.get("folder")
+    if file is not None and file.suffix == SUFFIX and file.is_file() and (given or not folder or _has_hidden(values)):
+        _, _, text, beside = open_plan(str(file))
+        values = _with_secrets(values, parse_toml(text, str(file)))
+        folder = str(beside.resolve()) if beside and (given or not folder) else folder
+    elif file is not None and (given or not folder):
+        folder = str(file.resolve().parent)
+    _refuse_hidden(values)
+    is_built_in = facts["plan"]["load"]["locustfile"] in scenario_names()
+    if folder or (origin.get("cwd") and not is_built_in):
+        values["folder"] = folder or origin["cwd"]
+    if not os.path.isdir(values.get("folder", ".")):
+        raise PlanError(f"the plan's folder {values['folder']} is gone; name the plan's file with --plan")
+    ran = facts["plan"] | {"claims": facts["plan"].get("claims") if facts.get("claims_stated") else None}
+    written = parse_plan(dump_toml(values), RUN_JSON)
+    ran["claims"] = ran["claims"] or written.stated_claims
+    ran.pop("folder", None)
+    values = with_changes(values, redact_data(dump(written)), ran)
+    values["load"]["locustfile"] = _located(values["load"]["locustfile"], values.get("folder"), origin.get("cwd"))
+    launch = {"classes": origin.get("classes", []), "passed": list(_without_outputs(origin.get("passed", [])))}
+    _refuse_hidden([values, launch])
+    plan = parse_plan(dump_toml(values), RUN_JSON)
+    find_locustfiles(plan.load.locustfile, plan.folder_from(None))
+    return BasePlan(str(facts.get("name", "plan")), values, plan, file, launch)
+
+
+def _origin_of_old_run(facts: Mapping[str, Any]) -> dict[str, str]:
+    """Earlier releases recorded only the command line, which is right in the directory where it was typed."""
+    names = (word for word in facts.get("arguments", ()) if word.endswith((SUFFIX, ".py")) and os.path.isfile(word))
+    return {"file": next(names, "")}
+
+
+def _located(locustfiles: str, folder: str | None, cwd: str | None) -> str:
+    """A run also finds locustfiles in its working directory, which need not be ours."""
+    names = [name.strip() for name in locustfiles.split(",")]
+    elsewhere = {
+        name: os.path.join(cwd, name)
+        for name in names
+        if cwd and name not in scenario_names() and not os.path.exists(os.path.join(folder or "", name))
+    }
+    return ",".join(elsewhere.get(name, name) for name in names)
+
+
+def _with_secrets(stored: Any, original: Any) -> Any:
+    """What the run stored, with each redacted value from the plan's file if it is otherwise the same there."""
+    if isinstance(stored, dict) and isinstance(original, dict):
+        return {key: _with_secrets(value, original.get(key)) for key, value in stored.items()}
+    if isinstance(stored, list) and isinstance(original, list) and len(stored) == len(original):
+        return list(map(_with_secrets, stored, original))
+    if not isinstance(stored, str) or HIDDEN not in stored or original is None or isinstance(original, dict | list):
+        return stored
+    return original if all(part in str(original) for part in stored.split(HIDDEN)) else stored
+
+
+def _has_hidden(values: Any) -> bool:
+    return HIDDEN in repr(values)
+
+
+def _refuse_hidden(values: Any) -> None:
+    if _has_hidden(values):
+        raise PlanError(
+            "the run used a secret, which it did not store; name its plan file with --plan, or, if the secret was on "
+            "the command line, put it into the plan as {env.NAME} and run that"
+        )
+
+
+def _without_outputs(words: list[str]) -> Iterator[str]:
+    is_output = False
+    for word in words:
+        is_output = word.startswith(_OUTPUTS) if word.startswith("-") else is_output
+        if not is_output:
+            yield word
+
+
+def _injections(contents: Contents, base: BasePlan) -> Iterator[tuple[int, FaultSpec]]:
+    """The faults that were attempted, by number: those of the plan, of --fault, and those injected by hand."""
+    specs = base.plan.faults()
+    added: list[Values] = contents.facts["plan"]["fault"][len(specs) :]
+    for table in added:
+        every = table.get("every") and f"{table['every'][0]}s ± {table['every'][1]}s"
+        specs.append(FaultTable.model_validate(as_json(table | {"every": every}, "fault")).spec())
+    due = {one.id: one for one in build_schedule(specs, base.plan.seed, base.plan.load.run_time)}
+    for record in contents.faults:
+        if record.id in due and (record.chosen or record.took_effect):
+            spec = due[record.id].spec
+            at_s = record.elapsed_s if spec.after_operations else due[record.id].due_s
+            yield record.id, replace(spec, at_s=at_s, every_s=None, jitter_s=0.0, count=None, after_operations=None)
+        elif record.id >= FIRST_LIVE_ID and record.took_effect and contents.fault_at_s(record) >= 0:
+            spec = parse_fault(f"{record.kind} {record.target} {record.how} @{contents.fault_at_s(record):.1f}s")
+            ended_s = contents.elapsed_s(record.healed_ns) if record.healed_ns else None
+            yield record.id, replace(spec, heal_after_s=ended_s and round(max(0.1, ended_s - (spec.at_s or 0)), 1))

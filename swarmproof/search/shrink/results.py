@@ -1,0 +1,163 @@
+"""`swarmproof shrink`: runs the cases, and writes the short plan with its hit rate."""
+
+import math
+import os
+import shlex
+import statistics
+from collections import defaultdict
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any, Final
+
+from swarmproof.exit_codes import EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.plan.errors import PlanError
+from swarmproof.plan.toml import format_plan
+from swarmproof.records.run_directory import write_atomically
+from swarmproof.redaction import redact_data
+from swarmproof.runtime.errors import TargetError
+from swarmproof.search.intervals import confidence_interval, share_text
+from swarmproof.search.series import Series, Settings
+from swarmproof.search.shrink.cases import TAIL_S, Case, Reductions
+from swarmproof.search.shrink.finding import Finding, read_finding
+from swarmproof.search.shrink.shrinker import MEASURED_RUNS, WANTED_HITS, Shrinker, Tally
+from swarmproof.search.shrink.violations import LIVENESS, violations_of
+from swarmproof.search.summary import Row, Summary, reasons_of, shown_path
+from swarmproof.search.trial import Trial
+from swarmproof.search.variants import Values
+
+SHORT_PLAN: Final = "shrunk.toml"
+#: About so many runs pass until the measurement begins.
+_SEARCH_RUNS: Final = 14
+
+
+def shrink_run(run: Path, plan_file: Path | None, write: Path | None, settings: Settings) -> int:
+    """Returns the exit code. Errors: PlanError, RunDirectoryError, TargetError."""
+    if write is not None and os.path.lexists(write):
+        raise PlanError(f"--write {write} exists already; name a new file")
+    if write is not None and not os.access(write.parent, os.W_OK):
+        raise PlanError(f"--write {write} cannot be written; name a file in an existing folder")
+    finding = read_finding(run, plan_file)
+    shrinking = _Shrinking(finding, Series("shrink", finding.base, settings), write)
+    return shrinking.conduct()
+
+
+class _Shrinking:
+    def __init__(self, finding: Finding, series: Series, write: Path | None) -> None:
+        self._finding, self._series, self._write = finding, series, write
+        self._trials: dict[Case, list[Trial]] = defaultdict(list)
+        base = finding.base
+        load = base.plan.load
+        self._original = Case(finding.faults, load.users, math.ceil(min(finding.run_time_s, load.run_time or math.inf)))
+        # Failure to recover shows only after the deadline, which counts from the end of a restart.
+        tail_s = base.recovery_within_s + 2.5 if finding.kind == LIVENESS else TAIL_S
+        suspect = None if finding.suspect is None else finding.faults[finding.suspect]
+        reductions = Reductions(tail_s, load.spawn_rate)
+        self._shrinker = Shrinker(self._original, suspect, reductions, self._fails, self._affordable)
+        series.remaining_s = self._remaining_s
+
+    def conduct(self) -> int:
+        self._series.say(f"{self._finding.kind}, found with {self._original}")
+        return self._series.conduct(self._shrinker.search, self._summary)
+
+    def _fails(self, case: Case) -> bool:
+        series = self._series
+        trial = series.run(str(case), self._values(case), series.base.plan.seed + len(series.trials))
+        if trial.result is None and len(series.trials) == 1:
+            raise TargetError(trial.error)
+        self._trials[case].append(trial)
+        is_hit = self._is_hit(trial)
+        series.say("     reproduced" if is_hit else f"     not reproduced ({trial.headline})")
+        return is_hit
+
+    def _is_hit(self, trial: Trial) -> bool:
+        return trial.result is not None and self._finding.kind in violations_of(trial.result.checks.values())
+
+    def _affordable(self, case: Case) -> float:
+        return self._series.left_s / self._series.cost_s(case.run_time_s)
+
+    def _remaining_s(self) -> float:
+        shrinker = self._shrinker
+        case, tally = next(reversed(shrinker.measured.items()), (shrinker.adopted[-1], Tally()))
+        searching = 0 if shrinker.measured else max(0, _SEARCH_RUNS - len(self._series.trials))
+        return (searching + max(1, MEASURED_RUNS - tally.runs)) * self._series.cost_s(case.run_time_s)
+
+    def _values(self, case: Case) -> Values:
+        base = self._finding.base
+        values = base.variant(
+            f"{base.name}, shrunk: {self._finding.kind}", case.faults, case.run_time_s, users=case.users
+        )
+        values.pop("thresholds", None)  # they decide no violation, and one with `abort` would end a run early
+        return values
+
+    def _summary(self) -> Summary:
+        shrinker, kind = self._shrinker, self._finding.kind
+        best, tally = shrinker.best, shrinker.measured.get(shrinker.best, Tally())
+        has_plan = any(map(self._is_hit, self._trials.get(best, ())))
+        rate = f"{tally.hits} of {tally.runs} runs, {best.run_time_s} s each"
+        files = self._write_plans(best, rate if tally.runs else "hit rate not measured") if has_plan else []
+        if not has_plan:
+            headline, lead = "NOT REPRODUCED", f"no shorter plan gave this violation ({kind})"
+        elif not tally.runs:
+            headline, lead = "NOT MEASURED", f"{best} gave this violation ({kind}), but its hit rate is unknown"
+        else:
+            rarely = "" if shrinker.is_reliable else f"; the aim was {WANTED_HITS} of {MEASURED_RUNS}"
+            headline, lead = rate, f"{best} give this violation ({kind}){rarely}"
+        others = [trial for trial in self._series.trials if not self._is_hit(trial)]
+        return Summary(
+            f"Shrink: {self._finding.base.plan.title or self._finding.base.name}",
+            headline,
+            lead,
+            EXIT_VALID if shrinker.is_reliable else EXIT_UNKNOWN,
+            facts=[("before", str(self._original)), *(self._facts(best, tally, files[-1]) if files else ())],
+            columns=("plan", "faults", "result"),
+            rows=[self._row(case, trials) for case, trials in self._trials.items()],
+            lists=[("Runs with another outcome", reasons_of(others)[1])],
+            data={
+                "violation": kind,
+                "plan_file": str(files[-1]) if files else None,
+                "reliable": shrinker.is_reliable,
+                "hits": tally.hits,
+                "measured_runs": tally.runs,
+                "hit_rate_interval": confidence_interval(tally.hits, tally.runs),
+                "before": _case_json(self._original),
+                "after": _case_json(best) if has_plan else None,
+            },
+        )
+
+    def _facts(self, best: Case, tally: Tally, file: Path) -> Iterator[tuple[str, str]]:
+        yield from (("fault", fault.describe()) for fault in best.faults)
+        if tally.runs:
+            each_s = statistics.median(trial.wall_s for trial in self._trials[best])
+            yield "hit rate", f"{share_text(tally.hits, tally.runs)}; {each_s:.0f} s a run with start and checks"
+        launch = self._finding.base.launch
+        words = shlex.join([*launch["classes"], *launch["passed"]])
+        yield "next", f"swarmproof run {shown_path(file)} --repeat {MEASURED_RUNS} {words}".rstrip()
+        if redact_data(self._values(best)) != self._values(best):
+            yield "note", "secrets are written as *** in the plan; replace each with {env.NAME}"
+
+    def _row(self, case: Case, trials: list[Trial]) -> Row:
+        hits = list(filter(self._is_hit, trials))
+        faults = [fault.describe() for fault in case.faults]
+        shown = "; ".join(faults[:2]) + ("; ..." if len(faults) > 2 else "")
+        colour = "invalid" if hits else "valid"
+        return Row(
+            [str(case), shown or "none", f"{len(hits)} of {len(trials)} reproduced"], (hits or trials)[0], colour
+        )
+
+    def _write_plans(self, case: Case, rate: str) -> list[Path]:
+        """In the series' folder as it goes, and to --write at the end."""
+        hit = next(filter(self._is_hit, self._trials[case]))
+        wanted = [self._write.absolute()] if self._write is not None and self._series.ending != "running" else []
+        files = [self._series.folder / SHORT_PLAN, *wanted]
+        for file in files:
+            values = self._values(case) | {"seed": hit.seed}
+            if file in wanted and "folder" in values:  # relative, so that it can be committed
+                values["folder"] = os.path.relpath(values["folder"], file.parent.resolve())
+            top = {key: values.pop(key) for key in ("title", "seed") if key in values}
+            values = top | {key: one for key, one in values.items() if (key, one) != ("folder", ".")}
+            write_atomically(file, f"# {rate}\n{format_plan(redact_data(values))}")
+        return files
+
+
+def _case_json(case: Case) -> dict[str, Any]:
+    return {"faults": [fault.describe() for fault in case.faults], "users": case.users, "run_time_s": case.run_time_s}

@@ -1,0 +1,166 @@
+"""The result of a series: facts, one table and lists, the same in the console, HTML and Markdown; and its JSON."""
+
+import json
+import os
+import shlex
+import shutil
+import textwrap
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, Final, NamedTuple
+from urllib.parse import quote
+
+from swarmproof.exit_codes import EXIT_INVALID, EXIT_VALID
+from swarmproof.records.run_directory import write_atomically
+from swarmproof.redaction import redact, redact_data
+from swarmproof.report import markdown
+from swarmproof.report.lines import STYLE_OF_VERDICT
+from swarmproof.report.numbers import count, in_words
+from swarmproof.report.page import render
+from swarmproof.report.printer import Printer
+from swarmproof.report.terminal import printable, printable_lines
+from swarmproof.search.trial import Trial
+
+SUMMARY_HTML: Final = "summary.html"
+SUMMARY_MARKDOWN: Final = "summary.md"
+SUMMARY_JSON: Final = "summary.json"
+COST_COLUMNS: Final = ("outage", "failed requests", "lost writes", "duplicated")
+NOT_CHECKED: Final = "–"
+_LABEL: Final = 10
+
+
+class Row(NamedTuple):
+    """The last column, which links to the trial, is added to the cells."""
+
+    cells: Sequence[str]
+    trial: Trial
+    colour: str
+
+
+@dataclass
+class Summary:
+    title: str
+    headline: str
+    lead: str
+    exit_code: int
+    facts: list[tuple[str, str]] = field(default_factory=list)
+    columns: Sequence[str] = ()
+    rows: Sequence[Row] = ()
+    #: Heading and items.
+    lists: Sequence[tuple[str, Sequence[str]]] = ()
+    data: dict[str, Any] = field(default_factory=dict)
+    #: Title and SVG.
+    charts: Sequence[tuple[str, str]] = ()
+    #: Whether the command is meant to run until its time budget ends.
+    fills_budget: bool = False
+
+    @property
+    def colour(self) -> str:
+        return {EXIT_VALID: "valid", EXIT_INVALID: "invalid"}.get(self.exit_code, "unknown")
+
+
+def shown_path(path: Path) -> str:
+    """As a word of a command line; relative if it lies below the working directory."""
+    return shlex.quote(str(path.relative_to(Path.cwd()) if path.is_relative_to(Path.cwd()) else path))
+
+
+def cost_cells(trial: Trial) -> list[str]:
+    """Below COST_COLUMNS."""
+    failed, unknown, lost, duplicated = (
+        NOT_CHECKED if number is None else count(number)
+        for number in (*map(trial.requests, ("failed", "unknown")), *map(trial.writes, ("lost", "duplicated")))
+    )
+    outage = NOT_CHECKED if trial.outage_s is None else in_words(trial.outage_s) if trial.outage_s else "none"
+    return [
+        outage if trial.has_recovered or trial.result is None else "not ended",
+        f"{failed} (+{unknown} unknown)" if trial.requests("unknown") else failed,
+        f"at least {lost}" if trial.lost_at_least else lost,
+        duplicated,
+    ]
+
+
+def reasons_of(trials: Sequence[Trial], notes: Mapping[int, str] | None = None) -> tuple[str, list[str]]:
+    """The list of runs that did not pass. `notes`: by the run's number."""
+    failed = sorted((trial for trial in trials if trial.exit_code != EXIT_VALID), key=lambda trial: -trial.severity)
+    added = {number: f" ({note})" for number, note in (notes or {}).items()}
+    return "Runs that did not pass", [
+        f"{one.number:03} {one.label}: {one.headline}{added.get(one.number, '')}\n{one.reason}" for one in failed
+    ]
+
+
+def write_summary(summary: Summary, folder: Path, also_markdown: Path | None) -> Iterator[str]:
+    """Yields a sentence for each file that cannot be written."""
+    files = {
+        folder / SUMMARY_JSON: as_json_text(summary),
+        folder / SUMMARY_HTML: render("series.html", summary=summary, hidden=redact),
+        folder / SUMMARY_MARKDOWN: _markdown(summary, ""),
+    }
+    if also_markdown is not None:
+        files[also_markdown] = _markdown(summary, f"{os.path.relpath(folder, also_markdown.parent)}/")
+    for path, text in files.items():
+        try:
+            write_atomically(path, text)
+        except OSError as error:
+            yield f"cannot write {path}: {error.strerror or error}"
+
+
+def as_json_text(summary: Summary) -> str:
+    return json.dumps(redact_data(summary.data), indent=2) + "\n"
+
+
+def print_summary(summary: Summary, folder: Path, printer: Printer, *, as_json: bool) -> None:
+    """The conclusion comes last, where a terminal still shows it."""
+    if as_json:
+        printer.write(as_json_text(summary))
+        return
+    width = shutil.get_terminal_size().columns if printer.is_terminal else 10**6
+    for style, text in _console_lines(summary, folder, width):
+        printer.out.print(printable_lines(redact(text)), style=style or None)
+
+
+def _console_lines(summary: Summary, folder: Path, width: int) -> Iterator[tuple[str, str]]:
+    def wrapped(label: str, text: str) -> str:
+        wrapper = textwrap.TextWrapper(max(40, width - len(label)), break_long_words=False, break_on_hyphens=False)
+        return label + f"\n{' ' * len(label)}".join(
+            one for line in redact(text).splitlines() for one in wrapper.wrap(line)
+        )
+
+    if summary.rows:
+        table = [[*summary.columns, "run"], *([*map(printable, row.cells), _run_name(row)] for row in summary.rows)]
+        widths = [max(map(len, column)) for column in zip(*table, strict=True)]
+        styles = ["bold", *("" if row.colour == "valid" else STYLE_OF_VERDICT[row.colour] for row in summary.rows)]
+        yield "", ""
+        for style, cells in zip(styles, table, strict=True):
+            yield style, "  ".join(map(str.ljust, cells, widths)).rstrip()
+    for heading, items in summary.lists:
+        if items:
+            yield "bold", f"\n{heading}"
+            yield from (("", wrapped("- ", item)) for item in items)
+    yield "", ""
+    yield STYLE_OF_VERDICT[summary.colour], wrapped("result".ljust(_LABEL), f"{summary.headline}   {summary.lead}")
+    for label, text in (*summary.facts, ("report", shown_path(folder / SUMMARY_HTML))):
+        yield "", wrapped(f"{label} ".ljust(_LABEL), text)
+
+
+def _run_name(row: Row) -> str:
+    return f"{row.trial.number:03}" + ("" if row.trial.link else " (removed)")
+
+
+def _markdown(summary: Summary, to_folder: str) -> str:
+    def text(value: str) -> str:
+        return markdown.plain(redact(value))
+
+    def link(row: Row) -> str:
+        return f"[{_run_name(row)}]({quote(to_folder + row.trial.link)})" if row.trial.link else _run_name(row)
+
+    head = [*summary.columns, "run"]
+    rows = [head, ["---"] * len(head), *([*map(text, row.cells), link(row)] for row in summary.rows)]
+    parts = [
+        f"### {text(summary.title)}: {text(summary.headline)}",
+        text(summary.lead),
+        "\n".join(f"- **{label}**: {text(value)}" for label, value in summary.facts),
+        "\n".join(f"| {' | '.join(cells)} |" for cells in rows) if summary.rows else "",
+        *(f"#### {heading}\n\n{markdown.fenced(map(redact, items))}" for heading, items in summary.lists if items),
+    ]
+    return "\n\n".join(filter(None, parts)) + "\n"

@@ -1,0 +1,112 @@
+"""One run of a series, and the figures that its table shows."""
+
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Final
+
+from swarmproof.api.result import RunResult
+from swarmproof.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.outages.affected import is_connection_attempt
+from swarmproof.records.run_directory import REPORT_HTML
+from swarmproof.report.result import headline_of
+
+#: Exit codes, from the best outcome to the worst. A missed threshold is a valid run, so an unknown one is worse.
+SEVERITY: Final = (EXIT_VALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_HARNESS, EXIT_INVALID)
+
+
+@dataclass
+class Trial:
+    """`result` is None if the run ended without one; `error` then says why."""
+
+    number: int
+    label: str
+    seed: int
+    directory: Path
+    result: RunResult | None = None
+    error: str = ""
+    wall_s: float = 0.0
+
+    @property
+    def exit_code(self) -> int:
+        return self.result.exit_code if self.result is not None else EXIT_HARNESS
+
+    @property
+    def severity(self) -> int:
+        return SEVERITY.index(self.exit_code)
+
+    @property
+    def headline(self) -> str:
+        return headline_of(self.exit_code)[0]
+
+    @property
+    def colour(self) -> str:
+        return headline_of(self.exit_code)[1]
+
+    @property
+    def reason(self) -> str:
+        return self.result.reason if self.result is not None else self.error
+
+    @property
+    def link(self) -> str | None:
+        """Relative to the series' folder; None once the run has been removed."""
+        if (self.directory / REPORT_HTML).is_file():
+            return f"{self.directory.name}/{REPORT_HTML}"
+        return f"{self.directory.name}/" if self.directory.is_dir() else None
+
+    def checks_with(self, verdict: str) -> list[str]:
+        checks = self.result.checks if self.result is not None else {}
+        return [name for name, check in checks.items() if check.verdict == verdict]
+
+    @property
+    def has_recovered(self) -> bool:
+        return self.result is not None and not any(outage.not_recovered for outage in self.result.outages)
+
+    @property
+    def outage_s(self) -> float | None:
+        """The longest; None without a fault that took effect, or if one was not measured to its end."""
+        times = [outage.outage_s for outage in self.result.outages] if self.result is not None else []
+        return max(one for one in times if one is not None) if times and None not in times else None
+
+    def requests(self, outcome: str) -> int | None:
+        """How many were `failed` or `unknown`. A refused connection is no request: the call that needed it counts."""
+        if self.result is None:
+            return None
+        counted = (stats for name, stats in self.result.requests.items() if not is_connection_attempt(name))
+        return sum(int(getattr(stats, outcome)) for stats in counted)
+
+    def writes(self, kind: str) -> int | None:
+        """How many were `lost` or `duplicated`; None if no check could count them."""
+        checks = self.result.checks.values() if self.result is not None else ()
+        key = f"{kind}_writes"
+        counts = [one.evidence[key] for one in checks if key in one.evidence and one.verdict != "unknown"]
+        is_open = any(one.verdict == "unknown" and {key, "acknowledged_writes"} & set(one.evidence) for one in checks)
+        return sum(counts) if counts and (sum(counts) or not is_open) else None
+
+    @property
+    def lost_at_least(self) -> bool:
+        checks = self.result.checks.values() if self.result is not None else ()
+        return bool(self.writes("lost")) and any(one.evidence.get("lost_at_least") for one in checks)
+
+    def to_json(self) -> dict[str, Any]:
+        return {
+            "number": self.number,
+            "label": self.label,
+            "seed": self.seed,
+            "verdict": self.result.verdict if self.result is not None else "unknown",
+            "headline": self.headline,
+            "exit_code": self.exit_code,
+            "reason": self.reason,
+            "outage_s": self.outage_s,
+            "failed_requests": self.requests("failed"),
+            "unknown_requests": self.requests("unknown"),
+            "lost_writes": self.writes("lost"),
+            "lost_at_least": self.lost_at_least,
+            "duplicated_writes": self.writes("duplicated"),
+            "directory": str(self.directory) if self.directory.is_dir() else None,
+            "wall_s": round(self.wall_s, 1),
+        }
+
+
+def worst_code(trials: list[Trial]) -> int:
+    """Unknown without any."""
+    return max((trial.exit_code for trial in trials), key=SEVERITY.index, default=EXIT_UNKNOWN)

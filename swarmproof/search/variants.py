@@ -1,0 +1,107 @@
+"""Variants of a plan. They are made from the plan as written, so `{env.NAME}` stays a reference."""
+
+import copy
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+from swarmproof.api.execution import open_plan, plan_file
+from swarmproof.api.options import as_json
+from swarmproof.faults.catalogue import CATALOGUE
+from swarmproof.faults.schedule import FaultSpec
+from swarmproof.judge.checks.limits import read_limit
+from swarmproof.outages.impact import RECOVERY_BOUND_S
+from swarmproof.plan.overrides import Overrides, override
+from swarmproof.plan.schema import Plan
+from swarmproof.plan.toml import parse_toml
+
+Values = dict[str, Any]
+
+
+@dataclass(frozen=True)
+class BasePlan:
+    """`values`: its tables with the command line's changes. `plan`: the same, checked. `launch`: fields of Launch."""
+
+    name: str
+    values: Values
+    plan: Plan
+    file: Path | None = None
+    launch: Mapping[str, Any] = field(default_factory=dict)
+
+    @classmethod
+    def open(cls, source: str, overrides: Overrides, launch: Mapping[str, Any] | None = None) -> "BasePlan":
+        """Of anything that `swarmproof run` takes. Errors: PlanError."""
+        name, written, text, folder = open_plan(source)
+        plan = override(written, overrides)
+        values = with_changes(parse_toml(text, source), dump(written), dump(plan))
+        if folder is not None:
+            values["folder"] = str(folder.resolve())
+        return cls(name, values, plan, plan_file(source), launch or {})
+
+    @property
+    def folder(self) -> Path | None:
+        return Path(self.values["folder"]) if "folder" in self.values else None
+
+    @property
+    def ramp_up_s(self) -> float:
+        load = self.plan.load
+        return max(0.0, load.users / load.spawn_rate - 1) if load.spawn_rate else 0.0
+
+    @property
+    def recovery_within_s(self) -> float:
+        given = self.plan.evidence.get("recovery_within_s")
+        return RECOVERY_BOUND_S if given is None or isinstance(given, str | bool) else given
+
+    def variant(self, title: str, faults: Sequence[FaultSpec], run_time_s: int, **load: Any) -> Values:
+        """With other faults, and without the thresholds that these cannot give. None removes a key of `load`."""
+        values = copy.deepcopy(self.values)
+        values["load"] |= {"run_time": f"{run_time_s}s", **load}
+        thresholds = {
+            left: right
+            for left, right in self.plan.thresholds.items()
+            if faults or not read_limit(left, right).needs_a_fault
+        }
+        values |= {"title": title, "fault": list(map(table_of, faults)) or None, "thresholds": thresholds or None}
+        without_none: Values = as_json(values, "plan")
+        return without_none
+
+
+def dump(plan: Plan) -> Values:
+    """As run.json has it, but `claims` only if they are stated."""
+    return plan.model_dump(by_alias=True, mode="json") | {"claims": plan.stated_claims}
+
+
+def with_changes(values: Mapping[str, Any], before: Mapping[str, Any], after: Mapping[str, Any]) -> Values:
+    """`values` with whatever differs between two dumps of their plan, except for targets and faults."""
+    changed = copy.deepcopy(dict(values))
+    for key, value in after.items():
+        if key in ("target", "fault") or value == before.get(key, value if key == "folder" else None):
+            continue
+        if isinstance(value, dict):
+            changed[key] = with_changes(changed.get(key, {}), before.get(key) or {}, value)
+        else:
+            changed[key] = value
+    without_none: Values = as_json(changed, "plan")
+    return without_none
+
+
+def table_of(spec: FaultSpec) -> Values:
+    """The [[fault]] table of one injection."""
+    heal = "restart_after" if CATALOGUE[spec.kind].heal_word == "restart" else "for"
+    table = {
+        "kind": spec.kind,
+        "target": spec.target,
+        "toxics": list(spec.toxics) or None,
+        "links": spec.links,
+        **dict(spec.options),
+        "at": _seconds(spec.at_s),
+        "after_operations": spec.after_operations,
+        "in_flight": spec.in_flight,
+        heal: _seconds(spec.heal_after_s),
+    }
+    return {key: value for key, value in table.items() if value is not None}
+
+
+def _seconds(seconds: float | None) -> str | None:
+    return None if seconds is None else f"{round(seconds, 3):g}s"
