@@ -13,7 +13,7 @@ JOBS ?= 3
 # Offline tests of the codecs, records, plans and checkers.
 QUICK := $(addprefix tests/,judge/checks outages plan protocols records)
 
-.PHONY: setup demo shop quick test test-extended zoo lint format soak soak-truth soak-judge soak-disk soak-power soak-fleet soak-shop clean help
+.PHONY: setup demo shop quick test test-extended zoo lint format soak soak-truth soak-judge soak-disk soak-power soak-fleet soak-shop soak-search clean help
 
 help:
 	@echo "make demo   run the main job: all protocols under load, the Raft leader killed twice, percentiles and a verdict"
@@ -30,6 +30,7 @@ help:
 	@echo "make soak-power   cut the power of our Raft nodes a hundred times under load: nothing acknowledged may be lost"
 	@echo "make soak-fleet   run master and workers for DURATION=1h and see whether memory, files, threads and greenlets stay flat"
 	@echo "make soak-shop   run each plan of the example shop RUNS=10 times and compare the counts with its tables; PLANS selects some"
+	@echo "make soak-search   explore must find the known bugs and nothing in healthy clusters, and shrink must shorten them (two hours)"
 	@echo "make setup  create .venv from requirements.lock (done by all the others when needed)"
 
 setup: $(STAMP)
@@ -102,6 +103,9 @@ soak-fleet: setup
 soak-shop: JOBS = 2
 soak-shop: setup
 	@set -f; $(BIN)/python -m tests.examples.soak_shop --runs $(or $(RUNS),10) --jobs $(JOBS) $(PLANS)
+
+soak-search: setup
+	@$(BIN)/python -m tests.search.soak
 
 format: setup
 	@$(BIN)/ruff check --fix .

@@ -32,7 +32,7 @@ kind = "command"
 command = [{python}, {server}, "{{port}}", "{capacity}", "{mode}"]
 
 [load]
-locustfile = "locustfile.py"
+locustfile = "{locustfile}"
 options = {{ {options} }}
 """
 
@@ -40,6 +40,7 @@ options = {{ {options} }}
 class Case(NamedTuple):
     capacity: int
     mode: str = "queue"
+    #: A class, or a built-in scenario.
     user: str = "swarmproof.FastHttpUser"
     think_s: float = 0.0
     threshold: str = "p99 < 200ms"
@@ -52,7 +53,7 @@ CASES: Final = {
     "900-shed": Case(900, "shed"),
     "4000-generous": Case(4000, threshold="p99 < 2s"),
     "10000": Case(10_000),
-    "20000-pipelined": Case(20_000, options="depth = 16"),
+    "20000-envelope": Case(20_000, user="envelope", options="engine = true, depth = 16"),
     "stock-80": Case(80, user="locust.HttpUser"),
     "stock-500-thinking": Case(500, user="locust.FastHttpUser", think_s=1),
 }
@@ -66,7 +67,9 @@ def main(names: list[str]) -> int:
         with tempfile.TemporaryDirectory() as folder:
             Path(folder, "locustfile.py").write_text(LOCUSTFILE.format(module=module, user=user, think_s=case.think_s))
             paths = {"python": json.dumps(sys.executable), "server": json.dumps(str(SERVER))}
-            Path(folder, "plan.toml").write_text(PLAN.format(**paths, **case._asdict()))
+            Path(folder, "plan.toml").write_text(
+                PLAN.format(locustfile="locustfile.py" if user else module, **paths, **case._asdict())
+            )
             command = [sys.executable, "-m", "swarmproof", "capacity", "plan.toml", "--threshold", case.threshold]
             found = json.loads(
                 subprocess.run([*command, "--json"], cwd=folder, stdout=subprocess.PIPE, check=False).stdout

@@ -1,73 +1,90 @@
-"""An HTTP server whose capacity is known by construction. It shares no code with swarmproof.
+"""A server whose capacity is known by construction, for HTTP GETs and envelope echoes. It uses no code of swarmproof.
 
     python known_capacity.py PORT CAPACITY [queue | varied | shed | collapse]
 
 It is one first-come, first-served queue in which every request takes 1 / CAPACITY seconds, without using the CPU.
-`varied` draws each time uniformly between 0.2 and 1.8 times that.
-`shed` answers 503 at once instead of letting a request wait for more than 20 ms. `collapse` stays at a third of its
-speed for good once a request has waited for 50 ms; `GET /count` returns how many requests it has answered with 200.
+
+- `varied` draws each time uniformly between 0.2 and 1.8 times that.
+- `shed` answers 503 at once instead of letting a request wait for more than 20 ms.
+- `collapse` drops to a third of its speed for good once a request has waited for 50 ms.
 """
 
+import contextlib
 import random
 import select
 import socket
 import sys
 import time
-from collections import deque
+from collections import defaultdict, deque
+from collections.abc import Iterator
 
 OK = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
 BUSY = b"HTTP/1.1 503 Service Unavailable\r\nContent-Length: 0\r\n\r\n"
 
 
-def serve(port: int, capacity: float, mode: str = "queue") -> None:
-    listener = socket.create_server(("127.0.0.1", port), backlog=4096)
-    poller, rng = select.epoll(), random.Random(1)
-    clients: dict[int, socket.socket] = {}
-    waiting: deque[tuple[float, socket.socket]] = deque()
-    poller.register(listener, select.EPOLLIN)
-    free_at, service_s, served = 0.0, 1 / capacity, 0
-    print(f"listening on {listener.getsockname()[1]}", flush=True)
-    while True:
-        # epoll counts in milliseconds, which is many service times of a fast server: that one polls while it has work.
-        is_polling = service_s < 0.0002 and time.monotonic() < free_at + 0.001
-        for number, _ in poller.poll(
-            0 if is_polling else max(0.0, waiting[0][0] - time.monotonic()) if waiting else -1
-        ):
-            if number == listener.fileno():
-                client = listener.accept()[0]
-                client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-                clients[client.fileno()] = client
-                poller.register(client, select.EPOLLIN)
-                continue
-            client, now = clients[number], time.monotonic()
-            try:
-                data = client.recv(65536)
-            except OSError:
-                data = b""
-            if not data:
-                clients.pop(number).close()
-            elif data.startswith(b"GET /count"):
-                send(client, b"HTTP/1.1 200 OK\r\nContent-Length: 12\r\n\r\n%12d" % served)
-            elif mode == "shed" and free_at - now > 0.02:
-                send(client, BUSY)
-            else:
-                if mode == "collapse" and free_at - now > 0.05:
-                    service_s = 3 / capacity
-                for _ in range(data.count(b" HTTP/1.1\r\n")):  # a client may pipeline
-                    free_at = max(free_at, now) + service_s * (rng.uniform(0.2, 1.8) if mode == "varied" else 1)
-                    waiting.append((free_at, client))
+def take_replies(received: bytearray) -> Iterator[bytes]:
+    """One for each complete request, which is removed."""
+    while received:
+        is_http = received[0] == ord("G")
+        end = received.find(b"\r\n\r\n") + 4 if is_http else int.from_bytes(received[:4], "big") + 4
+        if not 4 < end <= len(received):
+            return
+        yield OK if is_http else bytes(received[:end])
+        del received[:end]
+
+
+class Server:
+    def __init__(self, port: int, capacity: float, mode: str = "queue") -> None:
+        self._listener = socket.create_server(("127.0.0.1", port), backlog=4096)
+        self._poller = select.epoll()
+        self._poller.register(self._listener, select.EPOLLIN)
+        self._clients: dict[int, tuple[socket.socket, bytearray]] = {}
+        self._waiting: deque[tuple[float, socket.socket, bytes]] = deque()
+        self._capacity, self._mode, self._rng = capacity, mode, random.Random(1)
+        self._service_s, self._free_s = 1 / capacity, 0.0
+
+    def serve(self) -> None:
+        print(f"listening on {self._listener.getsockname()[1]}", flush=True)
+        waiting = self._waiting
+        while True:
+            for number, _ in self._poller.poll(max(0.0, waiting[0][0] - time.monotonic()) if waiting else -1):
+                if number == self._listener.fileno():
+                    self._accept()
+                else:
+                    self._read(number)
+            now, due = time.monotonic(), defaultdict(list)
+            while waiting and waiting[0][0] <= now:
+                _, client, reply = waiting.popleft()
+                due[client].append(reply)
+            for client, replies in due.items():
+                with contextlib.suppress(OSError):
+                    client.sendall(b"".join(replies))
+
+    def _accept(self) -> None:
+        client = self._listener.accept()[0]
+        client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self._clients[client.fileno()] = client, bytearray()
+        self._poller.register(client, select.EPOLLIN)
+
+    def _read(self, number: int) -> None:
+        client, received = self._clients[number]
+        data = b""
+        with contextlib.suppress(OSError):
+            data = client.recv(65536)
+        if not data:
+            self._clients.pop(number)[0].close()
+        received += data
         now = time.monotonic()
-        while waiting and waiting[0][0] <= now:
-            served += send(waiting.popleft()[1], OK)
-
-
-def send(client: socket.socket, data: bytes) -> bool:
-    try:
-        client.sendall(data)
-    except OSError:
-        return False
-    return True
+        for reply in take_replies(received):
+            if self._mode == "shed" and self._free_s - now > 0.02:
+                self._waiting.appendleft((now, client, BUSY))
+                continue
+            if self._mode == "collapse" and self._free_s - now > 0.05:
+                self._service_s = 3 / self._capacity
+            factor = self._rng.uniform(0.2, 1.8) if self._mode == "varied" else 1
+            self._free_s = max(self._free_s, now) + self._service_s * factor
+            self._waiting.append((self._free_s, client, reply))
 
 
 if __name__ == "__main__":
-    serve(int(sys.argv[1]), float(sys.argv[2]), *sys.argv[3:])
+    Server(int(sys.argv[1]), float(sys.argv[2]), *sys.argv[3:]).serve()

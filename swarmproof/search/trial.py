@@ -80,6 +80,7 @@ class Trial:
         key = f"{kind}_writes"
         counts = [one.evidence[key] for one in checks if key in one.evidence and one.verdict != "unknown"]
         is_open = any(one.verdict == "unknown" and {key, "acknowledged_writes"} & set(one.evidence) for one in checks)
+        is_open |= kind == "duplicated" and any(one.evidence.get("shows_duplicates") is False for one in checks)
         return sum(counts) if counts and (sum(counts) or not is_open) else None
 
     @property

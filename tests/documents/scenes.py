@@ -382,6 +382,15 @@ SCENES["measurements"] = Scene(
 ELSEWHERE = {
     "make demo": "half a minute: tests/end_to_end/test_demo.py::"
     "test_the_demo_kills_two_leaders_under_five_protocols_and_finds_nothing_untrue",
+    "swarmproof capacity locustfile.py --host http://127.0.0.1:8080 --threshold 'p99 < 200ms'": "minutes; "
+    "tests/search/test_capacity.py::test_rejected_requests_are_no_capacity_and_an_existing_server_is_drained",
+    "swarmproof capacity raft-failover --threshold 'p99 < 200ms' --fault \"kill follower\" --max-rate 500": "minutes; "
+    "shorter: tests/search/test_capacity.py::test_a_fault_is_active_during_every_step",
+    "swarmproof explore postgres-async --fail-fast": "a minute; `make soak-search` runs it",
+    "swarmproof shrink runs/latest --write bug.toml": "minutes; on another server: "
+    "tests/search/test_shrink.py::test_only_the_kill_remains_and_the_short_plan_fails_again",
+    "swarmproof run bug.toml --repeat 20": "minutes; shorter: "
+    "tests/search/test_explore.py::test_repeat_varies_the_seed_and_counts_each_verdict",
     "make quick": "a subset of this suite",
     "make test": "is what runs this test",
     "pip install ./swarmproof": "downloads; .ci/fresh-install does it",

@@ -12,7 +12,7 @@ RESOLUTION: Final = 1.031
 _DOUBTFUL_RESOLUTION: Final = 1.3
 _BELOW_DOUBT: Final = 0.85
 #: Multiples of an overloaded step's estimate. The first two end the search if the estimate is right.
-_GUESSES: Final = (0.985, 1.015, 0.9, 1.1)
+_GUESSES: Final = (0.986, 1.014, 0.9, 1.1)
 #: After each failed confirmation the load is lowered by the next of these factors.
 _RETREATS: Final = (0.97, 0.94, 0.88, 0.75, 0.5)
 #: A system that fails at this share of the first load fails for another reason than load.
@@ -90,9 +90,10 @@ class Bracket(Generic[P]):
         low, high = self.passing.level if self.passing is not None else 0, self.failing.level
         if high <= low * (_DOUBTFUL_RESOLUTION if self.failing.doubt else RESOLUTION):
             return 0
-        middle = self._rounded(math.sqrt(low * high) if low else high / GROWTH)
+        middle = self._rounded(math.sqrt(low * high) + 0.5 * self.whole) if low else self._rounded(high / GROWTH)
+        middle = max(middle, lowest)
         level = next((guess for guess in guesses if max(low * 1.005, lowest) <= guess < high / 1.005), middle)
-        return level if low < level < high and level >= lowest else 0
+        return level if low < level < high else 0
 
     def _confirm(self, lowest: float) -> None:
         if self.passing is None:

@@ -138,6 +138,7 @@ class _Audit:
         facts |= {kind: len(of_kind) for kind, of_kind in rows.items()}
         for outcome in (ACKNOWLEDGED, INDETERMINATE):
             facts[f"{OUTCOME_NAMES[outcome]}_found"] = int(np.count_nonzero(counted.copies[self.outcomes == outcome]))
+        facts["shows_duplicates"] = bool(self.how.counts and (ledger.follows or not counted.by_id))
         return facts | {"found": counted.found} | violations(self.writes, counted.copies, rows, self.asked)
 
     @property
