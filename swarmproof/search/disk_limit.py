@@ -6,8 +6,7 @@ import shutil
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from swarmproof.exit_codes import EXIT_INVALID
-from swarmproof.search.trial import Trial
+from swarmproof.search.trial import Trial, worst_of
 
 _BLOCK_BYTES = 512
 
@@ -20,7 +19,7 @@ class DiskLimit:
         self._sizes: dict[Path, int] = {}
 
     def apply(self, trials: Sequence[Trial]) -> None:
-        """The nodes' data goes first, then whole runs: valid ones, older ones. The first invalid run always stays."""
+        """The nodes' data goes first, then whole runs: valid ones, older ones. The worst run always stays."""
         for trial in trials:
             if trial.directory not in self._sizes:
                 self._sizes[trial.directory] = size_bytes(trial.directory)
@@ -36,8 +35,8 @@ class DiskLimit:
         runs = [trial.directory for trial in sorted(trials, key=lambda one: one.severity) if trial.directory.is_dir()]
         for run in runs:
             yield from ((run, path) for path in run.glob("nodes/*/*") if path.is_dir() and not _is_elsewhere(path))
-        first_invalid = next((trial.directory for trial in trials if trial.exit_code == EXIT_INVALID), None)
-        yield from ((run, run) for run in runs if run != first_invalid and not _has_mount(run))
+        if worst := worst_of(trials):
+            yield from ((run, run) for run in runs if run != worst.directory and not _has_mount(run))
 
 
 def _is_elsewhere(path: Path) -> bool:

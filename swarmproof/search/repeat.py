@@ -37,7 +37,7 @@ def repeat(base: BasePlan, source: str, options: Mapping[str, Any], runs: int, s
 def summary_of(title: str, trials: Sequence[Trial], wanted: int) -> Summary:
     total = len(trials)
     counts = {code: sum(trial.exit_code == code for trial in trials) for code in SEVERITY}
-    code = worst_code(list(trials))
+    code = worst_code(trials)
     if code == EXIT_VALID and total < wanted:
         code = EXIT_UNKNOWN
     names = {one: headline_of(one)[0] for one in SEVERITY}

@@ -27,7 +27,7 @@ from swarmproof.report.terminal import printable
 from swarmproof.runtime.ending import Terminated, undisturbed
 from swarmproof.search.disk_limit import DiskLimit
 from swarmproof.search.summary import Summary, print_summary, write_summary
-from swarmproof.search.trial import Trial
+from swarmproof.search.trial import Trial, worst_of
 from swarmproof.search.variants import BasePlan, Values
 
 PLAN_TOML: Final = "plan.toml"
@@ -106,9 +106,8 @@ class Series:
             raise
         with undisturbed():
             summary = self._save(self.settings.markdown)
-            kept = [trial for trial in self.trials if trial.directory.is_dir()]
-            if kept:
-                self._point_at(max(kept, key=lambda trial: trial.severity).directory)
+            if worst := worst_of(self.trials):
+                self._point_at(worst.directory)
             print_summary(summary, self.folder, self._printer, as_json=self.settings.as_json)
         return summary.exit_code
 
@@ -213,6 +212,7 @@ class Series:
             "ending": self.ending,
             "elapsed_s": round(self.elapsed_s, 1),
             "directory": str(self.folder),
+            "worst_run": worst.directory.name if (worst := worst_of(self.trials)) else None,
             **summary.data,
             "runs": [trial.to_json() for trial in self.trials],
         }

@@ -1,5 +1,6 @@
 """One run of a series, and the figures that its table shows."""
 
+from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
@@ -108,6 +109,16 @@ class Trial:
         }
 
 
-def worst_code(trials: list[Trial]) -> int:
+def worst_of(trials: Iterable[Trial]) -> Trial | None:
+    """Of the runs with the worst outcome, the one that damaged most writes: it is the most likely to repeat."""
+
+    def badness(trial: Trial) -> tuple[int, int]:
+        return trial.severity, (trial.writes("lost") or 0) + (trial.writes("duplicated") or 0)
+
+    return max(trials, key=badness, default=None)
+
+
+def worst_code(trials: Iterable[Trial]) -> int:
     """Unknown without any."""
-    return max((trial.exit_code for trial in trials), key=SEVERITY.index, default=EXIT_UNKNOWN)
+    worst = worst_of(trials)
+    return EXIT_UNKNOWN if worst is None else worst.exit_code

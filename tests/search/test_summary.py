@@ -62,7 +62,7 @@ def test_only_valid_runs_pass(tmp_path, codes, wanted, exit_code):
     ("limit", "with_data", "kept"),
     [(10**6, [0, 1, 2, 3], [0, 1, 2, 3]), (650_000, [1, 3], [0, 1, 2, 3]), (250_000, [], [1, 3]), (1, [], [1])],
 )
-def test_the_disk_limit_removes_data_before_runs_and_keeps_the_first_invalid(tmp_path, limit, with_data, kept):
+def test_the_disk_limit_removes_data_before_runs_and_keeps_the_worst(tmp_path, limit, with_data, kept):
     trials = [trial_in(tmp_path, number, code) for number, code in enumerate([0, 1, 2, 1])]
     DiskLimit(limit).apply(trials)
     assert [one.number for one in trials if (one.directory / "nodes/n1/data").exists()] == with_data
@@ -73,8 +73,9 @@ def test_the_disk_limit_does_not_follow_links(tmp_path):
     (tmp_path / "own").mkdir()
     (tmp_path / "own/file").write_text("precious")
     trial = trial_in(tmp_path, 1, 0)
+    worse = trial_in(tmp_path, 2, 2)
     (trial.directory / "nodes/n1/own").symlink_to(tmp_path / "own")
-    DiskLimit(1).apply([trial])
+    DiskLimit(1).apply([trial, worse])
     assert (trial.link, (tmp_path / "own/file").read_text()) == (None, "precious")
 
 

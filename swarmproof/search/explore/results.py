@@ -11,7 +11,7 @@ from swarmproof.search.explore.experiments import Experiment
 from swarmproof.search.explore.explorer import Explorer
 from swarmproof.search.series import Series
 from swarmproof.search.summary import COST_COLUMNS, NOT_CHECKED, Row, Summary, cost_cells, reasons_of, shown_path
-from swarmproof.search.trial import SEVERITY, worst_code
+from swarmproof.search.trial import SEVERITY, worst_code, worst_of
 
 
 def summary_of(explorer: Explorer, series: Series) -> Summary:
@@ -70,8 +70,8 @@ def _facts(series: Series, shown: list[Experiment], untried: int) -> Iterator[tu
         yield "note", "the plan's own faults were left out"
     if shown and all(trial.writes("lost") is None for trial in trials):
         yield "lost", f"not checked ({NOT_CHECKED}): that takes a Ledger or a StoreUser in the locustfile"
-    if first := next((trial for trial in trials if trial.exit_code == EXIT_INVALID), None):
-        yield "next", f"swarmproof shrink {shown_path(first.directory)}"
+    if (worst := worst_of(trials)) and worst.exit_code == EXIT_INVALID:
+        yield "next", f"swarmproof shrink {shown_path(worst.directory)}"
 
 
 def _row(experiment: Experiment) -> Row:

@@ -22,6 +22,7 @@ from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirector
 from swarmproof.redaction import HIDDEN, redact_data
 from swarmproof.report.contents import BROKEN, Contents, read_contents
 from swarmproof.search.shrink.violations import violations_of
+from swarmproof.search.summary import SUMMARY_JSON
 from swarmproof.search.variants import BasePlan, Values, dump, with_changes
 
 #: Locust's options that write files. The runs of `shrink` must not overwrite those of the original.
@@ -41,7 +42,7 @@ class Finding:
 
 def read_finding(path: Path, plan_file: Path | None) -> Finding:
     """Errors: RunDirectoryError, PlanError."""
-    contents = read_contents(RunDirectory.open(_first_invalid_in(path)))
+    contents = read_contents(RunDirectory.open(_worst_run_in(path)))
     if contents.verdict.get("verdict") != "invalid":
         raise PlanError(f"only an invalid run can be shrunk, and {path} is {contents.result.headline}")
     if not contents.facts.get("plan_text"):
@@ -63,12 +64,11 @@ def read_finding(path: Path, plan_file: Path | None) -> Finding:
         raise RunDirectoryError(f"the {RUN_JSON} or {VERDICT_JSON} of {path} is damaged") from error
 
 
-def _first_invalid_in(path: Path) -> Path:
-    """The folder of a series stands for its first invalid run."""
-    runs = [] if (path / RUN_JSON).exists() else sorted(file.parent for file in path.glob(f"[0-9]*-*/{VERDICT_JSON}"))
-    verdicts = ((run, RunDirectory(run).read_json(VERDICT_JSON)) for run in runs)
-    found = (run for run, verdict in verdicts if isinstance(verdict, dict) and verdict.get("verdict") == "invalid")
-    return next(found, runs[0] if runs else path)
+def _worst_run_in(path: Path) -> Path:
+    """The folder of a series stands for its worst run."""
+    summary = RunDirectory(path).read_json(SUMMARY_JSON) if path.is_dir() else None
+    name = summary.get("worst_run") if isinstance(summary, dict) else None
+    return path / name if isinstance(name, str) else path
 
 
 def _base_plan(contents: Contents, given: Path | None) -> BasePlan:
