@@ -1,7 +1,7 @@
 """The supervisor process of `run_plan`. Its standard input is a file with the request; it appends its replies.
 
 A request has `caller` (a pid), `plan` and `options`. That of a search also has `launch` (fields of Launch), `directory`
-(an empty run directory), `file` (what the plan is a variant of) and `shown_as` (the plan's name in the report).
+(an empty run directory), `name` and `file` (of what the plan is a variant of), and `shown_as` (its path in the report).
 """
 
 import contextlib
@@ -73,7 +73,7 @@ def _run(request: dict[str, Any], reply: Callable[..., None]) -> None:
     remember(sys.argv[1:])
     session: dict[str, Any] = {"file": Path(request["file"])} if request.get("file") else {}
     if "directory" in request:
-        session["directory"] = RunDirectory(Path(request["directory"]))
+        session |= {"name": request["name"], "directory": RunDirectory(Path(request["directory"]))}
 
     def on_start(run: RunDirectory) -> None:
         # Not earlier: a process with threads cannot enter a user namespace.

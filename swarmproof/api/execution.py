@@ -39,7 +39,7 @@ def run_in_process(
     if options.get("keep_data"):
         overrides = overrides._replace(options=[*(overrides.options or []), "keep_data=true"])
     request = RunRequest(
-        name,
+        session.pop("name", name),
         override(checked, overrides),
         text,
         Path(options.get("out", "runs")),

@@ -82,7 +82,7 @@ def run(
     claims: Claims = None,
     options: Options = None,
     repeat: Annotated[
-        int | None, typer.Option(min=1, max=10_000, metavar="N", help="Run it with N seeds, and count the verdicts.")
+        int | None, typer.Option(min=1, max=1000, metavar="N", help="Run it with N seeds, and count the verdicts.")
     ] = None,
     budget: Budget = None,
     max_disk: MaxDisk = None,

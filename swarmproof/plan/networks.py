@@ -1,7 +1,7 @@
 """Decides which targets of a plan get network namespaces. All others stay on loopback, with the link proxy."""
 
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from typing import NamedTuple
 
 from swarmproof.faults.preconditions import needs_packets, needs_proxy
@@ -56,6 +56,26 @@ def choose_network(
     return NetworkChoice(tables, isolated, warnings)
 
 
+def why_isolation_may_break(plan: Plan, isolated: Collection[str]) -> str | None:
+    """Why a plan that works on loopback might not work with these targets in namespaces."""
+    if hosts := remote_hosts(plan):
+        return f"{hosts[0]} could not be reached from them"
+    for table in plan.target:
+        texts = " ".join(text for _, text in (*table.templates(), *table.file_templates()))
+        if _name(table) in isolated and texts and "{host}" not in texts and "0.0.0.0" not in texts:
+            return f'{_name(table)} does not use {{host}}; if it listens on 0.0.0.0, set network = "namespaces"'
+    return None
+
+
+def is_all_in_namespaces(plan: Plan) -> bool:
+    """Whether its faults isolate every target that can be, as `network = "namespaces"` does."""
+    try:
+        isolated = choose_network(plan).isolated
+    except PlanError:
+        return False
+    return bool(isolated) and all(_name(one) in isolated for one in plan.target if NAMESPACES in one.capabilities)
+
+
 class _Needs:
     """By target, why it cannot do without namespaces (`required`), or is better off with them (`preferred`)."""
 
@@ -92,16 +112,8 @@ class _Needs:
             self.preferred[name] = "faults injected by hand"
 
     def drawback(self) -> str | None:
-        """Why optional namespaces could break a plan that works on loopback."""
-        if self.required:
-            return None
-        if hosts := remote_hosts(self._plan):
-            return f"{hosts[0]} could not be reached from them"
-        for table in self._plan.target:
-            texts = " ".join(text for _, text in (*table.templates(), *table.file_templates()))
-            if _name(table) in self.preferred and "{host}" not in texts and "0.0.0.0" not in texts:
-                return f'{_name(table)} does not use {{host}}; if it listens on 0.0.0.0, set network = "namespaces"'
-        return None
+        """Why optional namespaces are better not used."""
+        return None if self.required else why_isolation_may_break(self._plan, self.preferred)
 
     def with_sources(self, wanted: Mapping[str, str]) -> dict[str, str]:
         """Also the `from` of each fault on an isolated target: only its address distinguishes its packets."""

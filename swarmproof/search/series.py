@@ -148,6 +148,7 @@ class Series:
     def _execute(self, trial: Trial, load_s: float, request: dict[str, Any]) -> Trial:
         base, began = self.base, time.monotonic()
         request |= {"directory": str(trial.directory), "file": base.file and str(base.file), "launch": base.launch}
+        request["name"] = base.name
         request["options"]["only_summary"] = True
         try:
             with self._showing(trial):

@@ -15,7 +15,7 @@ from swarmproof.exit_codes import EXIT_INVALID, EXIT_VALID
 from swarmproof.records.run_directory import write_atomically
 from swarmproof.redaction import redact, redact_data
 from swarmproof.report import markdown
-from swarmproof.report.lines import STYLE_OF_VERDICT
+from swarmproof.report.lines import STYLE_OF_VERDICT, labelled
 from swarmproof.report.numbers import count, in_words
 from swarmproof.report.page import render
 from swarmproof.report.printer import Printer
@@ -147,6 +147,11 @@ def _run_name(row: Row) -> str:
     return f"{row.trial.number:03}" + ("" if row.trial.link else " (removed)")
 
 
+def _bulleted(items: Sequence[str]) -> Iterator[str]:
+    for item in items:
+        yield from (f"{'  ' if place else '- '}{line}" for place, line in enumerate(redact(item).splitlines()))
+
+
 def _markdown(summary: Summary, to_folder: str) -> str:
     def text(value: str) -> str:
         return markdown.plain(redact(value))
@@ -158,9 +163,8 @@ def _markdown(summary: Summary, to_folder: str) -> str:
     rows = [head, ["---"] * len(head), *([*map(text, row.cells), link(row)] for row in summary.rows)]
     parts = [
         f"### {text(summary.title)}: {text(summary.headline)}",
-        text(summary.lead),
-        "\n".join(f"- **{label}**: {text(value)}" for label, value in summary.facts),
+        markdown.fenced(redact(labelled(*fact)) for fact in (("result", summary.lead), *summary.facts)),
         "\n".join(f"| {' | '.join(cells)} |" for cells in rows) if summary.rows else "",
-        *(f"#### {heading}\n\n{markdown.fenced(map(redact, items))}" for heading, items in summary.lists if items),
+        *(f"#### {heading}\n\n{markdown.fenced(_bulleted(items))}" for heading, items in summary.lists if items),
     ]
     return "\n\n".join(filter(None, parts)) + "\n"

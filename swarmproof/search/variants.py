@@ -2,7 +2,7 @@
 
 import copy
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -12,6 +12,7 @@ from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.schedule import FaultSpec
 from swarmproof.judge.checks.limits import read_limit
 from swarmproof.outages.impact import RECOVERY_BOUND_S
+from swarmproof.plan.networks import is_all_in_namespaces
 from swarmproof.plan.overrides import Overrides, override
 from swarmproof.plan.schema import Plan
 from swarmproof.plan.toml import parse_toml
@@ -37,7 +38,14 @@ class BasePlan:
         values = with_changes(parse_toml(text, source), dump(written), dump(plan))
         if folder is not None:
             values["folder"] = str(folder.resolve())
-        return cls(name, values, plan, plan_file(source), launch or {})
+        return cls(name, values, plan, plan_file(source), launch or {}).with_its_network()
+
+    def with_its_network(self) -> "BasePlan":
+        """Nodes that the plan's faults put into namespaces may rely on that, for example by sharing a fixed port."""
+        if not is_all_in_namespaces(self.plan):
+            return self
+        change = {"network": "namespaces"}
+        return replace(self, values=self.values | change, plan=self.plan.model_copy(update=change))
 
     @property
     def folder(self) -> Path | None:
@@ -76,7 +84,7 @@ def with_changes(values: Mapping[str, Any], before: Mapping[str, Any], after: Ma
     """`values` with whatever differs between two dumps of their plan, except for targets and faults."""
     changed = copy.deepcopy(dict(values))
     for key, value in after.items():
-        if key in ("target", "fault") or value == before.get(key, value if key == "folder" else None):
+        if key in ("target", "fault", "folder") or value == before.get(key):
             continue
         if isinstance(value, dict):
             changed[key] = with_changes(changed.get(key, {}), before.get(key) or {}, value)

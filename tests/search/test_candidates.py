@@ -8,12 +8,15 @@ import pytest
 
 from swarmproof.api.result import Outage
 from swarmproof.faults.catalogue import CATALOGUE
+from swarmproof.plan.overrides import Overrides
 from swarmproof.plan.schema import load_plan, parse_plan
 from swarmproof.search.explore import candidates
 from swarmproof.search.explore.experiments import Experiment, Order, combinations_of, further_rounds
 from swarmproof.search.explore.recipes import RECIPES
 from swarmproof.search.explore.timing import Timing
 from swarmproof.search.trial import Trial
+from swarmproof.search.variants import BasePlan
+from tests.components import require_namespaces
 from tests.processes import ROOT
 
 LOAD = '[load]\nlocustfile = "store_kv"\n'
@@ -64,6 +67,17 @@ def test_a_fault_that_the_plan_rules_out_is_listed_with_the_reason():
     text = 'network = "proxy"\n[[target]]\nkind = "command"\nnodes = 3\ncommand = "db {host} {port} {nodes}"\n'
     (partition,) = [one for one in found_in(parse_plan(text + LOAD, "plan")) if one.label == "partition leader"]
     assert partition.excluded
+
+
+def test_a_program_on_loopback_is_not_moved_into_a_namespace():
+    found = found_in(load_plan(str(ROOT / "examples/shop/plans/lost-orders.toml"))[1])
+    assert [bool(one.excluded) for one in found if one.label == "link app loss=10%"] == [True]
+
+
+def test_nodes_that_the_plans_own_faults_isolate_stay_isolated_without_them():
+    require_namespaces()
+    for name, network in (("examples/etcd/plan.toml", "namespaces"), ("examples/shop/plans/lost-orders.toml", None)):
+        assert BasePlan.open(str(ROOT / name), Overrides()).variant("", [], 5).get("network") == network
 
 
 def test_each_kind_of_fault_has_a_recipe_or_a_reason_to_have_none():

@@ -55,7 +55,7 @@ class _Result:
             EXIT_INVALID if invalid else self._exit_code(),
             facts=facts,
             columns=("step", "load", "result", "succeeded/s", "failed", "p50", metric),
-            rows=list(map(self._row, steps)),
+            rows=[*map(self._row, steps), *self._overload_rows()],
             lists=[
                 (
                     "Steps that did not pass",
@@ -176,6 +176,13 @@ class _Result:
         load = level_text(self._goal, step.level) + (f", {count(step.users)} users" if self._goal.by_rate else "")
         cells = [step.purpose, load, step.outcome, per_second(step.throughput_per_s), failed, *times]
         return Row(cells, step.trial, step.colour)
+
+    def _overload_rows(self) -> Iterator[Row]:
+        if (recovery := self._finder.recovery) is not None:
+            loads = ", then ".join(level_text(self._goal, one.level) for one in (recovery.overload, recovery.after))
+            outcomes = {True: ("recovered", "valid"), False: ("failed", "invalid"), None: ("unknown", "unknown")}
+            outcome, colour = outcomes[recovery.recovers]
+            yield Row(["overload", loads, outcome, *[NOT_CHECKED] * 4], recovery.trial, colour)
 
     def _data(self, bounds: tuple[float, float, float] | None, breach: tuple[Step, Breach] | None) -> dict[str, Any]:
         goal, passing, recovery = self._goal, self._passing, self._finder.recovery

@@ -12,7 +12,7 @@ from swarmproof.faults.schedule import FaultMistake, FaultSpec, parse_fault
 from swarmproof.plan.aims import Aims
 from swarmproof.plan.errors import PlanError
 from swarmproof.plan.fault_table import FaultTable
-from swarmproof.plan.networks import choose_network
+from swarmproof.plan.networks import choose_network, why_isolation_may_break
 from swarmproof.plan.routes import routes_of
 from swarmproof.plan.schema import Plan
 from swarmproof.search.explore.recipes import RECIPES, Hold, Recipe
@@ -65,10 +65,12 @@ def why_impossible(plan: Plan, specs: Sequence[FaultSpec]) -> str:
     """Why these faults, each of which fits its target, cannot be injected in one run on this machine; or ""."""
     changed = plan.model_copy(update={"fault": list(map(FaultTable.from_spec, specs))})
     try:
-        tables = choose_network(changed).tables
+        network = choose_network(changed)
     except PlanError as error:
         return str(error).removeprefix(specs[0].what).lstrip(": ")
-    for table, written in zip(tables, plan.target, strict=True):
+    if network.isolated and plan.network != "namespaces" and (why := why_isolation_may_break(plan, network.isolated)):
+        return f"needs network namespaces, but {why}"
+    for table, written in zip(network.tables, plan.target, strict=True):
         if table.disk_names and not written.disk_names and (why := _why_no_disks()):
             return why
     return ""
@@ -101,7 +103,7 @@ def _words(plan: Plan, table: TargetTable, parents: Set[str]) -> dict[str, list[
     ]
     return words | {
         "name": [name],
-        "main": words.get("leader", nodes[:1]),
+        "main": words.get("leader", nodes[:1] if len(nodes) > 1 else [name]),
         "several": [f"all of {name}"] if len(nodes) > 1 else [],
         "caller": callers,
         "parent": nodes[:1] if nodes[0] in parents and not size else [],

@@ -9,7 +9,6 @@ from typing import Final
 from swarmproof.exit_codes import EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.faults.schedule import FaultSpec
 from swarmproof.plan.errors import PlanError
-from swarmproof.records.periods import show_s
 from swarmproof.search.explore.candidates import Candidate, candidates_of, services_of, why_impossible
 from swarmproof.search.explore.experiments import Experiment, combinations_of, further_rounds
 from swarmproof.search.explore.timing import LEAD_S, Timing
@@ -176,7 +175,7 @@ class Explorer:
 
 
 def _label(experiment: Experiment, specs: Sequence[FaultSpec]) -> str:
-    parts = [spec.what + (f" for {show_s(spec.heal_after_s)}" if spec.heal_after_s else "") for spec in specs]
+    parts = [spec.what + (f" for {spec.heal_after_s:g} s" if spec.heal_after_s else "") for spec in specs]
     return f", {experiment.order.value} ".join(parts) or "no fault"
 
 

@@ -92,14 +92,13 @@ def _base_plan(contents: Contents, given: Path | None) -> BasePlan:
     ran = facts["plan"] | {"claims": facts["plan"].get("claims") if facts.get("claims_stated") else None}
     written = parse_plan(dump_toml(values), RUN_JSON)
     ran["claims"] = ran["claims"] or written.stated_claims
-    ran.pop("folder", None)
     values = with_changes(values, redact_data(dump(written)), ran)
     values["load"]["locustfile"] = _located(values["load"]["locustfile"], values.get("folder"), origin.get("cwd"))
     launch = {"classes": origin.get("classes", []), "passed": list(_without_outputs(origin.get("passed", [])))}
     _refuse_hidden([values, launch])
     plan = parse_plan(dump_toml(values), RUN_JSON)
     find_locustfiles(plan.load.locustfile, plan.folder_from(None))
-    return BasePlan(str(facts.get("name", "plan")), values, plan, file, launch)
+    return BasePlan(str(facts.get("name", "plan")), values, plan, file, launch).with_its_network()
 
 
 def _origin_of_old_run(facts: Mapping[str, Any]) -> dict[str, str]:
