@@ -6,6 +6,7 @@ import pytest
 
 from tests.containers import images, stand_ins
 from tests.containers.engine import docker
+from tests.search.orders import command
 
 pytest.register_assert_rewrite("tests.examples.shop_runs")
 
@@ -33,3 +34,15 @@ def test_the_verdict_and_counts_match_the_tables(plan: str, shop_images: dict[st
     print(run)
     check_outcome(run)
     check_counts(run)
+
+
+def test_explore_finds_the_duplicates(
+    shop_images: dict[str, str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for name, image in shop_images.items():
+        monkeypatch.setenv(name, image)
+    plan = str(SHOP / "plans/compose/proxy-retries.toml")
+    result = command(tmp_path, "explore", plan, "--service", "app", "--kind", "pause", "--fail-fast")
+    assert (result["exit_code"], result["rows"][-1]["service"]) == (1, "app")
+    assert result["rows"][-1]["duplicated_writes"] > 0
+    assert {"db", "nginx"} <= {one["service"] for one in result["not_tried"]}

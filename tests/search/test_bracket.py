@@ -18,6 +18,12 @@ class Probe:
     estimate: float | None = None
     ceiling: float = math.inf
     doubt: str = ""
+    growth: float = 4
+    is_hopeless: bool = False
+
+    @property
+    def throughput_per_s(self):
+        return self.level
 
 
 def searched(measure, start=20, whole=False):
@@ -66,6 +72,10 @@ def test_a_load_that_passes_only_briefly_is_not_the_result():
     bracket, _ = searched(lambda level, confirming: Probe(level, level <= (900 if confirming else 1000)))
     assert bracket.is_confirmed
     assert 800 <= bracket.passing.level <= 900 < bracket.failing.level
+
+
+def test_no_lower_load_is_tried_if_even_the_quickest_reply_is_too_slow():
+    assert searched(lambda level, _: Probe(level, False, is_hopeless=True))[1] == [20]
 
 
 def test_a_system_that_always_fails_has_no_result():

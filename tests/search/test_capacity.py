@@ -9,7 +9,9 @@ from pathlib import Path
 import pytest
 
 from benchmarks.capacity import LOCUSTFILE, SERVER
+from swarmproof.runtime.ports import free_ports
 from tests.browser import chromium, too_faint
+from tests.leftovers import swarmproof
 from tests.processes import Process
 from tests.search.orders import command
 
@@ -66,8 +68,7 @@ def test_rejected_requests_are_no_capacity_and_an_existing_server_is_drained(tmp
     write_locustfile(tmp_path)
     result = on_running_server(tmp_path, 200, "shed")
     assert_found(result, 200)
-    steps = result["steps"]
-    assert all(later["purpose"] == "drain" for step, later in pairwise(steps) if step["broken"])
+    assert all(later["purpose"] == "drain" for step, later in pairwise(result["steps"]) if step["fail_ratio"])
     assert result["at_least"] or result["first_broken"] == "fail_ratio < 1%"
 
 
@@ -106,3 +107,28 @@ def test_a_fault_is_active_during_every_step(tmp_path):
         fault = json.loads(Path(run["directory"], "faults.jsonl").read_text().splitlines()[-1])
         load = json.loads(Path(run["directory"], "run.json").read_text())["load"]
         assert fault["effect_ns"] < load["end_ns"] - 5e9 < load["end_ns"] < fault["healed_ns"]
+
+
+@pytest.mark.extended
+def test_a_task_that_sleeps_gets_more_users(tmp_path):
+    write_locustfile(tmp_path)
+    with (tmp_path / "locustfile.py").open("a") as file:
+        file.write("        __import__('time').sleep(0.5)\n")
+    write_plan(tmp_path, 150)
+    result = command(tmp_path, "capacity", "plan.toml", *THRESHOLD)
+    assert_found(result, 150)
+    assert result["steps"][-1]["users"] > 0.5 * result["capacity_per_s"]
+
+
+def test_a_server_that_is_too_slow_for_any_load_has_no_capacity(tmp_path):
+    write_locustfile(tmp_path, "locust")
+    result = on_running_server(tmp_path, 1.5, "queue")
+    assert (result["capacity_per_s"], result["confirmed"], len(result["steps"])) == (None, False, 1)
+    assert result["exit_code"] == (4 if result["steps"][0]["outcome"] == "failed" else 2)
+
+
+def test_a_host_that_refuses_everything_is_an_error(tmp_path):
+    write_locustfile(tmp_path)
+    host = f"http://127.0.0.1:{free_ports(1)[0]}"
+    done = swarmproof("capacity", "locustfile.py", "--host", host, *THRESHOLD, "--json", directory=tmp_path)
+    assert (done.returncode, done.stdout) == (3, "")

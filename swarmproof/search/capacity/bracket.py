@@ -10,6 +10,8 @@ GROWTH: Final = 4.0
 RESOLUTION: Final = 1.031
 #: A lower bound, which is all that a doubtful step leaves, is not worth that many steps.
 _DOUBTFUL_RESOLUTION: Final = 1.3
+#: Nor is the exact number of users, where more of them no longer raise the throughput.
+_FLAT_RESOLUTION: Final = 1.1
 _BELOW_DOUBT: Final = 0.85
 #: Multiples of an overloaded step's estimate. The first two end the search if the estimate is right.
 _GUESSES: Final = (0.986, 1.014, 0.9, 1.1)
@@ -20,23 +22,22 @@ _LOWEST_SHARE: Final = 1 / 50
 
 
 class Probe(Protocol):
-    @property
-    def level(self) -> float: ...
+    """What the search needs of a step."""
+
+    level: float
+    throughput_per_s: float
+    #: Why its failure says nothing about the system, or "".
+    doubt: str
+    #: The level that it could have passed, if it was clearly overloaded.
+    estimate: float | None
+    #: Whether it shows that no lower level can pass.
+    is_hopeless: bool
+    #: After it has passed: by which factor to raise the level, and up to where.
+    growth: float
+    ceiling: float
 
     @property
     def passed(self) -> bool: ...
-
-    @property
-    def doubt(self) -> str:
-        """Why its failure says nothing about the system, or ""."""
-
-    @property
-    def estimate(self) -> float | None:
-        """The level that it could have passed, if it was clearly overloaded."""
-
-    @property
-    def ceiling(self) -> float:
-        """The highest level worth trying after it has passed."""
 
 
 P = TypeVar("P", bound=Probe)
@@ -56,7 +57,7 @@ class Bracket(Generic[P]):
         lowest = 1 if self.whole else start * _LOWEST_SHARE
         self._try(start)
         while self.failing is None and self.passing is not None:
-            level = self._rounded(min(self.passing.level * GROWTH, self.passing.ceiling))
+            level = self._rounded(min(self.passing.level * self.passing.growth, self.passing.ceiling))
             if level <= self.passing.level:
                 break
             self._try(level)
@@ -67,7 +68,7 @@ class Bracket(Generic[P]):
 
     def _try(self, level: float) -> None:
         step = self.measure(level, False)
-        if not step.passed and step.estimate is None and not self._is_expected(level):
+        if not (step.passed or step.estimate or step.is_hopeless or self._is_expected(level)):
             step = self.measure(level, False)  # one stall of the machine must not cap the whole search
         if step.passed:
             self.passing = step
@@ -75,7 +76,13 @@ class Bracket(Generic[P]):
             self.failing = step
 
     def _is_expected(self, level: float) -> bool:
-        return self.failing is not None and level > 0.9 * self.failing.level
+        return self.failing is not None and (self.passing is None or level > 0.9 * self.failing.level)
+
+    def _resolution(self, passing: P, failing: P) -> float:
+        if failing.doubt:
+            return _DOUBTFUL_RESOLUTION
+        is_flat = self.whole and math.isclose(passing.throughput_per_s, failing.throughput_per_s, rel_tol=0.02)
+        return _FLAT_RESOLUTION if is_flat else RESOLUTION
 
     def _guesses(self) -> Iterator[float]:
         if self.failing is None or not (estimate := self.failing.estimate):
@@ -88,7 +95,11 @@ class Bracket(Generic[P]):
         """The next level, or 0 if the bracket is narrow enough."""
         assert self.failing is not None
         low, high = self.passing.level if self.passing is not None else 0, self.failing.level
-        if high <= low * (_DOUBTFUL_RESOLUTION if self.failing.doubt else RESOLUTION):
+        if (
+            self.failing.is_hopeless
+            if self.passing is None
+            else high <= low * self._resolution(self.passing, self.failing)
+        ):
             return 0
         middle = self._rounded(math.sqrt(low * high) + 0.5 * self.whole) if low else self._rounded(high / GROWTH)
         middle = max(middle, lowest)

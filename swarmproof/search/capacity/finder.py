@@ -6,19 +6,18 @@ from typing import Final
 from swarmproof.exit_codes import EXIT_HARNESS
 from swarmproof.records.rates import MAX_RATE_PER_S
 from swarmproof.runtime.errors import TargetError
-from swarmproof.search.capacity.bracket import RESOLUTION, Bracket
+from swarmproof.search.capacity.bracket import GROWTH, RESOLUTION, Bracket
 from swarmproof.search.capacity.goal import FAULT_AT_S, Goal
 from swarmproof.search.capacity.loads import (
     ARRIVALS_LEAD_S,
     Stage,
     level_text,
     per_second,
-    plan_option,
     run_stages,
-    slots_for,
 )
 from swarmproof.search.capacity.overload import WATCHED_HOLDS, Recovery, read_recovery, stages_for
 from swarmproof.search.capacity.step import Step, read_step
+from swarmproof.search.capacity.users import Users
 from swarmproof.search.series import Series
 
 FIRST_RATE_PER_S: Final = 20.0
@@ -27,12 +26,12 @@ CONFIRMING_HOLDS: Final = 3
 #: A step is lengthened until it has so many requests, up to MAX_STRETCH_S.
 MIN_REQUESTS: Final = 40
 MAX_STRETCH_S: Final = 30.0
-#: Replies may take so many times longer than at the last passing step before all users are busy.
-HEADROOM: Final = 4.0
 #: The first step under --fault waits this long for a failover. Later ones wait as long as it took.
 FIRST_FAILOVER_S: Final = 10
 #: How many light runs may pass until a system that we did not start has worked off its backlog.
 DRAIN_ATTEMPTS: Final = 8
+#: A backlog shorter than this is gone by the time that the next run has started.
+DRAINED_S: Final = 0.5
 DRAIN: Final = "drain"
 
 
@@ -48,14 +47,11 @@ class Finder:
         self.recovery: Recovery | None = None
         #: Why a system that we did not start failed under light load after an overload.
         self.still_failing = ""
-        self._headroom = HEADROOM
-        self._more_users_help = True
         self._failover_s: int | None = None
         plan = series.base.plan
         # A plan's services are started anew for each step, unless the load goes to some other address.
         self._is_ours = bool(plan.target) and (not plan.load.host or bool(plan.check_references()))
-        depth = str(plan_option(plan, "depth"))
-        self._depth = max(1, int(depth)) if depth.isdecimal() else 1
+        self._users = Users(plan, goal, self.steps)
         series.remaining_s = self._remaining_s
 
     def search(self) -> None:
@@ -74,19 +70,10 @@ class Finder:
     def _measure(self, level: float, confirming: bool) -> Step:
         purpose = "confirm" if confirming else "search"
         step = self._step(level, purpose)
-        while self._more_users_help and self._lacks_users(step) and step.users < self.goal.max_users:
-            self._headroom *= 4
-            if self._users_for(level) < min(1.5 * step.users, self.goal.max_users):
-                self._headroom /= 4
-                break
-            earlier, step = step, self._step(level, purpose)
-            self._more_users_help = step.passed or step.throughput_per_s > earlier.throughput_per_s * 1.1
-            if self._more_users_help:
-                earlier.doubt = "too few users; repeated with more"
-            else:
-                self._headroom /= 4
-        if self._lacks_users(step) and step.users == self.goal.max_users and not self._has_slowed(step):
-            step.doubt = f"all {step.users} users were busy; raise --max-users"
+        while self._users.raise_after(step):
+            fewer, step = step, self._step(level, purpose)
+            self._users.compare(fewer, step)
+        self._users.blame(step)
         return step
 
     def _step(self, level: float, purpose: str) -> Step:
@@ -96,13 +83,17 @@ class Finder:
         warm_up_s = goal.warm_up_s + (ARRIVALS_LEAD_S if goal.by_rate else min(cycle_s, MAX_STRETCH_S))
         hold_s = self._hold_s(level) * {"confirm": CONFIRMING_HOLDS, DRAIN: 0.5}.get(purpose, 1)
         stages = [*self._lead_in(level), Stage(level, math.ceil(warm_up_s + hold_s + 0.4))]
-        users = self._users_for(level)
+        users = self._users.count_for(level)
         trial = run_stages(self._series, goal, f"{purpose} {level_text(goal, level)}", stages, users)
         if trial.exit_code == EXIT_HARNESS and not self.steps and not (trial.result and trial.result.total.count):
             raise TargetError(trial.reason)
         skipped_s = sum(stage.duration_s for stage in stages[:-1]) + warm_up_s
         step = read_step(Step(level, users, purpose, trial), goal, skipped_s)
+        if not self.steps and step.fail_ratio == 1 and step.failure:
+            raise TargetError(f"no request succeeded at {level_text(goal, level)}: {step.failure}")
         step.ceiling = self._ceiling(step)
+        if not goal.by_rate and step.throughput_per_s:  # users that think for long would take many steps to matter
+            step.growth = max(GROWTH, min(GROWTH**3, GROWTH * FIRST_RATE_PER_S / step.throughput_per_s))
         if goal.faults and self._failover_s is None and step.passed and trial.result is not None:
             times = [outage.recovery_s or outage.new_leader_s or 0 for outage in trial.result.outages]
             self._failover_s = math.ceil(1.5 * max(times, default=0)) + 1
@@ -112,9 +103,12 @@ class Finder:
         return step
 
     def _drain(self) -> None:
-        """After a failed step, wait until the lightest load passes again."""
+        """After an overload, wait until the lightest load passes again."""
         lightest = min((step.level for step in self.steps if step.passed), default=None)
         if self._is_ours or lightest is None or self.steps[-1].passed:
+            return
+        *earlier, last = self.steps
+        if last.level < max(step.level for step in earlier) and last.service_s < DRAINED_S and not last.fail_ratio:
             return
         for _ in range(DRAIN_ATTEMPTS):
             if (step := self._step(lightest, DRAIN)).passed:
@@ -130,7 +124,7 @@ class Finder:
         stages = stages_for(self.goal, passing.level, failing.level, highest, math.ceil(self._hold_s(passing.level)))
         stages = [*self._lead_in(stages[0].level), *stages]
         label = f"overload {level_text(self.goal, stages[-2].level)}"
-        trial = run_stages(self._series, self.goal, label, stages, self._users_for(stages[-2].level))
+        trial = run_stages(self._series, self.goal, label, stages, self._users.count_for(stages[-2].level))
         self.recovery = read_recovery(trial, self.goal, stages, passing.throughput_per_s)
         self._series.say(f"     {'recovered' if self.recovery.recovers else self.recovery.reason}")
 
@@ -140,11 +134,6 @@ class Finder:
         return (
             [Stage(light, math.ceil(FAULT_AT_S) + (self._failover_s or FIRST_FAILOVER_S))] if self.goal.faults else []
         )
-
-    @property
-    def _reference(self) -> Step | None:
-        """The passing step with the highest load."""
-        return max((step for step in self.steps if step.passed), key=lambda step: step.level, default=None)
 
     def _cycle_s(self) -> float:
         """The time between two requests of a user in a closed load, without overload."""
@@ -157,25 +146,6 @@ class Finder:
         cycle_s = self._cycle_s()
         needed_s = MIN_REQUESTS / level if self.goal.by_rate else 2 * cycle_s
         return max(self.goal.hold_s, min(MAX_STRETCH_S, needed_s))
-
-    def _users_for(self, level: float) -> int:
-        if not self.goal.by_rate:
-            return int(level)
-        known = self._reference or min(self.steps, key=lambda step: step.level, default=None)
-        slots = slots_for(self.goal, level, known.service_s if known else 0.0, self._headroom)
-        return min(self.goal.max_users, max(self._series.base.plan.load.users, math.ceil(slots / self._depth)))
-
-    def _lacks_users(self, step: Step) -> bool:
-        """Whether all users were busy while the system's own time was within the limit."""
-        if not self.goal.by_rate or step.passed or step.doubt or not step.service_s:
-            return False
-        limit = self.goal.latency_limit
-        is_all_busy = step.throughput_per_s * step.service_s > 0.8 * step.users * self._depth
-        return is_all_busy and (limit is None or step.service_s < limit.value)
-
-    def _has_slowed(self, step: Step) -> bool:
-        """Whether requests queued in the system, which makes them take longer than under the lightest load."""
-        return step.service_s > 1.5 * min(one.service_s for one in self.steps if one.service_s)
 
     def _ceiling(self, step: Step) -> float:
         goal = self.goal

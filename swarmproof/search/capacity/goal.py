@@ -53,10 +53,13 @@ class Goal:
     notes: tuple[str, ...] = ()
 
     @property
+    def latency_limits(self) -> list[Limit]:
+        return [one for one in self.limits if not one.metric.endswith("_ratio")]
+
+    @property
     def latency_limit(self) -> Limit | None:
-        """The tightest upper limit on response times."""
-        limits = [one for one in self.limits if not one.metric.endswith("_ratio")]
-        return min(limits, key=lambda one: one.value, default=None)
+        """The tightest."""
+        return min(self.latency_limits, key=lambda one: one.value, default=None)
 
     @property
     def failure_limit(self) -> Limit:

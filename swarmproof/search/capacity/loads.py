@@ -2,7 +2,6 @@
 
 import itertools
 import json
-import math
 from collections.abc import Sequence
 from importlib import resources
 from typing import Any, Final, NamedTuple
@@ -64,12 +63,3 @@ def level_text(goal: Goal, level: float) -> str:
 def per_second(rate: float) -> str:
     """At least three digits."""
     return count(round(rate)) if rate >= 99.95 else f"{rate:.3g}"
-
-
-def slots_for(goal: Goal, rate: float, service_s: float, headroom: float) -> float:
-    """How many requests may be in flight: enough for replies that take `headroom` times as long, up to the limit.
-
-    One user for each request that could wait would be thousands of connections, which many servers cannot hold.
-    """
-    allowed_s = 1.5 * goal.latency_limit.value if goal.latency_limit else math.inf
-    return rate * min(headroom * service_s, max(allowed_s, 2 * service_s))

@@ -1,7 +1,7 @@
 """One step of a capacity search, as read from its run: did the system keep up, and if not, whose limit was it?"""
 
 import math
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from swarmproof.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_UNKNOWN
@@ -9,6 +9,7 @@ from swarmproof.judge.checks.hidden_waits import why_undecided
 from swarmproof.records.latency import RESPONSE
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.contents import Contents, read_contents
+from swarmproof.search.capacity.bracket import GROWTH
 from swarmproof.search.capacity.goal import Goal
 from swarmproof.search.capacity.window import BACKLOG, SHORTFALL, Breach, Window, name_of
 from swarmproof.search.trial import Trial
@@ -44,6 +45,11 @@ class Step:
     shares_busy_cores: bool = False
     estimate: float | None = None
     ceiling: float = math.inf
+    growth: float = GROWTH
+    #: Even its quickest reply broke a threshold.
+    is_hopeless: bool = False
+    #: The most frequent error.
+    failure: str = ""
 
     @property
     def passed(self) -> bool:
@@ -59,7 +65,8 @@ class Step:
 
     @property
     def reason(self) -> str:
-        return self.doubt or (self.breaches[0].text if self.breaches else "")
+        cause = f" ({self.failure})" if self.fail_ratio and self.failure else ""
+        return self.doubt or (self.breaches[0].text + cause if self.breaches else "")
 
     def to_json(self) -> dict[str, Any]:
         times = {"p50_ms": self.p50_s, "p99_ms": self.p99_s, "latency_ms": self.latency_s}
@@ -101,6 +108,10 @@ def read_step(step: Step, goal: Goal, skipped_s: float) -> Step:
     for limit in goal.limits if not step.breaches else ():
         if why := why_undecided(contents, limit):
             step.breaches.append(Breach(name_of(limit), why))
+    step.failure = next((f"{one.operation}: {one.text}" for one in contents.failures), "")
+    whole = Window(contents.latency, math.floor(span.begin_s), window.end, window.until)
+    quickest = ((one, whole.measure(replace(one, metric="min", window_s=None))) for one in goal.latency_limits)
+    step.is_hopeless = any(time_s is not None and not limit.holds(time_s) for limit, time_s in quickest)
     _read_generator(step, contents, window, skipped_s)
     _read_verdict(step, contents)
     step.estimate = _estimate(step, goal)
