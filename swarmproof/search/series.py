@@ -2,8 +2,10 @@
 
 import contextlib
 import math
+import re
 import shutil
 import statistics
+import textwrap
 import time
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
@@ -15,7 +17,7 @@ from rich.text import Text
 
 from swarmproof.api.errors import RunError, RunTimeout
 from swarmproof.api.runner import run_in_child
-from swarmproof.exit_codes import EXIT_INTERRUPTED, EXIT_INVALID, EXIT_TERMINATED, EXIT_VALID
+from swarmproof.exit_codes import EXIT_INTERRUPTED, EXIT_INVALID, EXIT_TERMINATED, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.plan.errors import PlanError
 from swarmproof.plan.toml import format_plan
 from swarmproof.records.periods import show_s
@@ -23,6 +25,7 @@ from swarmproof.records.run_directory import RunDirectory, new_folder, point_lat
 from swarmproof.redaction import redact, redact_data
 from swarmproof.report.numbers import some
 from swarmproof.report.printer import Printer
+from swarmproof.report.result import headline_of
 from swarmproof.report.terminal import printable
 from swarmproof.runtime.ending import Terminated, undisturbed
 from swarmproof.search.disk_limit import DiskLimit
@@ -35,11 +38,10 @@ PLAN_TOML: Final = "plan.toml"
 FIRST_OVERHEAD_S: Final = 3.0
 _NAME_CHARS: Final = 60
 _REASON_CHARS: Final = 200
-_SIGNALS: Final = {"interrupted": EXIT_INTERRUPTED, "terminated": EXIT_TERMINATED}
-_ENDINGS: Final = {
-    "budget": "the time budget ended; give a longer one with --for",
-    "interrupted": "Ctrl-C",
-    "terminated": "SIGTERM or SIGHUP",
+_UNFINISHED: Final = {
+    "running": (EXIT_UNKNOWN, "the command had not finished when it wrote this"),
+    "interrupted": (EXIT_INTERRUPTED, "stopped by Ctrl-C"),
+    "terminated": (EXIT_TERMINATED, "stopped by SIGTERM or SIGHUP"),
 }
 
 
@@ -63,7 +65,7 @@ class Series:
     def __init__(self, command: str, base: BasePlan, settings: Settings) -> None:
         self.base, self.settings = base, settings
         self.trials: list[Trial] = []
-        #: "finished", or a key of _ENDINGS; "running" until then.
+        #: "finished", "budget", or a key of _UNFINISHED.
         self.ending = "running"
         #: The command's estimate of the time that it still needs.
         self.remaining_s: Callable[[], float] = lambda: self.left_s
@@ -71,6 +73,7 @@ class Series:
         self._began = time.monotonic()
         self._printer = Printer(quiet=settings.quiet)
         self._disk = DiskLimit(settings.max_disk_bytes)
+        self._warnings: set[str] = set()
         self._overheads_s: list[float] = []
         self._summarize: Callable[[], Summary] | None = None
         self._root = settings.out.absolute()
@@ -132,7 +135,7 @@ class Series:
             self._printer.err.print(Text(printable(redact(text))))
 
     def say_verdict(self, trial: Trial) -> None:
-        reason = "" if trial.exit_code == EXIT_VALID else f": {trial.reason.splitlines()[0][:_REASON_CHARS]}"
+        reason = "" if trial.exit_code == EXIT_VALID else f": {textwrap.shorten(trial.reason, _REASON_CHARS)}"
         self.say(f"     {trial.headline}{reason}")
 
     def _new_trial(self, label: str, seed: int, load_s: float) -> Trial:
@@ -165,8 +168,15 @@ class Series:
         trial.wall_s = time.monotonic() - began
         if trial.result is not None:
             self._overheads_s.append(max(0.0, trial.wall_s - load_s))
+            self._pass_on_warnings(trial.result.output)
         self.trials.append(trial)
         return trial
+
+    def _pass_on_warnings(self, output: str) -> None:
+        for sentence in re.findall(r"^warning: (.*)", output, re.MULTILINE):
+            if sentence not in self._warnings:
+                self._warnings.add(sentence)
+                self._printer.warn(sentence)
 
     @contextlib.contextmanager
     def _showing(self, trial: Trial) -> Iterator[None]:
@@ -195,12 +205,14 @@ class Series:
         assert self._summarize is not None
         self._disk.apply(self.trials)
         summary = self._summarize()
-        if self.ending in _SIGNALS and summary.exit_code != EXIT_INVALID:
-            summary.exit_code = _SIGNALS[self.ending]
-        if self.ending in _SIGNALS or (self.ending == "budget" and not summary.fills_budget):
-            summary.facts.append(("stopped", _ENDINGS[self.ending]))
-        if self.ending == "running":
-            summary.facts.append(("partial", "the command had not finished when it wrote this"))
+        if self.ending in _UNFINISHED:
+            code, why = _UNFINISHED[self.ending]
+            summary.facts.append(("partial", why))
+            summary.exit_code = EXIT_INVALID if summary.exit_code == EXIT_INVALID else code
+            if summary.headline == headline_of(EXIT_VALID)[0]:
+                summary.headline = "INCOMPLETE"
+        elif self.ending == "budget" and not summary.fills_budget:
+            summary.facts.append(("partial", "the time budget ended; give a longer one with --for"))
         summary.facts.append(("time", f"{some(len(self.trials), 'run')} in {show_s(round(self.elapsed_s))}"))
         if self._disk.removed_data:
             runs = f" and {some(self._disk.removed_runs, 'whole run')}" if self._disk.removed_runs else ""

@@ -29,6 +29,9 @@ class _Result:
     def __init__(self, finder: Finder, series: Series) -> None:
         self._finder, self._series, self._goal = finder, series, finder.goal
         self._passing, self._failing = finder.bracket.passing, finder.bracket.failing
+        if self._passing is None and self._failing is not None:  # a confirmation has failed, and no other has passed
+            below = (step for step in finder.steps if step.passed and step.level < self._failing.level)
+            self._passing = max(below, key=lambda step: step.level, default=None)
         self._is_confirmed = finder.bracket.is_confirmed
         #: No step above it has shown a limit of the system.
         self._at_least = self._failing is None or bool(self._failing.doubt)
@@ -72,7 +75,7 @@ class _Result:
     def _exit_code(self) -> int:
         if self._is_confirmed:
             return EXIT_VALID
-        is_hopeless = self._series.ending == "finished" and not self._at_least and not self._finder.still_failing
+        is_hopeless = self._series.ending == "finished" and self._passing is None and not self._at_least
         return EXIT_THRESHOLD if is_hopeless else EXIT_UNKNOWN
 
     def _bounds(self) -> tuple[float, float, float] | None:
