@@ -78,7 +78,7 @@ def test_the_hit_rate_comes_from_runs_that_did_not_choose_the_case():
 
 def test_time_is_left_to_measure_the_result():
     shrinker, tried = shrunk(lambda case: KINDS[5] in whats(case), runs=24)
-    assert shrinker.is_reliable
+    assert (shrinker.is_reliable, shrinker.lacked_time) == (True, True)
     assert len(tried) <= 24
 
 

@@ -129,6 +129,8 @@ class _Shrinking:
         if tally.runs:
             each_s = statistics.median(trial.wall_s for trial in self._trials[best])
             yield "hit rate", f"{share_text(tally.hits, tally.runs)}; {each_s:.0f} s a run with start and checks"
+        if self._shrinker.lacked_time:
+            yield "note", "there was no time to try all smaller plans; give more with --for"
         launch = self._finding.base.launch
         words = shlex.join([*launch["classes"], *launch["passed"]])
         yield "next", f"swarmproof run {shown_path(file)} --repeat {MEASURED_RUNS} {words}".rstrip()

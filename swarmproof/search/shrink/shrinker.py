@@ -49,6 +49,8 @@ class Shrinker:
         self.screened: dict[Case, Tally] = defaultdict(Tally)
         #: Runs that played no part in choosing the case, so their rate is an estimate for further runs.
         self.measured: dict[Case, Tally] = {}
+        #: Whether smaller cases were left untried.
+        self.lacked_time = False
 
     @property
     def best(self) -> Case:
@@ -85,15 +87,16 @@ class Shrinker:
     def _adopt_first(self, cases: Iterable[Case]) -> bool:
         current = self.adopted[-1]
         for case in cases:
-            # Leave time to measure the result, and one fallback in part.
-            has_time = self._affordable(case) > 1.5 * MEASURED_RUNS + IN_A_ROW or (
-                len(self.adopted) == 1 and self._affordable(case) > 1
-            )
-            if has_time and case.size < current.size and case not in self.screened:
-                tally = self.screened[case]
-                if all(tally.add(self._fails(case)) for _ in range(IN_A_ROW)):
-                    self.adopted.append(case)
-                    return True
+            if case.size >= current.size or case in self.screened:
+                continue
+            # Once something is adopted, leave time to measure it, and one fallback in part.
+            if self._affordable(case) <= (1.5 * MEASURED_RUNS + IN_A_ROW if len(self.adopted) > 1 else 1):
+                self.lacked_time = True
+                continue
+            tally = self.screened[case]
+            if all(tally.add(self._fails(case)) for _ in range(IN_A_ROW)):
+                self.adopted.append(case)
+                return True
         return False
 
     def _fallbacks(self, robust: Case) -> Iterator[Case]:
