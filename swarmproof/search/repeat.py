@@ -46,9 +46,9 @@ def summary_of(title: str, trials: Sequence[Trial], wanted: int) -> Summary:
     if not total:
         lead = "no run finished"
     elif failures:
-        lead = f"{failures} of {some(total, 'run')} did not pass; expect that in {low:.0%} to {high:.0%} of all runs"
+        lead = f"{failures} of {some(total, 'run')} did not pass; the true share is between {low:.0%} and {high:.0%}"
     else:
-        lead = f"{total} of {some(total, 'run')} passed; expect a failure in at most {high:.0%} of all runs"
+        lead = f"{total} of {some(total, 'run')} passed; the true share of failures is at most {high:.0%}"
     if total < wanted:
         lead += f"; {wanted - total} of {wanted} were not run"
     shown = [one for one in SEVERITY if total and (counts[one] or one in (EXIT_VALID, EXIT_INVALID))]

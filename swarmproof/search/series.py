@@ -110,7 +110,7 @@ class Series:
         with undisturbed():
             summary = self._save(self.settings.markdown)
             if worst := worst_of(self.trials):
-                self._point_at(worst.directory)
+                self._point_at((worst if worst.exit_code == EXIT_INVALID else summary.main_run or worst).directory)
             print_summary(summary, self.folder, self._printer, as_json=self.settings.as_json)
         return summary.exit_code
 

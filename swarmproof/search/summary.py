@@ -15,7 +15,7 @@ from swarmproof.exit_codes import EXIT_INVALID, EXIT_VALID
 from swarmproof.records.run_directory import write_atomically
 from swarmproof.redaction import redact, redact_data
 from swarmproof.report import markdown
-from swarmproof.report.lines import STYLE_OF_VERDICT, labelled
+from swarmproof.report.lines import STYLE_OF_VERDICT
 from swarmproof.report.numbers import count, in_words
 from swarmproof.report.page import render
 from swarmproof.report.printer import Printer
@@ -54,6 +54,8 @@ class Summary:
     charts: Sequence[tuple[str, str]] = ()
     #: Whether the command is meant to run until its time budget ends.
     fills_budget: bool = False
+    #: What `latest` points at, unless a run was invalid; by default the worst run.
+    main_run: Trial | None = None
 
     @property
     def colour(self) -> str:
@@ -147,6 +149,13 @@ def _run_name(row: Row) -> str:
     return f"{row.trial.number:03}" + ("" if row.trial.link else " (removed)")
 
 
+def _fact_lines(facts: Sequence[tuple[str, str]]) -> Iterator[str]:
+    for label, text in facts:
+        yield from (
+            ("" if place else label).ljust(_LABEL) + line for place, line in enumerate(redact(text).splitlines())
+        )
+
+
 def _bulleted(items: Sequence[str]) -> Iterator[str]:
     for item in items:
         yield from (f"{'  ' if place else '- '}{line}" for place, line in enumerate(redact(item).splitlines()))
@@ -163,7 +172,7 @@ def _markdown(summary: Summary, to_folder: str) -> str:
     rows = [head, ["---"] * len(head), *([*map(text, row.cells), link(row)] for row in summary.rows)]
     parts = [
         f"### {text(summary.title)}: {text(summary.headline)}",
-        markdown.fenced(redact(labelled(*fact)) for fact in (("result", summary.lead), *summary.facts)),
+        markdown.fenced(_fact_lines([("result", summary.lead), *summary.facts])),
         "\n".join(f"| {' | '.join(cells)} |" for cells in rows) if summary.rows else "",
         *(f"#### {heading}\n\n{markdown.fenced(_bulleted(items))}" for heading, items in summary.lists if items),
     ]

@@ -10,6 +10,7 @@ from swarmproof.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EX
 from swarmproof.outages.affected import is_connection_attempt
 from swarmproof.records.run_directory import REPORT_HTML
 from swarmproof.report.result import headline_of
+from swarmproof.search.violations import violations_of
 
 #: Exit codes, from the best outcome to the worst. A missed threshold is a valid run, so an unknown one is worse.
 SEVERITY: Final = (EXIT_VALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_HARNESS, EXIT_INVALID)
@@ -57,6 +58,11 @@ class Trial:
     def checks_with(self, verdict: str) -> list[str]:
         checks = self.result.checks if self.result is not None else {}
         return [name for name, check in checks.items() if check.verdict == verdict]
+
+    @property
+    def violations(self) -> list[str]:
+        """Their kinds, the most specific first."""
+        return list(violations_of(self.result.checks.values())) if self.result is not None else []
 
     @property
     def has_recovered(self) -> bool:

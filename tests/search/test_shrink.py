@@ -11,6 +11,7 @@ from swarmproof.records.run_directory import RunDirectoryError
 from swarmproof.search.shrink.finding import read_finding
 from tests.leftovers import swarmproof
 from tests.search.orders import SECRET, command, files_with_the_secret, truly_lost, write_plan
+from tests.verdicts import code_of_run
 
 PAUSES = '[[fault]]\nkind = "pause"\ntarget = "shop"\nevery = "2s"\nat = "2s"\ncount = 2\nfor = "0.3s"\n'
 
@@ -76,8 +77,11 @@ def test_only_the_kill_remains_and_the_short_plan_fails_again(folder):
     values = tomllib.loads((folder / "bug.toml").read_text())
     assert ([fault["kind"] for fault in values["fault"]], values["folder"]) == (["kill"], "app")
     assert (result["exit_code"], result["measured_runs"]) == (0, 10)
-    assert result["after"]["run_time_s"] <= 8
+    assert result["after"]["run_time_s"] <= 10
     assert result["hits"] == sum(truly_lost(folder, run) > 0 for run in result["runs"][-10:])
     assert files_with_the_secret(folder) == []
     (folder / "bug.toml").write_text((folder / "bug.toml").read_text().replace("***", SECRET))
     assert any(run_plan(folder / "bug.toml", out=folder / "again").ledgers["orders"].lost for _ in range(3))
+    (folder / "bug.toml").write_text((folder / "bug.toml").read_text().replace('"lazy"', '"safe"'))
+    fixed = run_plan(folder / "bug.toml", out=folder / "again")
+    assert code_of_run(fixed.exit_code, fixed.directory) == 0, fixed.output

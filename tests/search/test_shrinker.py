@@ -10,7 +10,7 @@ from swarmproof.api.result import CheckResult
 from swarmproof.faults.schedule import parse_fault
 from swarmproof.search.shrink.cases import Case, Reductions
 from swarmproof.search.shrink.shrinker import Shrinker
-from swarmproof.search.shrink.violations import violations_of
+from swarmproof.search.violations import violations_of
 
 KINDS = ("kill follower", "pause follower", "partition leader", "kill leader", "pause leader", "partition follower")
 LONG = Case(tuple(parse_fault(f"{what} @{10 + 20 * place}s for 8s") for place, what in enumerate(KINDS)), 40, 150)
@@ -35,7 +35,7 @@ def test_only_what_the_bug_needs_remains():
 
     shrinker, _ = shrunk(fails)
     assert (whats(shrinker.best), shrinker.best.users, shrinker.is_reliable) == (["pause leader"], 4, True)
-    assert shrinker.best.run_time_s <= 5
+    assert shrinker.best.run_time_s <= 7
 
 
 def test_two_faults_that_are_needed_together_stay_in_order():

@@ -106,6 +106,8 @@ def _limits(of_plan: dict[str, str], given: Sequence[str]) -> tuple[tuple[Limit,
     limits, notes = [], []
     for left, right in (of_plan | typed).items():
         limit = read_limit(left, right)
+        if left in typed and limit.unit is None and limit.value >= 1 and not limit.metric.endswith(("rate", "_ratio")):
+            raise PlanError(f"--threshold '{left} {right}' needs a unit: {limit.value:g}ms or {limit.value:g}s")
         if not limit.needs_a_fault and limit.metric != "rate" and limit.sign in ("<", "<="):
             limits.append(limit)
         elif left in typed:

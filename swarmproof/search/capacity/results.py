@@ -66,6 +66,7 @@ class _Result:
                 )
             ],
             data=self._data(bounds, breach),
+            main_run=self._passing.trial if self._passing is not None else None,
             charts=[(f"Response time ({metric}) against throughput", chart)] if chart else [],
         )
 

@@ -4,7 +4,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 from typing import Any
 
-from swarmproof.exit_codes import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.exit_codes import EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.report.numbers import some
 from swarmproof.report.result import headline_of
 from swarmproof.search.explore.experiments import Experiment
@@ -12,6 +12,8 @@ from swarmproof.search.explore.explorer import Explorer
 from swarmproof.search.series import Series
 from swarmproof.search.summary import COST_COLUMNS, NOT_CHECKED, Row, Summary, cost_cells, reasons_of, shown_path
 from swarmproof.search.trial import SEVERITY, worst_code, worst_of
+
+_UNSELECTED = "not selected by --service or --kind"
 
 
 def summary_of(explorer: Explorer, series: Series) -> Summary:
@@ -70,8 +72,13 @@ def _facts(series: Series, shown: list[Experiment], untried: int) -> Iterator[tu
         yield "note", "the plan's own faults were left out"
     if shown and all(trial.writes("lost") is None for trial in trials):
         yield "lost", f"not checked ({NOT_CHECKED}): that takes a Ledger or a StoreUser in the locustfile"
-    if (worst := worst_of(trials)) and worst.exit_code == EXIT_INVALID:
-        yield "next", f"swarmproof shrink {shown_path(worst.directory)}"
+    by_kind = defaultdict(list)
+    for trial in (trial for trial in trials if trial.violations):
+        by_kind[trial.violations[0]].append(trial)
+    for kind, runs in by_kind.items():
+        worst = worst_of(trial for trial in runs if trial.link)
+        advice = f"\nswarmproof shrink {shown_path(worst.directory)}" if worst else ""
+        yield "found", f"{kind}, in {some(len(runs), 'run')}{advice}"
 
 
 def _row(experiment: Experiment) -> Row:
@@ -102,7 +109,7 @@ def _untried(explorer: Explorer, series: Series) -> Iterator[dict[str, str]]:
     for one in explorer.excluded:
         yield {"service": one.service, "fault": one.label, "reason": one.excluded}
     for one in explorer.unselected:
-        yield {"service": one.service, "fault": one.label, "reason": "not selected by --service or --kind"}
+        yield {"service": one.service, "fault": one.label, "reason": _UNSELECTED}
 
 
 def _grouped(untried: list[dict[str, str]]) -> list[str]:
@@ -110,6 +117,8 @@ def _grouped(untried: list[dict[str, str]]) -> list[str]:
     for one in untried:
         groups[one["reason"]][one["service"]].append(one["fault"])
     return [
-        "\n".join([f"{reason}:", *(f"{service}: {'; '.join(faults)}" for service, faults in services.items())])
+        f"{reason}: {some(sum(map(len, services.values())), 'fault')}"
+        if reason == _UNSELECTED
+        else "\n".join([f"{reason}:", *(f"{service}: {'; '.join(faults)}" for service, faults in services.items())])
         for reason, services in groups.items()
     ]

@@ -11,8 +11,8 @@ from swarmproof.report.numbers import some
 
 #: Enough for users to connect and write something that a fault can put at risk.
 LEAD_S: Final = 1.5
-#: A violation needs no verdict on recovery, so the load may end soon after the last heal.
-TAIL_S: Final = 1.0
+#: Load after the clients have recovered. A violation needs none, but without it the fixed system would be UNKNOWN.
+TAIL_S: Final = 2.5
 #: Time for a restart between two faults.
 GAP_S: Final = 1.5
 MIN_RUN_S: Final = 2
@@ -69,8 +69,8 @@ class Reductions:
             shift_s += max(0.0, idle_s - (slack * GAP_S if moved else lead_s))
             moved.append(replace(fault, at_s=round(_at(fault) - shift_s, 1)))
             busy_until_s = max(busy_until_s, _end(fault))
-        tail_s = self.tail_s + (slack - 1) * 2 * TAIL_S + self._own_time_s(faults, slack)
-        end_s = max(map(_end, moved), default=lead_s - 1) + tail_s
+        tail_s = self.tail_s + 2 * (slack - 1) + self._own_time_s(faults, slack)
+        end_s = max(map(_end, moved)) + tail_s if moved else lead_s + 2 * (slack - 1)
         return Case(tuple(moved), case.users, min(case.run_time_s, max(MIN_RUN_S, math.ceil(end_s))))
 
     @staticmethod

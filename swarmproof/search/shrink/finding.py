@@ -18,12 +18,13 @@ from swarmproof.plan.errors import PlanError
 from swarmproof.plan.fault_table import FaultTable
 from swarmproof.plan.schema import SUFFIX, parse_plan
 from swarmproof.plan.toml import dump_toml, parse_toml
+from swarmproof.records.faults import FaultRecord
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory, RunDirectoryError
 from swarmproof.redaction import HIDDEN, redact_data
 from swarmproof.report.contents import BROKEN, Contents, read_contents
-from swarmproof.search.shrink.violations import violations_of
 from swarmproof.search.summary import SUMMARY_JSON
 from swarmproof.search.variants import BasePlan, Values, dump, with_changes
+from swarmproof.search.violations import violations_of
 
 #: Locust's options that write files. The runs of `shrink` must not overwrite those of the original.
 _OUTPUTS: Final = ("--csv", "--html", "--json-file", "--logfile")
@@ -38,6 +39,8 @@ class Finding:
     faults: tuple[FaultSpec, ...]
     run_time_s: float
     suspect: int | None
+    #: The longest time from the planned end of a fault until requests worked again.
+    recovery_s: float
 
 
 def read_finding(path: Path, plan_file: Path | None) -> Finding:
@@ -57,11 +60,18 @@ def read_finding(path: Path, plan_file: Path | None) -> Finding:
         example = check.counterexample or {}
         nearest = (example.get("fault") or {}).get("id")
         suspect = list(faults).index(nearest) if nearest in faults else None
-        return Finding(base, kind, tuple(faults.values()), span.end_s - span.begin_s, suspect)
+        recovery_s = max((_recovery_s(one, faults[one.id]) for one in contents.faults if one.id in faults), default=0)
+        return Finding(base, kind, tuple(faults.values()), span.end_s - span.begin_s, suspect, recovery_s)
     except PlanError:
         raise
     except (*BROKEN, StopIteration) as error:
         raise RunDirectoryError(f"the {RUN_JSON} or {VERDICT_JSON} of {path} is damaged") from error
+
+
+def _recovery_s(record: FaultRecord, spec: FaultSpec) -> float:
+    if spec.heal_after_s is None:
+        return 0.0
+    return max(0.0, (record.figures.get("recovery_s") or 0) - spec.heal_after_s)
 
 
 def _worst_run_in(path: Path) -> Path:

@@ -13,17 +13,18 @@ from swarmproof.exit_codes import EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.plan.errors import PlanError
 from swarmproof.plan.toml import format_plan
 from swarmproof.records.run_directory import write_atomically
-from swarmproof.redaction import redact_data
+from swarmproof.redaction import redact, redact_data
+from swarmproof.report.terminal import printable
 from swarmproof.runtime.errors import TargetError
 from swarmproof.search.intervals import confidence_interval, share_text
 from swarmproof.search.series import Series, Settings
 from swarmproof.search.shrink.cases import TAIL_S, Case, Reductions
 from swarmproof.search.shrink.finding import Finding, read_finding
 from swarmproof.search.shrink.shrinker import MEASURED_RUNS, WANTED_HITS, Shrinker, Tally
-from swarmproof.search.shrink.violations import LIVENESS, violations_of
-from swarmproof.search.summary import Row, Summary, reasons_of, shown_path
+from swarmproof.search.summary import NOT_CHECKED, Row, Summary, reasons_of, shown_path
 from swarmproof.search.trial import Trial
 from swarmproof.search.variants import Values
+from swarmproof.search.violations import LIVENESS
 
 SHORT_PLAN: Final = "shrunk.toml"
 #: About so many runs pass until the measurement begins.
@@ -49,7 +50,7 @@ class _Shrinking:
         load = base.plan.load
         self._original = Case(finding.faults, load.users, math.ceil(min(finding.run_time_s, load.run_time or math.inf)))
         # Failure to recover shows only after the deadline, which counts from the end of a restart.
-        tail_s = base.recovery_within_s + 2.5 if finding.kind == LIVENESS else TAIL_S
+        tail_s = TAIL_S + (base.recovery_within_s if finding.kind == LIVENESS else finding.recovery_s)
         suspect = None if finding.suspect is None else finding.faults[finding.suspect]
         reductions = Reductions(tail_s, load.spawn_rate)
         self._shrinker = Shrinker(self._original, suspect, reductions, self._fails, self._affordable)
@@ -70,7 +71,7 @@ class _Shrinking:
         return is_hit
 
     def _is_hit(self, trial: Trial) -> bool:
-        return trial.result is not None and self._finding.kind in violations_of(trial.result.checks.values())
+        return self._finding.kind in trial.violations
 
     def _affordable(self, case: Case) -> float:
         return self._series.left_s / self._series.cost_s(case.run_time_s)
@@ -83,9 +84,7 @@ class _Shrinking:
 
     def _values(self, case: Case) -> Values:
         base = self._finding.base
-        values = base.variant(
-            f"{base.name}, shrunk: {self._finding.kind}", case.faults, case.run_time_s, users=case.users
-        )
+        values = base.variant(f"{base.name}, shrunk", case.faults, case.run_time_s, users=case.users)
         values.pop("thresholds", None)  # they decide no violation, and one with `abort` would end a run early
         return values
 
@@ -100,8 +99,11 @@ class _Shrinking:
         elif not tally.runs:
             headline, lead = "NOT MEASURED", f"{best} gave this violation ({kind}), but its hit rate is unknown"
         else:
-            rarely = "" if shrinker.is_reliable else f"; the aim was {WANTED_HITS} of {MEASURED_RUNS}"
-            headline, lead = rate, f"{best} give this violation ({kind}){rarely}"
+            headline, lead = f"fails in {rate}", f"{best} give this violation ({kind})"
+            if tally.runs - tally.hits > MEASURED_RUNS - WANTED_HITS:
+                lead += f"; no plan failed in {WANTED_HITS} of {MEASURED_RUNS} runs"
+            elif tally.runs < MEASURED_RUNS:
+                lead += f"; only {tally.runs} of {MEASURED_RUNS} runs were made"
         others = [trial for trial in self._series.trials if not self._is_hit(trial)]
         return Summary(
             f"Shrink: {self._finding.base.plan.title or self._finding.base.name}",
@@ -109,7 +111,7 @@ class _Shrinking:
             lead,
             EXIT_VALID if shrinker.is_reliable else EXIT_UNKNOWN,
             facts=[("before", str(self._original)), *(self._facts(best, tally, files[-1]) if files else ())],
-            columns=("plan", "faults", "result"),
+            columns=("plan", "faults", "failed in the search", "failed when measured"),
             rows=[self._row(case, trials) for case, trials in self._trials.items()],
             lists=[("Runs with another outcome", reasons_of(others)[1])],
             data={
@@ -141,10 +143,9 @@ class _Shrinking:
         hits = list(filter(self._is_hit, trials))
         faults = [fault.describe() for fault in case.faults]
         shown = "; ".join(faults[:2]) + ("; ..." if len(faults) > 2 else "")
-        colour = "invalid" if hits else "valid"
-        return Row(
-            [str(case), shown or "none", f"{len(hits)} of {len(trials)} reproduced"], (hits or trials)[0], colour
-        )
+        tallies = (self._shrinker.screened.get(case), self._shrinker.measured.get(case))
+        rates = [f"{one.hits} of {one.runs}" if one and one.runs else NOT_CHECKED for one in tallies]
+        return Row([str(case), shown or "none", *rates], (hits or trials)[0], "invalid" if hits else "valid")
 
     def _write_plans(self, case: Case, rate: str) -> list[Path]:
         """In the series' folder as it goes, and to --write at the end."""
@@ -157,7 +158,9 @@ class _Shrinking:
                 values["folder"] = os.path.relpath(values["folder"], file.parent.resolve())
             top = {key: values.pop(key) for key in ("title", "seed") if key in values}
             values = top | {key: one for key, one in values.items() if (key, one) != ("folder", ".")}
-            write_atomically(file, f"# {rate}\n{format_plan(redact_data(values))}")
+            write_atomically(
+                file, f"# {printable(redact(self._finding.kind))}: {rate}\n{format_plan(redact_data(values))}"
+            )
         return files
 
 

@@ -1,4 +1,4 @@
-"""The kind of a violation: what must be the same for a shorter run to count as the same bug."""
+"""The kind of a violation: what two runs must share to show the same bug."""
 
 from collections.abc import Iterable, Iterator
 from typing import Final
