@@ -39,7 +39,7 @@ class Finding:
     faults: tuple[FaultSpec, ...]
     run_time_s: float
     suspect: int | None
-    #: The longest time from the planned end of a fault until requests worked again.
+    #: The longest time from the planned end of a fault until requests worked again, or else until it was healed.
     recovery_s: float
 
 
@@ -71,7 +71,9 @@ def read_finding(path: Path, plan_file: Path | None) -> Finding:
 def _recovery_s(record: FaultRecord, spec: FaultSpec) -> float:
     if spec.heal_after_s is None:
         return 0.0
-    return max(0.0, (record.figures.get("recovery_s") or 0) - spec.heal_after_s)
+    healed_s = (record.healed_ns - record.effect_ns) / 1e9 if record.healed_ns and record.effect_ns else 0.0
+    recovery_s = record.figures.get("recovery_s")
+    return max(0.0, (healed_s if recovery_s is None or record.not_recovered else recovery_s) - spec.heal_after_s)
 
 
 def _worst_run_in(path: Path) -> Path:

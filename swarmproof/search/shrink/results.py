@@ -50,7 +50,7 @@ class _Shrinking:
         load = base.plan.load
         self._original = Case(finding.faults, load.users, math.ceil(min(finding.run_time_s, load.run_time or math.inf)))
         # Failure to recover shows only after the deadline, which counts from the end of a restart.
-        tail_s = TAIL_S + (base.recovery_within_s if finding.kind == LIVENESS else finding.recovery_s)
+        tail_s = TAIL_S + finding.recovery_s + (base.recovery_within_s if finding.kind == LIVENESS else 0)
         suspect = None if finding.suspect is None else finding.faults[finding.suspect]
         reductions = Reductions(tail_s, load.spawn_rate)
         self._shrinker = Shrinker(self._original, suspect, reductions, self._fails, self._affordable)
