@@ -121,6 +121,15 @@ def test_combinations_overlap_only_if_they_are_meant_to():
         assert timing.schedule(experiment, long=True)[1] >= run_time_s + 10
 
 
+def test_one_slow_recovery_lengthens_only_its_own_runs():
+    timing, (first, second, third, *_) = Timing(0, 0, 10), (Experiment((one,)) for one in raft_faults().values())
+    usual_s = timing.schedule(third)[1]
+    timing.note_slow_recovery(first)
+    assert (timing.schedule(first)[1], timing.schedule(third)[1]) == (usual_s + 10, usual_s)
+    timing.note_slow_recovery(second)
+    assert timing.schedule(third)[1] == usual_s + 10
+
+
 def test_further_rounds_prefer_the_revealing_faults_and_reach_all():
     experiments = [Experiment((one,)) for one in raft_faults().values()]
     order = [experiment for experiment, _ in itertools.islice(further_rounds(experiments), 100)]

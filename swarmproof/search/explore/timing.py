@@ -2,7 +2,7 @@
 
 import math
 from collections import defaultdict
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Final
 
 from swarmproof.faults.schedule import FaultSpec
@@ -33,7 +33,12 @@ class _Service:
     restart_s: float = 1.0
     #: Even the longest hold caused no election.
     never_fails_over: bool = False
-    recovers_slowly: bool = False
+    #: The labels of the experiments from which it needed a long run to recover.
+    slow_after: set[str] = field(default_factory=set)
+
+    def needs_long_run(self, label: str) -> bool:
+        """One slow recovery is taken for that fault's, two for the service's."""
+        return label in self.slow_after or len(self.slow_after) > 1
 
 
 class Timing:
@@ -61,7 +66,7 @@ class Timing:
             each_s = (service.restart_s + (service.failover_s or 0) * (turns > 1)) * (2 if long else 1)
             end_s = max(end_s, at_s + (hold_s or 0) + turns * each_s + (turns - 1))
             at_s += 1 if experiment.order is Order.DURING else (hold_s or 0) + service.restart_s
-        long = long or any(self._services[fault.service].recovers_slowly for fault in experiment.faults)
+        long = long or any(self._services[one.service].needs_long_run(experiment.label) for one in experiment.faults)
         return specs, math.ceil(end_s + TAIL_S + self._cycle_s + (self._recovery_within_s if long else 0))
 
     def learn_restart(self, fault: Candidate, hold_s: float, trial: Trial) -> None:
@@ -91,7 +96,7 @@ class Timing:
 
     def note_slow_recovery(self, experiment: Experiment) -> None:
         for fault in experiment.faults:
-            self._services[fault.service].recovers_slowly = True
+            self._services[fault.service].slow_after.add(experiment.label)
 
     def _hold_s(self, fault: Candidate, scale: float) -> float | None:
         if fault.hold is Hold.NONE:
