@@ -115,7 +115,8 @@ class _Result:
             lowest = level_text(goal, self._failing.level)
             return f"no load was confirmed to meet {limits}; at {lowest}: {self._failing.reason}"
         users = "" if goal.by_rate else f" from {level_text(goal, self._passing.level)}"
-        spread = "" if self._at_least else f" (between {per_second(bounds[0])} and {per_second(bounds[2])})"
+        lower, upper = per_second(bounds[0]), per_second(bounds[2])
+        spread = "" if self._at_least else " (within 1%)" if lower == upper else f" (between {lower} and {upper})"
         return f"succeed{users} with {limits}{spread}{'' if self._is_confirmed else '; not confirmed'}"
 
     def _about_the_bound(self) -> Iterator[tuple[str, str]]:
@@ -138,9 +139,8 @@ class _Result:
             yield "limit", f"not reached within {option}"
 
     def _busiest(self) -> tuple[str, float] | None:
-        result = self._passing.trial.result if self._passing is not None else None
-        used = [(name, one.mean_cpu_percent) for name, one in (result.services if result is not None else {}).items()]
-        return max((one for one in used if not math.isnan(one[1])), key=lambda one: one[1], default=None)
+        used = self._passing.cpu_percent if self._passing is not None else {}
+        return max(used.items(), key=lambda one: one[1], default=None)
 
     def _busiest_text(self) -> str:
         if (busiest := self._busiest()) is None:

@@ -1,6 +1,7 @@
 """One step of a capacity search, as read from its run: did the system keep up, and if not, whose limit was it?"""
 
 import math
+import statistics
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
@@ -42,6 +43,8 @@ class Step:
     latency_s: float | None = None
     response_s: float = 0.0
     service_s: float = 0.0
+    #: The mean of each service; 100 is one core.
+    cpu_percent: dict[str, float] = field(default_factory=dict)
     shares_busy_cores: bool = False
     estimate: float | None = None
     ceiling: float = math.inf
@@ -112,6 +115,9 @@ def read_step(step: Step, goal: Goal, skipped_s: float) -> Step:
     whole = Window(contents.latency, math.floor(span.begin_s), window.end, window.until)
     quickest = ((one, whole.measure(replace(one, metric="min", window_s=None))) for one in goal.latency_limits)
     step.is_hopeless = any(time_s is not None and not limit.holds(time_s) for limit, time_s in quickest)
+    for name, used in contents.services.items():
+        if percents := [point.cpu_percent for point in used.points if point.at_s > skipped_s]:
+            step.cpu_percent[name] = statistics.fmean(percents)
     _read_generator(step, contents, window, skipped_s)
     _read_verdict(step, contents)
     step.estimate = _estimate(step, goal)
@@ -143,9 +149,8 @@ def _read_generator(step: Step, contents: Contents, window: Window, skipped_s: f
         step.generator = f"used {min(share, 1):.0%} of a core"
     elif 2 * lagged > window.end - window.start and load.get("hub_lag_p99_s", 0) > (step.latency_s or 0) / 4:
         step.generator = f"was up to {load['hub_lag_max_s'] * 1000:.0f} ms late"
-    services = [used.mean_cpu_percent / 100 for used in contents.services.values() if used.points]
-    cores = sum(services) + share * max(1, contents.facts["plan"]["load"]["workers"])
-    step.shares_busy_cores = bool(services) and cores > MACHINE_CPU_SHARE * contents.facts["host"]["cpus"]
+    cores = sum(step.cpu_percent.values()) / 100 + share * max(1, contents.facts["plan"]["load"]["workers"])
+    step.shares_busy_cores = bool(step.cpu_percent) and cores > MACHINE_CPU_SHARE * contents.facts["host"]["cpus"]
 
 
 def _cpu_share(contents: Contents, skipped_s: float) -> float:
