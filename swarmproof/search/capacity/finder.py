@@ -88,7 +88,7 @@ class Finder:
         if trial.exit_code == EXIT_HARNESS and not self.steps and not (trial.result and trial.result.total.count):
             raise TargetError(trial.reason)
         skipped_s = sum(stage.duration_s for stage in stages[:-1]) + warm_up_s
-        step = read_step(Step(level, users, purpose, trial), goal, skipped_s)
+        step = read_step(Step(level, users, purpose, trial), goal, skipped_s, self.steps)
         if not self.steps and step.fail_ratio == 1 and step.failure:
             raise TargetError(f"no request succeeded at {level_text(goal, level)}: {step.failure}")
         step.ceiling = self._ceiling(step)

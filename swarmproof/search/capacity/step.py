@@ -2,6 +2,7 @@
 
 import math
 import statistics
+from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
@@ -17,6 +18,9 @@ from swarmproof.search.trial import Trial
 
 #: A process that uses more of a core than this delays its own requests.
 GENERATOR_CPU_SHARE: Final = 0.88
+#: Unless they are queued for so many times its own lag: then they wait in the system. A busy generator with time to
+#: spare just reads fewer replies at once.
+QUEUED_LAGS: Final = 3
 #: Beyond this share of all cores, the generator and the services compete.
 MACHINE_CPU_SHARE: Final = 0.85
 
@@ -43,6 +47,8 @@ class Step:
     latency_s: float | None = None
     response_s: float = 0.0
     service_s: float = 0.0
+    #: The part of `service_s` beyond that of the quickest step so far.
+    queued_s: float = 0.0
     #: The mean of each service; 100 is one core.
     cpu_percent: dict[str, float] = field(default_factory=dict)
     shares_busy_cores: bool = False
@@ -92,7 +98,7 @@ def contents_of(trial: Trial) -> Contents:
     return read_contents(RunDirectory(trial.directory))
 
 
-def read_step(step: Step, goal: Goal, skipped_s: float) -> Step:
+def read_step(step: Step, goal: Goal, skipped_s: float, earlier: Sequence[Step]) -> Step:
     """Fill in what the run measured after its first `skipped_s`."""
     result = step.trial.result
     if result is None:
@@ -111,6 +117,7 @@ def read_step(step: Step, goal: Goal, skipped_s: float) -> Step:
     for limit in goal.limits if not step.breaches else ():
         if why := why_undecided(contents, limit):
             step.breaches.append(Breach(name_of(limit), why))
+    step.queued_s = step.service_s - min((one.service_s for one in (*earlier, step) if one.service_s), default=0.0)
     step.failure = next((f"{one.operation}: {one.text}" for one in contents.failures), "")
     whole = Window(contents.latency, math.floor(span.begin_s), window.end, window.until)
     quickest = ((one, whole.measure(replace(one, metric="min", window_s=None))) for one in goal.latency_limits)
@@ -145,7 +152,7 @@ def _read_generator(step: Step, contents: Contents, window: Window, skipped_s: f
     lagged = sum(window.start <= second < window.end for second in load.get("lagged_seconds", ()))
     if refused := load.get("refused_by_this_machine"):
         step.generator = f"ran out of {' and '.join(refused)}"
-    elif share > GENERATOR_CPU_SHARE:
+    elif share > GENERATOR_CPU_SHARE and step.queued_s < QUEUED_LAGS * load.get("hub_lag_p99_s", math.inf):
         step.generator = f"used {min(share, 1):.0%} of a core"
     elif 2 * lagged > window.end - window.start and load.get("hub_lag_p99_s", 0) > (step.latency_s or 0) / 4:
         step.generator = f"was up to {load['hub_lag_max_s'] * 1000:.0f} ms late"

@@ -48,16 +48,14 @@ class Users:
 
     def compare(self, fewer: Step, more: Step) -> None:
         self._more_may_help = more.passed or more.throughput_per_s > 1.1 * fewer.throughput_per_s
-        if self._more_may_help:
+        if self._more_may_help or (fewer.doubt and not more.doubt):
             fewer.doubt, self._needed = "too few users; repeated with more", self._trying
         self._trying = 0.0
 
     def blame(self, step: Step) -> None:
         """Mark a step whose backlog was in the generator while the system had none."""
-        if not self._has_waited(step):
-            return
-        unloaded_s = min(one.service_s for one in self._steps if one.service_s)
-        if (step.service_s - unloaded_s) * step.throughput_per_s >= _QUEUED_SHARE * step.users * self._depth:
+        is_queued = step.queued_s * step.throughput_per_s >= _QUEUED_SHARE * step.users * self._depth
+        if step.doubt or is_queued or not self._has_waited(step):
             return
         if step.users == self._goal.max_users:
             step.doubt = f"all {step.users} users were busy; raise --max-users"
@@ -67,7 +65,7 @@ class Users:
 
     def _has_waited(self, step: Step) -> bool:
         """Whether overload showed as time before sending, while the system's own time was within the limit."""
-        if not self._goal.by_rate or step.estimate is None or step.doubt or not step.service_s:
+        if not self._goal.by_rate or step.estimate is None or not step.service_s:
             return False
         limit = self._goal.latency_limit
         return step.response_s > 1.5 * step.service_s and (limit is None or step.service_s < limit.value)
