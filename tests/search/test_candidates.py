@@ -13,7 +13,7 @@ from swarmproof.plan.schema import load_plan, parse_plan
 from swarmproof.search.explore import candidates
 from swarmproof.search.explore.experiments import Experiment, Order, combinations_of, further_rounds
 from swarmproof.search.explore.recipes import RECIPES
-from swarmproof.search.explore.timing import Timing
+from swarmproof.search.explore.timing import Timing, recovered_only_after
 from swarmproof.search.trial import Trial
 from swarmproof.search.variants import BasePlan
 from tests.components import require_namespaces
@@ -128,6 +128,13 @@ def test_one_slow_recovery_lengthens_only_its_own_runs():
     assert (timing.schedule(first)[1], timing.schedule(third)[1]) == (usual_s + 10, usual_s)
     timing.note_slow_recovery(second)
     assert timing.schedule(third)[1] == usual_s + 10
+
+
+@pytest.mark.parametrize(
+    ("figures", "explains"), [({"recovery_s": 11}, True), ({"recovery_s": 0.5}, False), ({"not_recovered": 1}, False)]
+)
+def test_a_longer_run_explains_an_unknown_one_only_by_a_slow_recovery(figures, explains):
+    assert recovered_only_after(ran(elapsed_s=3, **figures), 12) == explains
 
 
 def test_further_rounds_prefer_the_revealing_faults_and_reach_all():

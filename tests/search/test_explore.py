@@ -114,3 +114,13 @@ def test_bad_input_gets_one_message_and_starts_nothing(tmp_path, words):
     done = swarmproof(*words, directory=tmp_path)
     assert (done.returncode, done.stdout, len(done.stderr.splitlines())) == (3, "", 1), done.stderr
     assert not (tmp_path / "runs").exists()
+
+
+@pytest.mark.extended
+def test_a_slow_recovery_gets_a_longer_run_which_decides(tmp_path):
+    plan = write_plan(tmp_path, "safe")
+    wrapper = json.dumps(["sh", "-c", 'test -e {data}/orders && sleep 6; exec "$@"', "sh"])[:-1]
+    (tmp_path / plan).write_text((tmp_path / plan).read_text().replace("command = [", f"command = {wrapper}, "))
+    result = command(tmp_path, "explore", plan, "--kind", "kill", "--max-runs", "3")
+    _, short, long = result["runs"]
+    assert (short["verdict"], code_of(long), result["rows"][-1]["number"]) == ("unknown", 0, long["number"])

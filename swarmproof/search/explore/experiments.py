@@ -28,7 +28,7 @@ class Experiment:
     faults: tuple[Candidate, ...]
     order: Order = Order.AFTER
     trials: list[Trial] = field(default_factory=list)
-    #: The numbers of the runs that ended too early for a verdict, and were repeated with more time.
+    #: The numbers of the runs that ended too early for a verdict, as a longer one has shown.
     repeated: set[int] = field(default_factory=set)
 
     @property

@@ -11,7 +11,7 @@ from swarmproof.faults.schedule import FaultSpec
 from swarmproof.plan.errors import PlanError
 from swarmproof.search.explore.candidates import Candidate, candidates_of, services_of, why_impossible
 from swarmproof.search.explore.experiments import Experiment, combinations_of, further_rounds
-from swarmproof.search.explore.timing import LEAD_S, Timing
+from swarmproof.search.explore.timing import LEAD_S, Timing, recovered_only_after
 from swarmproof.search.series import Series
 from swarmproof.search.trial import Trial
 from swarmproof.search.variants import BasePlan
@@ -113,7 +113,9 @@ class Explorer:
         run_time_s = math.ceil(self._base.ramp_up_s + BASELINE_S)
         trial = self._run(self.baseline, [], run_time_s)
         if trial.exit_code == EXIT_UNKNOWN:  # users with long think times may have done too little
-            self._run(self.baseline, [], 3 * run_time_s, replaces=trial)
+            self._run(self.baseline, [], 3 * run_time_s)
+            if not {"faults", "user code"} & set(trial.checks_with("unknown")):  # a crash is not a matter of time
+                self.baseline.repeated.add(trial.number)
         result = self.baseline.trials[-1].result
         if result is not None and self.is_baseline_sound:
             load = self._base.plan.load
@@ -146,26 +148,26 @@ class Explorer:
             self._timing.learn_restart(experiment.faults[0], specs[0].heal_after_s, trial)
         specs, longer_s = self._timing.schedule(experiment, scale=scale, delay_s=delay_s, long=True)
         if _ended_too_early(trial) and longer_s > run_time_s:
-            was_recovering = "liveness" in trial.checks_with("unknown")
-            trial = self._run(experiment, specs, longer_s, replaces=trial)
-            if was_recovering and trial.exit_code != EXIT_INVALID:
+            short, trial = trial, self._run(experiment, specs, longer_s, trial.seed)
+            if "liveness" not in short.checks_with("unknown"):
+                experiment.repeated.add(short.number)
+            elif recovered_only_after(trial, run_time_s):
+                experiment.repeated.add(short.number)
                 self._timing.note_slow_recovery(experiment)
         return trial, specs
 
     def _run(
-        self, experiment: Experiment, specs: Sequence[FaultSpec], run_time_s: int, replaces: Trial | None = None
+        self, experiment: Experiment, specs: Sequence[FaultSpec], run_time_s: int, seed: int | None = None
     ) -> Trial:
         series, scope = self._series, self._scope
         has_found = scope.fail_fast and any(trial.exit_code == EXIT_INVALID for trial in series.trials)
         if has_found or len(series.trials) == scope.max_runs:
             raise _Done
         label = _label(experiment, specs)
-        seed = self._base.plan.seed + len(series.trials)
+        seed = self._base.plan.seed + len(series.trials) if seed is None else seed
         trial = series.run(label, self._base.variant(f"{self._base.name}: {label}", specs, run_time_s), seed)
         series.say_verdict(trial)
         experiment.trials.append(trial)
-        if replaces is not None:
-            experiment.repeated.add(replaces.number)
         return trial
 
     def _remaining_s(self) -> float:

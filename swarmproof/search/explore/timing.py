@@ -103,3 +103,13 @@ class Timing:
             return None
         hold_s = BRIEF_HOLD_S if fault.hold is Hold.BRIEF else self._services[fault.service].hold_s
         return round(max(0.1, min(MAX_HOLD_S, hold_s * scale)), 1)
+
+
+def recovered_only_after(trial: Trial, run_time_s: float) -> bool:
+    """Whether it recovered, too late for a run of that length to show it.
+
+    Only that explains such a run's unknown verdict. After a quick recovery, the other may have been stuck for good.
+    """
+    outages = trial.result.outages if trial.result is not None else ()
+    ends_s = [one.elapsed_s + one.recovery_s for one in outages if one.elapsed_s and one.recovery_s is not None]
+    return trial.has_recovered and max(ends_s, default=0) > run_time_s - TAIL_S / 2
