@@ -165,7 +165,8 @@ def test_the_overrides_are_the_options_of_the_command() -> None:
     from swarmproof.cli import app
 
     names = {one.name for one in get_command(app).commands["run"].params}
-    assert names ^ RunOptions.__annotations__.keys() == {"plan", "quiet", "web", "dry_run"}
+    of_a_series = {"repeat", "budget", "max_disk"}
+    assert names ^ RunOptions.__annotations__.keys() == {"plan", "quiet", "web", "dry_run", *of_a_series}
     given = {"run_time": 2.5, "seed": 0, "host": None, "keep_data": True, "options": {"a": [True, Path("b")]}}
     assert " ".join(command_line(check_options(given))) == (
         "--run-time 2.5s --seed 0 --keep-data --option a=true --option a=b"
