@@ -1,5 +1,6 @@
 """The reductions and the shrinker, against simulated bugs."""
 
+import itertools
 import math
 import random
 
@@ -80,6 +81,17 @@ def test_time_is_left_to_measure_the_result():
     shrinker, tried = shrunk(lambda case: KINDS[5] in whats(case), runs=24)
     assert (shrinker.is_reliable, shrinker.lacked_time) == (True, True)
     assert len(tried) <= 24
+
+
+def test_an_unreliable_result_leaves_time_for_a_reliable_one():
+    original = Case((parse_fault("pause leader @3s for 4s"),), 10, 13)
+    for runs in range(20, 45):
+        luck = itertools.cycle([True] * 4 + [False] * 3)
+
+        def fails(case, luck=luck):
+            return bool(case.faults) and (case.faults[0].heal_after_s == 4 or next(luck))
+
+        assert shrunk(fails, original, runs=runs)[0].is_reliable
 
 
 FAULTS = st.lists(st.tuples(st.floats(0, 100), st.none() | st.floats(0.2, 30)), max_size=6).map(

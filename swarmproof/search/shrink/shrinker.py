@@ -51,6 +51,7 @@ class Shrinker:
         self.measured: dict[Case, Tally] = {}
         #: Whether smaller cases were left untried.
         self.lacked_time = False
+        self._reserved_runs = MEASURED_RUNS
 
     @property
     def best(self) -> Case:
@@ -70,6 +71,8 @@ class Shrinker:
             self._reduce(partial(reductions.fewer_faults, suspect=self._suspect, slack=slack))
         self._reduce(reductions.shorter)
         robust = self.adopted[-1]
+        # What follows tends to end at the edge of reliability, so a second measurement must fit.
+        self._reserved_runs = 2 * MEASURED_RUNS
         self._reduce(reductions.briefer_faults)
         self._reduce(reductions.fewer_users)
         for case in dict.fromkeys(self._fallbacks(robust)):
@@ -89,8 +92,8 @@ class Shrinker:
         for case in cases:
             if case.size >= current.size or case in self.screened:
                 continue
-            # Once something is adopted, leave time to measure it, and one fallback in part.
-            if self._affordable(case) <= (1.5 * MEASURED_RUNS + IN_A_ROW if len(self.adopted) > 1 else 1):
+            # Once something is adopted, leave time to measure it.
+            if self._affordable(case) <= (1.1 * self._reserved_runs + IN_A_ROW if len(self.adopted) > 1 else 1):
                 self.lacked_time = True
                 continue
             tally = self.screened[case]
@@ -104,7 +107,8 @@ class Shrinker:
         reductions, smallest = self._reductions, self.adopted[-1]
         if len(self.adopted) > 1:
             yield smallest
-            yield replace(smallest, users=min(robust.users, 4 * smallest.users))
+            if self._affordable(robust) >= 2 * MEASURED_RUNS:
+                yield replace(smallest, users=min(robust.users, 4 * smallest.users))
             yield robust
         faults = [one for one in robust.faults if one == self._suspect] or robust.faults
         for start in (reductions.packed(robust, faults), robust):
