@@ -45,6 +45,7 @@ NAMES: Final[dict[str, Renamed]] = {
         "election_test_command": "commands.acceptance:election_test",
         "integration_test_command": "commands.acceptance:integration_test",
     },
+    "runtime.control": _in("runtime._unix_sockets", "MAX_PATH_BYTES bindable"),
     "network.proxy.link": {"ACCEPTS_PER_TURN": "network.proxy.listener"},
     "network.proxy.listener": {"Door": ":Listener"},
     "network.proxy.pipeline": {

@@ -6,7 +6,6 @@ Links that share a port are distinguished by the caller. A link has one part per
 """
 
 import json
-import os
 import re
 import socket
 import threading
@@ -16,7 +15,8 @@ from pathlib import Path
 from typing import Any, NamedTuple, Protocol
 
 from swarmproof.aliases import keep_released_names
-from swarmproof.runtime.control import MAX_LINE_BYTES, bindable
+from swarmproof.runtime._unix_sockets import connect, reserve
+from swarmproof.runtime.control import MAX_LINE_BYTES
 from swarmproof.runtime.errors import TargetError, TargetNotStarted
 from swarmproof.runtime.guard import Guard
 from swarmproof.runtime.node import Node
@@ -118,6 +118,7 @@ class LinkControl:
             env=own_environment(),
         )
         self._path = nodes_dir / NAME / CONTROL_NAME
+        self._socket_folder: Path | None = None
         self._guard = guard
         self._lock = threading.Lock()
         self._changing = threading.Lock()
@@ -196,13 +197,23 @@ class LinkControl:
             self._disconnect()
         self.process.on_death = None
         self.process.stop()
-        self._guard.remove(self._path)
+        self._remove_socket()
+
+    def _remove_socket(self) -> None:
+        if self._socket_folder is not None:
+            self._guard.remove(self._socket_folder)
+            self._guard.remove(self._path)
+            self._socket_folder = None
 
     def _start(self) -> None:
         if self.process.pid is not None:
             return
         self._path.parent.mkdir(parents=True, exist_ok=True)
-        self._guard.protect(self._path)
+        self._remove_socket()
+        try:
+            self._socket_folder = reserve(self._path, self._guard.protect)
+        except OSError as error:
+            raise TargetError(f"cannot start the link proxy: {error.strerror or error}") from error
         self.process.start()
         self.process.wait_for_line(READY_LINE, STARTED_WITHIN_S)
 
@@ -224,13 +235,7 @@ class LinkControl:
 
     def _call(self, line: bytes) -> bytes:
         if self._socket is None:
-            directory = os.open(self._path.parent, os.O_RDONLY | os.O_DIRECTORY)
-            try:
-                self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-                self._socket.settimeout(ANSWER_WITHIN_S)
-                self._socket.connect(bindable(self._path, directory))
-            finally:
-                os.close(directory)
+            self._socket = connect(self._path, ANSWER_WITHIN_S)
         self._socket.sendall(line)
         with self._socket.makefile("rb") as replies:
             if reply := replies.readline(MAX_LINE_BYTES):

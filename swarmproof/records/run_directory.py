@@ -182,5 +182,9 @@ def point_latest_at(root: Path, path: Path) -> None:
         return
     temporary = root / f".{LATEST}.{os.getpid()}"
     temporary.unlink(missing_ok=True)
-    temporary.symlink_to(path.relative_to(root))
-    os.replace(temporary, link)
+    try:
+        temporary.symlink_to(path.relative_to(root))
+        os.replace(temporary, link)
+    except OSError:  # as on file systems without links; no link is better than one to an older run
+        temporary.unlink(missing_ok=True)
+        link.unlink(missing_ok=True)

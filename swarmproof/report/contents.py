@@ -2,6 +2,7 @@
 
 import contextlib
 import csv
+import os
 import time
 from collections import Counter
 from collections.abc import Callable
@@ -222,7 +223,7 @@ def _why_unfinished(contents: Contents) -> str:
         last = contents.progress[-1].get("elapsed_s") if contents.progress else None
         so_far = f"its first {last:.0f} s" if isinstance(last, int | float) else "the data so far"
         return f"the run is in progress; this shows {so_far}"
-    if silent_s is None and run.file(CONTROL_SOCKET).exists():
+    if silent_s is None and os.path.lexists(run.file(CONTROL_SOCKET)):
         return "the run has just started: there is no load yet"
     if silent_s is None and not contents.latency.operations():
         return "no load was recorded: the run ended early, or this is not a run directory"

@@ -128,7 +128,7 @@ def supervise(request: RunRequest) -> tuple[int, Contents | None]:
         prepare_own_clusters(supervisor, plan, files, request.launch, hosts.get("host", ""))
         if request.on_start:
             request.on_start(directory)
-        supervisor.start()
+        supervisor.start(needs_control=request.web)
         printer.say("")
         if supervisor.targets and not request.quiet:
             printer.table(targets_table(supervisor.rows()))

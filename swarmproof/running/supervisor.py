@@ -21,12 +21,12 @@ from swarmproof.network.links import LinkControl, NetworkFactory, is_client_link
 from swarmproof.outages.affected import is_connection_attempt
 from swarmproof.plan.graph import Graph
 from swarmproof.records.faults import FaultRecord, append_fault
-from swarmproof.records.run_directory import CONTROL_SOCKET, FAULTS_JSONL, RunDirectory
+from swarmproof.records.run_directory import FAULTS_JSONL, RunDirectory
 from swarmproof.running.building import build_targets
 from swarmproof.running.private_network import ADDRESS_NOTE, PrivateNetwork
 from swarmproof.running.sampler import Sampler
 from swarmproof.running.services import start_all, stop_all
-from swarmproof.runtime.control import ControlServer, Reply, Request
+from swarmproof.runtime.control import ControlError, ControlServer, Reply, Request
 from swarmproof.runtime.guard import Guard
 from swarmproof.runtime.node import Node
 from swarmproof.targets.base import Context, Target
@@ -142,10 +142,17 @@ class Supervisor(AbstractContextManager["Supervisor"]):
     def clusters(self) -> list[ClusterTarget]:
         return [target for target in self.targets if isinstance(target, ClusterTarget)]
 
-    def start(self) -> None:
-        """Start all targets, wait until each answers, then listen for commands. Errors: TargetError, ControlError."""
-        self.guard.protect(self.run.file(CONTROL_SOCKET))
-        self._control = ControlServer(self.run, self.handle)
+    def start(self, *, needs_control: bool = True) -> None:
+        """Listen for commands, start all targets, and wait until each answers. Errors: TargetError, ControlError.
+
+        Unless it `needs_control`, it also starts on a machine that cannot have a control socket.
+        """
+        try:
+            self._control = ControlServer(self.run, self.handle, self.guard.protect)
+        except ControlError as error:
+            if needs_control:
+                raise
+            self.say(f"`swarmproof status`, `fault`, `heal` and `down` will not reach this run: {error}")
         share = self.private.share_listeners if self.private else None
         start_all(self.targets, self.say, self._graph.start_order(), share)
         if self.private is not None:

@@ -1,4 +1,4 @@
-"""The control channel: a Unix socket (mode 0600) in the run directory, one JSON line there, one JSON line back.
+"""The control channel: a Unix socket (mode 0600) that the run directory points to, one JSON line there, one back.
 
 Only the user who started the supervisor is answered: the file mode keeps others out, and on Linux the kernel is asked
 who is at the other end (SO_PEERCRED), so a mode that was changed does not help a stranger.
@@ -7,16 +7,19 @@ who is at the other end (SO_PEERCRED), so a mode that was changed does not help 
 import contextlib
 import json
 import os
+import shutil
 import socket
 import struct
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+from swarmproof.aliases import keep_released_names
 from swarmproof.records.run_directory import CONTROL_SOCKET, LATEST, RunDirectory
 from swarmproof.redaction import redact_data
+from swarmproof.runtime._unix_sockets import connect, listen, reserve
 
 Request = dict[str, Any]
 Reply = dict[str, Any]
@@ -28,8 +31,6 @@ MAX_CONNECTIONS = 16
 ACCEPT_AGAIN_S = 0.05
 # A Unix socket whose backlog is full refuses at once instead of letting the caller wait.
 BACKLOG = 128
-# sun_path holds 108 bytes on Linux and 104 on the BSDs and macOS, with the final zero.
-MAX_PATH_BYTES = 103
 
 
 class ControlError(Exception):
@@ -37,26 +38,25 @@ class ControlError(Exception):
 
 
 class ControlServer:
-    """Answers on `run`/control.sock until closed. `handle(request) -> reply` runs in a thread per connection."""
+    """Answers on `run`/control.sock until closed. `handle(request) -> reply` runs in a thread per connection.
 
-    def __init__(self, run: RunDirectory, handle: Callable[[Request], Reply]) -> None:
+    `protect` gets each path that must be removed if this process is killed. Errors: ControlError.
+    """
+
+    def __init__(
+        self, run: RunDirectory, handle: Callable[[Request], Reply], protect: Callable[[Path], None] = lambda path: None
+    ) -> None:
         self.path = run.file(CONTROL_SOCKET)
         self._handle = handle
         self._slots = threading.BoundedSemaphore(MAX_CONNECTIONS)
         self._closing = False
-        self._directory = os.open(run.path, os.O_RDONLY | os.O_DIRECTORY)
-        self._listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+        self._folder: Path | None = None
         try:
-            self.path.unlink(missing_ok=True)
-            with contextlib.suppress(OSError):
-                os.fchmod(self._listener.fileno(), 0o600)  # Linux creates the file with the socket's own mode
-            self._listener.bind(bindable(self.path, self._directory))
-            self.path.chmod(0o600)
-            self._listener.listen(BACKLOG)
+            self._folder = reserve(self.path, protect)
+            self._listener = listen(self.path, BACKLOG)
         except OSError as error:
-            self._listener.close()
-            os.close(self._directory)
-            raise ControlError(f"cannot create the control socket {self.path}: {error.strerror or error}") from error
+            self._remove_files()
+            raise ControlError(f"cannot create the control socket: {error.strerror or error}") from error
         self._thread = threading.Thread(target=self._serve, name="control", daemon=True)
         self._thread.start()
 
@@ -68,9 +68,13 @@ class ControlServer:
         with contextlib.suppress(OSError):
             self._listener.shutdown(socket.SHUT_RDWR)
         self._listener.close()
-        self.path.unlink(missing_ok=True)
+        self._remove_files()
         self._thread.join(READ_WITHIN_S)
-        os.close(self._directory)
+
+    def _remove_files(self) -> None:
+        if self._folder is not None:
+            shutil.rmtree(self._folder, ignore_errors=True)
+            self.path.unlink(missing_ok=True)
 
     def _serve(self) -> None:
         while not self._closing:
@@ -120,7 +124,7 @@ class ControlServer:
 def ask(run: RunDirectory, request: Request, timeout_s: float = 60.0) -> Reply:
     """Send one request to the supervisor of `run`. Errors: ControlError, also when it answered with an error."""
     try:
-        with _connected(run, timeout_s) as connection:
+        with connect(run.file(CONTROL_SOCKET), timeout_s) as connection:
             connection.sendall(json.dumps(request).encode() + b"\n")
             line = _read_line(connection)
     except PermissionError as error:
@@ -148,10 +152,8 @@ def find_run(path: Path | None, root: Path) -> RunDirectory:
     `latest` is not enough: a plain Locust run beside `swarmproof up` is newer, and has no supervisor.
     """
     if path is None:
-        sockets = sorted(root.glob(f"*/{CONTROL_SOCKET}"), key=lambda found: found.lstat().st_mtime, reverse=True)
-        for found in sockets:
-            run = RunDirectory(found.parent.resolve())
-            with contextlib.suppress(OSError), _connected(run, READ_WITHIN_S):
+        for run in _supervised_runs(root):
+            with contextlib.suppress(OSError), connect(run.file(CONTROL_SOCKET), READ_WITHIN_S):
                 return run
     chosen = path or root / LATEST
     if not chosen.is_dir():
@@ -162,26 +164,13 @@ def find_run(path: Path | None, root: Path) -> RunDirectory:
     return RunDirectory(chosen.resolve())
 
 
-@contextlib.contextmanager
-def _connected(run: RunDirectory, timeout_s: float) -> Iterator[socket.socket]:
-    directory = os.open(run.path, os.O_RDONLY | os.O_DIRECTORY)
-    try:
-        with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as connection:
-            connection.settimeout(timeout_s)
-            connection.connect(bindable(run.file(CONTROL_SOCKET), directory))
-            yield connection
-    finally:
-        os.close(directory)
-
-
-def bindable(path: Path, directory: int) -> str:
-    """The path as it fits into a socket address: a long one goes through the open directory (Linux)."""
-    if len(os.fsencode(path)) <= MAX_PATH_BYTES:
-        return str(path)
-    short = f"/proc/self/fd/{directory}"
-    if os.path.isdir(short):
-        return f"{short}/{path.name}"
-    raise OSError(f"its path is longer than {MAX_PATH_BYTES} bytes; choose a shorter --out")
+def _supervised_runs(root: Path) -> list[RunDirectory]:
+    """The runs under `root` that have a control socket, the newest first."""
+    created = {}
+    for folder in root.glob("*"):
+        with contextlib.suppress(OSError):
+            created[folder.resolve()] = (folder / CONTROL_SOCKET).lstat().st_mtime
+    return [RunDirectory(folder) for folder in sorted(created, key=created.__getitem__, reverse=True)]
 
 
 def may_speak(connection: socket.socket) -> bool:
@@ -197,3 +186,6 @@ def _read_line(connection: socket.socket) -> bytes:
     with contextlib.suppress(ConnectionError), connection.makefile("rb") as stream:
         return stream.readline(MAX_LINE_BYTES)
     return b""
+
+
+keep_released_names(__name__)

@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import ClassVar, Final
 
+from swarmproof.runtime._unix_sockets import refuses_sockets
 from swarmproof.runtime.errors import TargetError
 from swarmproof.runtime.guard import Guard
 from swarmproof.runtime.process import TAIL_LINES, ChildProcess
@@ -100,10 +101,10 @@ class ServerPrograms:
         self.give(path)
 
     def folder_for_data(self, nodes_dir: Path, kind: str) -> Path:
-        """The run directory, or a temporary one where the server's user cannot enter that."""
+        """The run directory, or a temporary one if the server's user cannot enter it or create a socket there."""
         nodes_dir = nodes_dir.resolve()
         nodes_dir.mkdir(parents=True, exist_ok=True)
-        if can_enter(nodes_dir, self.user):
+        if can_enter(nodes_dir, self.user) and not refuses_sockets(nodes_dir):
             return nodes_dir
         folder = Path(tempfile.mkdtemp(prefix=f"swarmproof-{kind}-"))
         self._guard.protect(folder)

@@ -126,7 +126,6 @@ def test_the_socket_of_a_supervisor_that_was_killed_is_replaced(run: RunDirector
     server.close()
 
 
-@pytest.mark.skipif(not Path("/proc/self/fd").is_dir(), reason="only Linux can shorten a path")
 def test_a_run_directory_with_a_long_path_works(tmp_path: Path) -> None:
     run = RunDirectory.create(tmp_path / ("a" * 100) / ("b" * 100), "test")
     server = ControlServer(run, answer)

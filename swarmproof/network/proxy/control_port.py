@@ -9,7 +9,6 @@
 
 import contextlib
 import json
-import os
 import socket
 from collections import Counter
 from pathlib import Path
@@ -20,7 +19,8 @@ from swarmproof.network.proxy.link import Link
 from swarmproof.network.proxy.loop import READ, Loop
 from swarmproof.network.proxy.shared_port import SharedPort
 from swarmproof.network.proxy.toxics import merge_toxics
-from swarmproof.runtime.control import MAX_LINE_BYTES, bindable, may_speak
+from swarmproof.runtime import _unix_sockets
+from swarmproof.runtime.control import MAX_LINE_BYTES, may_speak
 
 MAX_LINKS = 1000
 MAX_CALLERS = 16
@@ -35,14 +35,7 @@ class ControlPort:
         self._path = path
         self._callers = Callers(path.parent.parent)
         self._buffers: dict[socket.socket, bytearray] = {}
-        self._directory = os.open(path.parent, os.O_RDONLY | os.O_DIRECTORY)
-        self._listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-        path.unlink(missing_ok=True)
-        with contextlib.suppress(OSError):
-            os.fchmod(self._listener.fileno(), 0o600)  # Linux creates the file with the socket's own mode
-        self._listener.bind(bindable(path, self._directory))
-        path.chmod(0o600)
-        self._listener.listen(MAX_CALLERS)
+        self._listener = _unix_sockets.listen(path, MAX_CALLERS)
         self._listener.setblocking(False)
         loop.watch(self._listener, READ, self._accept)
 
@@ -54,7 +47,6 @@ class ControlPort:
         self._loop.forget(self._listener)
         self._listener.close()
         self._path.unlink(missing_ok=True)
-        os.close(self._directory)
 
     def answer(self, line: bytes) -> dict[str, Any]:
         """The reply to one line; what is wrong with it as {"error": sentence}."""

@@ -22,3 +22,6 @@ def _open_unless_in_proc(path, *arguments, **options):  # type: ignore[no-untype
 
 
 pathlib.Path.open = _open_unless_in_proc  # type: ignore[method-assign]
+
+_isdir = os.path.isdir
+os.path.isdir = lambda path: not str(path).startswith("/proc/") and _isdir(path)  # type: ignore[assignment]
