@@ -1,4 +1,4 @@
-"""Locust's --csv files hold the whole run. Locust rewrites them once a second, but not after the last requests."""
+"""Locust's --csv files hold the whole run. Locust 2.47 rewrites them every second, but not at the end."""
 
 from typing import Any
 
@@ -13,6 +13,8 @@ def complete_csv_files() -> None:
 
 
 def _rewrite_and_close(self: Any) -> None:
+    if self.requests_csv_filehandle.closed:  # after a signal, Locust may shut down twice
+        return
     stats = self.environment.stats
     # Locust may have emptied its entries while it wrote --json or --json-file.
     is_intact = sum(entry.num_requests for entry in stats.entries.values()) == stats.total.num_requests
@@ -21,7 +23,7 @@ def _rewrite_and_close(self: Any) -> None:
         (self.failures_csv_filehandle, self.failures_csv_writer, self.failures_csv),
         (self.exceptions_csv_filehandle, self.exceptions_csv_writer, self.exceptions_csv),
     ):
-        if is_intact and not file.closed:  # after a signal, Locust may shut down twice
+        if is_intact:
             file.seek(0)
             write(writer)
             file.truncate()

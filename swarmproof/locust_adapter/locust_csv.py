@@ -2,11 +2,19 @@
 
 import functools
 from collections.abc import Callable, Iterable
-from typing import Any
+from typing import Any, Final
 
 from locust.stats import StatsCSV, StatsCSVFileWriter
 
 from swarmproof.records.plain_text import csv_cell
+
+#: The methods that write data rows to the `csv_writer` in their first argument.
+_ROW_WRITERS: Final = (
+    (StatsCSV, "_requests_data_rows"),
+    (StatsCSV, "_failures_data_rows"),
+    (StatsCSV, "_exceptions_data_rows"),
+    (StatsCSVFileWriter, "_stats_history_data_rows"),
+)
 
 
 class _EscapingWriter:
@@ -28,7 +36,5 @@ def _escaping(write_rows: Callable[..., None]) -> Callable[..., None]:
 @functools.cache
 def escape_locust_csv() -> None:
     """From now on, in this process."""
-    for owner in (StatsCSV, StatsCSVFileWriter):
-        for name, method in list(vars(owner).items()):
-            if name.endswith("_data_rows"):
-                setattr(owner, name, _escaping(method))
+    for owner, name in _ROW_WRITERS:
+        setattr(owner, name, _escaping(getattr(owner, name)))

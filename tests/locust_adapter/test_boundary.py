@@ -13,7 +13,11 @@ import locust
 import pytest
 from locust import event, runners, stats, web
 
-ROOT = Path(__file__).parents[2]
+import swarmproof
+
+#: The imported package, which may be an installed wheel. In a checkout three of its folders are links.
+PACKAGE = Path(swarmproof.__file__).parent
+MODULES = {path for top in ("", "users", "locustfiles") for path in (PACKAGE / top).rglob("*.py")}
 SOURCE = "".join(path.read_text("utf-8") for path in Path(locust.__path__[0]).rglob("*.py"))
 PRIVATE = {*re.findall(r"(?:self\.|def |\n)(_[a-zA-Z]\w*)", SOURCE)}
 PRIVATE |= {name for name in dir(argparse.ArgumentParser()) if re.match("_[a-z]", name)}
@@ -64,11 +68,26 @@ def _is_locusts(base: str, imported: set[str]) -> bool:
 
 
 def test_only_the_adapter_depends_on_locusts_internals() -> None:
-    paths = [path for top in ("swarmproof", "users", "locustfiles") for path in (ROOT / top).rglob("*.py")]
-    sources = {path: path.read_text("utf-8") for path in paths if path.parent.name != "locust_adapter"}
+    sources = {path: path.read_text("utf-8") for path in MODULES if path.parent.name != "locust_adapter"}
     near_locust = {path: text for path, text in sources.items() if re.search(r"(?i)locust|environment|user\b", text)}
-    assert ROOT / "swarmproof/load/user.py" in near_locust
+    assert {PACKAGE / "load/user.py", PACKAGE / "users/http/user.py"} <= near_locust.keys()
     assert not {str(path): found for path, text in near_locust.items() if (found := violations(text))}
+
+
+def patches_by_pattern(source: str) -> bool:
+    """Whether a loop over the attributes of an object replaces some of them."""
+    return any(
+        re.search(r"\b(vars|dir|getmembers)\(|__dict__", ast.unparse(node.iter)) and "setattr(" in ast.unparse(node)
+        for node in ast.walk(ast.parse(source))
+        if isinstance(node, ast.For)
+    )
+
+
+def test_patches_name_their_methods() -> None:
+    """A pattern also matches the methods of a later version, whose arguments may differ."""
+    assert patches_by_pattern("for name in dir(Stats):\n if name.endswith('_rows'): setattr(Stats, name, print)")
+    sources = {path: path.read_text("utf-8") for path in MODULES}
+    assert not [path for path, text in sources.items() if "setattr(" in text and patches_by_pattern(text)]
 
 
 @pytest.mark.parametrize(

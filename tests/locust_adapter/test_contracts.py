@@ -278,11 +278,34 @@ def test_csv_files_are_complete_and_escaped(environment: Any, restore: Restore, 
         restore(owner, *(name for name, value in vars(owner).items() if inspect.isfunction(value)))
     locust_csv.escape_locust_csv.__wrapped__()
     final_csv.complete_csv_files()
-    writer = StatsCSVFileWriter(environment, [0.5], str(tmp_path / "run"))
+    writer = StatsCSVFileWriter(environment, [0.5], str(tmp_path / "run"), full_history=True)
     request(environment, "=1+1", ValueError())
+    periodic = gevent.spawn(writer.stats_writer)
+    gevent.sleep(0)  # it writes once before its first pause
+    periodic.kill()
+    assert periodic.exception is None
+    request(environment, "=1+1", ValueError())
+    environment.runner.log_exception("local", "=2+2", "")
     writer.close_files()
-    for name in ("stats", "failures"):
-        assert next(csv.DictReader(io.StringIO((tmp_path / f"run_{name}.csv").read_text())))["Name"] == "'=1+1"
+    writer.close_files()
+
+    def first_row(name: str) -> dict[str, str]:
+        return next(csv.DictReader(io.StringIO((tmp_path / f"run_{name}.csv").read_text())))
+
+    assert [first_row(name)["Name"] for name in ("stats", "failures", "stats_history")] == ["'=1+1"] * 3
+    assert (first_row("stats")["Request Count"], first_row("exceptions")["Message"]) == ("2", "'=2+2")
+
+
+def test_every_method_that_writes_csv_rows_is_known() -> None:
+    """A new one would write text that is not escaped. The public ones only add the header."""
+    takes_a_writer = {
+        (owner, name)
+        for owner in (StatsCSV, StatsCSVFileWriter)
+        for name, method in vars(owner).items()
+        if inspect.isfunction(method) and list(inspect.signature(method).parameters)[1:2] == ["csv_writer"]
+    }
+    public = {(StatsCSV, name) for name in ("requests_csv", "failures_csv", "exceptions_csv")}
+    assert takes_a_writer - public == set(locust_csv._ROW_WRITERS)
 
 
 def test_the_http_clients_have_what_in_flight_tracking_reads() -> None:
