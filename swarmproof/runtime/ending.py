@@ -18,7 +18,9 @@ class Terminated(BaseException):
 def install_signal_handlers() -> None:
     """Turn SIGTERM and SIGHUP into Terminated, in the main thread."""
 
-    def raise_terminated(_number: int, _frame: FrameType | None) -> None:
+    def raise_terminated(number: int, _frame: FrameType | None) -> None:
+        if number == signal.SIGHUP:  # the shell and the kernel each send one; the second would interrupt the cleanup
+            signal.signal(signal.SIGHUP, lambda _number, _frame: None)
         raise Terminated
 
     if threading.current_thread() is threading.main_thread():

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from swarmproof.exit_codes import EXIT_HARNESS, EXIT_INTERRUPTED, EXIT_TERMINATED
 from swarmproof.redaction import remember_process
 from swarmproof.redaction.streams import redact_streams
+from swarmproof.runtime._closed_terminal import tolerate_closed_terminal
 from swarmproof.runtime.ending import Terminated, install_signal_handlers
 from swarmproof.runtime.memory import OUT_OF_MEMORY, check_memory, is_out_of_memory
 
@@ -26,6 +27,7 @@ def common_errors() -> Errors:
 
 def run_as_program(program: Callable[[], None], user_errors: Callable[[], Errors] = tuple) -> None:
     """Turn errors into exit codes, never 1, which means invalid. `user_errors()` are printed without a traceback."""
+    tolerate_closed_terminal()
     install_signal_handlers()
     remember_process()
     redact_streams("stderr")  # standard output is left to Printer: an exported history must pass unchanged
