@@ -14,6 +14,7 @@ from swarmproof.api.result import CheckResult, LedgerResult, Outage, Percentiles
 from swarmproof.faults.schedule import FaultMistake
 from swarmproof.fleet.launch import Launch
 from swarmproof.network.proxy.toxics import ToxicMistake
+from swarmproof.plan._redacted import check_store_password, doubtful_values
 from swarmproof.plan.errors import PlanError
 from swarmproof.plan.for_locustfile import text_for_locustfile
 from swarmproof.plan.overrides import Overrides, override
@@ -24,6 +25,7 @@ from swarmproof.records.run_directory import REPORT_HTML
 from swarmproof.redaction import redact
 from swarmproof.report.contents import Contents
 from swarmproof.report.ledgers import ledgers_of
+from swarmproof.report.printer import Printer
 from swarmproof.running.run import RunRequest, supervise
 
 PLAN_ERRORS: Final = (PlanError, FaultMistake, ToxicMistake)
@@ -50,6 +52,10 @@ def run_in_process(
         **{"file": plan_file(plan), **session},
     )
     request.launch.check(web=request.web, workers=request.plan.load.workers)
+    values = request.plan.model_dump(by_alias=True)
+    check_store_password(values["load"], request.launch.passed)
+    for sentence in doubtful_values(values):
+        Printer().warn(sentence)
     exit_code, contents = supervise(request)
     return None if contents is None else _result(exit_code, contents)
 

@@ -5,6 +5,7 @@ from functools import partial
 from pathlib import Path
 
 from swarmproof.exit_codes import EXIT_VALID
+from swarmproof.plan._redacted import doubtful_values
 from swarmproof.plan.errors import PlanError
 from swarmproof.plan.networks import choose_network
 from swarmproof.plan.schema import SUFFIX, load_plan
@@ -74,7 +75,7 @@ def _for_plan(words: Sequence[str], equip: _Equip, root: Path, printer: Printer)
         raise PlanError(f"{words[0]} has no [[target]] to start")
     plan = plan.model_copy(update={"target": [equip(table) for table in plan.target]})
     network = choose_network(plan, by_hand=True)
-    for sentence in network.warnings:
+    for sentence in (*network.warnings, *doubtful_values(plan.model_dump(include={"target"}))):
         printer.warn(sentence)
     folder = Path(words[0]).parent / (plan.folder or "")
     tables = [table.relative_to(folder) for table in network.tables]

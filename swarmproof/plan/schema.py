@@ -22,6 +22,7 @@ from swarmproof.aliases import keep_released_names
 from swarmproof.faults.schedule import FaultMistake, FaultSpec
 from swarmproof.judge.checks.limits import read_limit
 from swarmproof.judge.claims import ESTABLISHED_BY, KEYS, LINEARIZABLE, AnyClaim, known_claims, why_uncheckable
+from swarmproof.plan._redacted import read_values
 from swarmproof.plan.aims import Aims
 from swarmproof.plan.errors import PlacedError, PlanError, sentence_for
 from swarmproof.plan.fault_table import FaultTable
@@ -29,7 +30,6 @@ from swarmproof.plan.for_locustfile import LOCUSTFILE_SUFFIX, text_for_locustfil
 from swarmproof.plan.graph import Graph
 from swarmproof.plan.load_tables import LoadTable, StageTable
 from swarmproof.plan.text import read_plan_text
-from swarmproof.plan.toml import parse_toml
 from swarmproof.plan.variables import with_variables
 from swarmproof.records.workloads import installed
 from swarmproof.redaction import remember
@@ -258,7 +258,7 @@ def load_plan(name_or_path: str) -> tuple[str, Plan, str]:
 
 def parse_plan(text: str, where: str, folder: Path | None = None) -> Plan:
     """A checked plan, whose files are in `folder`. Errors: PlanError with one sentence for the first mistake."""
-    values = with_variables(parse_toml(text, where), text, where)
+    values = with_variables(read_values(text, where, folder), text, where)
     remember(values)
     return check_plan(values, text, where, folder)
 

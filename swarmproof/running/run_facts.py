@@ -14,9 +14,9 @@ from typing import Any
 from swarmproof.faults import power
 from swarmproof.faults.schedule import ScheduledFault
 from swarmproof.fleet.launch import Launch
+from swarmproof.plan._redacted import text_without_secrets
 from swarmproof.plan.graph import Graph
 from swarmproof.plan.schema import Plan
-from swarmproof.plan.toml import redact_plan_text
 from swarmproof.redaction import redact_data
 from swarmproof.stores.advice import open_advice
 from swarmproof.stores.systems import SYSTEMS
@@ -39,7 +39,7 @@ def facts_at_start(
         "name": name,
         "title": plan.title,
         "plan": plan.model_dump(by_alias=True),
-        "plan_text": redact_plan_text(text),
+        "plan_text": text_without_secrets(text),
         "arguments": sys.argv[1:],
         "seed": plan.seed,
         "versions": {"python": platform.python_version(), **_versions()},

@@ -2,7 +2,7 @@
 
 import math
 from collections.abc import Mapping, Sequence
-from typing import Any, Final
+from typing import Any
 
 from swarmproof.exit_codes import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.report.numbers import some
@@ -12,9 +12,6 @@ from swarmproof.search.series import Series, Settings
 from swarmproof.search.summary import COST_COLUMNS, Row, Summary, cost_cells, reasons_of
 from swarmproof.search.trial import SEVERITY, Trial, worst_code
 from swarmproof.search.variants import BasePlan
-
-#: So many runs without a result, before any with one, show that the plan cannot start.
-_FAILED_STARTS: Final = 2
 
 
 def repeat(base: BasePlan, source: str, options: Mapping[str, Any], runs: int, settings: Settings) -> int:
@@ -28,15 +25,14 @@ def repeat(base: BasePlan, source: str, options: Mapping[str, Any], runs: int, s
     def search() -> None:
         for number in range(runs):
             series.say_verdict(series.run_as_given(source, options, base.plan.seed + number))
-            if len(series.trials) == _FAILED_STARTS and all(trial.result is None for trial in series.trials):
-                return
 
     return series.conduct(search, lambda: summary_of(base.plan.title or base.name, series.trials, runs))
 
 
 def summary_of(title: str, trials: Sequence[Trial], wanted: int) -> Summary:
-    total = len(trials)
-    counts = {code: sum(trial.exit_code == code for trial in trials) for code in SEVERITY}
+    samples = [trial for trial in trials if trial.counts]
+    total = len(samples)
+    counts = {code: sum(trial.exit_code == code for trial in samples) for code in SEVERITY}
     code = worst_code(trials)
     if code == EXIT_VALID and total < wanted:
         code = EXIT_UNKNOWN
@@ -49,8 +45,10 @@ def summary_of(title: str, trials: Sequence[Trial], wanted: int) -> Summary:
         lead = f"{failures} of {some(total, 'run')} did not pass; the true share is between {low:.0%} and {high:.0%}"
     else:
         lead = f"{total} of {some(total, 'run')} passed; the true share of failures is at most {high:.0%}"
-    if total < wanted:
-        lead += f"; {wanted - total} of {wanted} were not run"
+    if total < len(trials):
+        lead += f"; {len(trials) - total} had a harness error"
+    if len(trials) < wanted:
+        lead += f"; {wanted - len(trials)} of {wanted} were not run"
     shown = [one for one in SEVERITY if total and (counts[one] or one in (EXIT_VALID, EXIT_INVALID))]
     return Summary(
         f"Repeat: {title}",
@@ -60,7 +58,7 @@ def summary_of(title: str, trials: Sequence[Trial], wanted: int) -> Summary:
         facts=[(names[one].split()[0].lower(), share_text(counts[one], total)) for one in shown],
         columns=("seed", "verdict", *COST_COLUMNS),
         rows=[Row([str(trial.seed), trial.headline, *cost_cells(trial)], trial, trial.colour) for trial in trials],
-        lists=[reasons_of(trials)],
+        lists=[reasons_of(samples)],
         data={
             "requested": wanted,
             "completed": total,

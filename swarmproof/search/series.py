@@ -17,17 +17,26 @@ from rich.text import Text
 
 from swarmproof.api.errors import RunError, RunTimeout
 from swarmproof.api.runner import run_in_child
-from swarmproof.exit_codes import EXIT_INTERRUPTED, EXIT_INVALID, EXIT_TERMINATED, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.exit_codes import (
+    EXIT_HARNESS,
+    EXIT_INTERRUPTED,
+    EXIT_INVALID,
+    EXIT_TERMINATED,
+    EXIT_THRESHOLD,
+    EXIT_UNKNOWN,
+    EXIT_VALID,
+)
+from swarmproof.plan._redacted import format_without_secrets
 from swarmproof.plan.errors import PlanError
-from swarmproof.plan.toml import format_plan
 from swarmproof.records.periods import show_s
 from swarmproof.records.run_directory import RunDirectory, new_folder, point_latest_at, slug_of
-from swarmproof.redaction import redact, redact_data
+from swarmproof.redaction import redact
 from swarmproof.report.numbers import some
 from swarmproof.report.printer import Printer
 from swarmproof.report.result import headline_of
 from swarmproof.report.terminal import printable
 from swarmproof.runtime.ending import Terminated, undisturbed
+from swarmproof.search._harness_errors import HarnessError, is_sample
 from swarmproof.search.disk_limit import DiskLimit
 from swarmproof.search.summary import Summary, print_summary, write_summary
 from swarmproof.search.trial import Trial, worst_of
@@ -42,7 +51,9 @@ _UNFINISHED: Final = {
     "running": (EXIT_UNKNOWN, "the command had not finished when it wrote this"),
     "interrupted": (EXIT_INTERRUPTED, "stopped by Ctrl-C"),
     "terminated": (EXIT_TERMINATED, "stopped by SIGTERM or SIGHUP"),
+    "error": (EXIT_HARNESS, "stopped by a harness error"),
 }
+_MILDER_THAN_AN_ERROR: Final = tuple(headline_of(code)[0] for code in (EXIT_VALID, EXIT_THRESHOLD, EXIT_UNKNOWN))
 
 
 class OutOfTime(Exception):
@@ -70,6 +81,7 @@ class Series:
         #: The command's estimate of the time that it still needs.
         self.remaining_s: Callable[[], float] = lambda: self.left_s
         self._command = command
+        self._error = ""
         self._began = time.monotonic()
         self._printer = Printer(quiet=settings.quiet)
         self._disk = DiskLimit(settings.max_disk_bytes)
@@ -103,6 +115,10 @@ class Series:
             self.ending = "interrupted"
         except Terminated:
             self.ending = "terminated"
+        except HarnessError as error:
+            self.ending, self._error = "error", str(error)
+        except OSError as error:
+            self.ending, self._error = "error", f"{error.strerror or error} ({error.filename or self.folder})"
         except PlanError:
             if not self.trials:
                 shutil.rmtree(self.folder, ignore_errors=True)
@@ -114,17 +130,20 @@ class Series:
             print_summary(summary, self.folder, self._printer, as_json=self.settings.as_json)
         return summary.exit_code
 
-    def run(self, label: str, values: Values, seed: int | None = None) -> Trial:
-        """Run a variant, and keep it in its directory. Errors: OutOfTime, PlanError."""
+    def run(self, label: str, values: Values, seed: int | None = None, *, may_not_start: bool = False) -> Trial:
+        """Run a variant, and keep it in its directory. Errors: OutOfTime, HarnessError, PlanError.
+
+        `may_not_start`: the series goes on if this variant cannot be started.
+        """
         values = values | {"seed": self.base.plan.seed if seed is None else seed}
         load_s = float(values["load"]["run_time"].removesuffix("s"))
         trial = self._new_trial(label, values["seed"], load_s)
-        (trial.directory / PLAN_TOML).write_text(format_plan(redact_data(values)), "utf-8")
+        (trial.directory / PLAN_TOML).write_text(format_without_secrets(values, self.base.file), "utf-8")
         request = {"plan": values, "options": {}, "shown_as": str(trial.directory / PLAN_TOML)}
-        return self._execute(trial, load_s, request)
+        return self._execute(trial, load_s, request, may_not_start=may_not_start)
 
     def run_as_given(self, source: str, options: Mapping[str, Any], seed: int) -> Trial:
-        """Run the plan as `swarmproof run` does. Errors: OutOfTime, PlanError."""
+        """Run the plan as `swarmproof run` does. Errors: OutOfTime, HarnessError, PlanError."""
         load_s = self.base.plan.load.run_time or 0.0
         trial = self._new_trial(f"seed {seed}", seed, load_s)
         return self._execute(trial, load_s, {"plan": source, "options": {**options, "seed": seed}})
@@ -148,7 +167,7 @@ class Series:
         directory.prepare()
         return Trial(number, label, seed, directory.path)
 
-    def _execute(self, trial: Trial, load_s: float, request: dict[str, Any]) -> Trial:
+    def _execute(self, trial: Trial, load_s: float, request: dict[str, Any], *, may_not_start: bool = False) -> Trial:
         base, began = self.base, time.monotonic()
         request |= {"directory": str(trial.directory), "file": base.file and str(base.file), "launch": base.launch}
         request["name"] = base.name
@@ -169,7 +188,10 @@ class Series:
         if trial.result is not None:
             self._overheads_s.append(max(0.0, trial.wall_s - load_s))
             self._pass_on_warnings(trial.result.output)
+        trial.counts = is_sample(trial, may_not_start=may_not_start)
         self.trials.append(trial)
+        if not trial.counts:
+            raise HarnessError(trial)
         return trial
 
     def _pass_on_warnings(self, output: str) -> None:
@@ -208,8 +230,12 @@ class Series:
         if self.ending in _UNFINISHED:
             code, why = _UNFINISHED[self.ending]
             summary.facts.append(("partial", why))
+            if self._error:
+                summary.facts.append(("error", self._error))
             summary.exit_code = EXIT_INVALID if summary.exit_code == EXIT_INVALID else code
-            if summary.headline == headline_of(EXIT_VALID)[0]:
+            if self._error and summary.headline in _MILDER_THAN_AN_ERROR:
+                summary.headline = headline_of(EXIT_HARNESS)[0]
+            elif summary.headline == headline_of(EXIT_VALID)[0]:
                 summary.headline = "INCOMPLETE"
         elif self.ending == "budget" and not summary.fills_budget:
             summary.facts.append(("partial", "the time budget ended; give a longer one with --for"))
@@ -223,6 +249,7 @@ class Series:
             "headline": summary.headline,
             "exit_code": summary.exit_code,
             "ending": self.ending,
+            "error": self._error or None,
             "elapsed_s": round(self.elapsed_s, 1),
             "directory": str(self.folder),
             "worst_run": worst.directory.name if (worst := worst_of(self.trials)) else None,

@@ -27,6 +27,8 @@ class Trial:
     result: RunResult | None = None
     error: str = ""
     wall_s: float = 0.0
+    #: False after a harness error, which says nothing about the system.
+    counts: bool = True
 
     @property
     def exit_code(self) -> int:
@@ -104,6 +106,7 @@ class Trial:
             "headline": self.headline,
             "exit_code": self.exit_code,
             "reason": self.reason,
+            "counts": self.counts,
             "outage_s": self.outage_s,
             "failed_requests": self.requests("failed"),
             "unknown_requests": self.requests("unknown"),

@@ -12,10 +12,10 @@ from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.schedule import FaultSpec
 from swarmproof.judge.checks.limits import read_limit
 from swarmproof.outages.impact import RECOVERY_BOUND_S
+from swarmproof.plan._redacted import read_values
 from swarmproof.plan.networks import is_all_in_namespaces
 from swarmproof.plan.overrides import Overrides, override
 from swarmproof.plan.schema import Plan
-from swarmproof.plan.toml import parse_toml
 
 Values = dict[str, Any]
 
@@ -35,10 +35,11 @@ class BasePlan:
         """Of anything that `swarmproof run` takes. Errors: PlanError."""
         name, written, text, folder = open_plan(source)
         plan = override(written, overrides)
-        values = with_changes(parse_toml(text, source), dump(written), dump(plan))
+        file = plan_file(source)
+        values = with_changes(read_values(text, source, file and file.parent), dump(written), dump(plan))
         if folder is not None:
             values["folder"] = str(folder.resolve())
-        return cls(name, values, plan, plan_file(source), launch or {}).with_its_network()
+        return cls(name, values, plan, file, launch or {}).with_its_network()
 
     def with_its_network(self) -> "BasePlan":
         """Nodes that the plan's faults put into namespaces may rely on that, for example by sharing a fixed port."""

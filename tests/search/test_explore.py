@@ -6,9 +6,10 @@ from pathlib import Path
 
 import pytest
 
+from swarmproof.plan.schema import load_plan
 from tests.leftovers import Command, await_nothing_left, swarmproof
 from tests.processes import wait_until
-from tests.search.orders import code_of, command, files_with_the_secret, truly_lost, write_plan
+from tests.search.orders import SECRET, code_of, command, files_with_the_secret, truly_lost, write_plan
 
 
 def test_a_loss_is_found_without_a_fault_in_the_plan_and_counted_as_the_server_does(tmp_path):
@@ -28,6 +29,7 @@ def test_a_loss_is_found_without_a_fault_in_the_plan_and_counted_as_the_server_d
     assert (tmp_path / "runs/latest").resolve() == Path(kill["directory"]).resolve()
     assert f"({Path(kill['directory']).relative_to(tmp_path)}/report.html)" in (tmp_path / "out.md").read_text()
     assert files_with_the_secret(tmp_path) == []
+    assert load_plan(f"{kill['directory']}/plan.toml")[1].load.env == {"API_TOKEN": SECRET}
 
 
 def test_the_safe_server_survives_the_same_fault(tmp_path):

@@ -3,12 +3,19 @@
 import json
 import shutil
 import tomllib
+from types import SimpleNamespace
 
 import pytest
+from pydantic import TypeAdapter
 
 from swarmproof import PlanError, run_plan
+from swarmproof.api.result import CheckResult
+from swarmproof.plan.schema import load_plan
 from swarmproof.records.run_directory import RunDirectoryError
+from swarmproof.runtime.ending import Terminated
+from swarmproof.search.series import OutOfTime, Settings
 from swarmproof.search.shrink.finding import read_finding
+from swarmproof.search.shrink.results import shrink_run
 from tests.leftovers import swarmproof
 from tests.search.orders import SECRET, command, files_with_the_secret, truly_lost, write_plan
 from tests.verdicts import code_of_run
@@ -71,6 +78,49 @@ def test_an_existing_file_is_not_overwritten(folder):
     assert (folder / "app/plan.toml").read_text() == before
 
 
+def test_without_time_it_is_incomplete_and_writes_the_plan_that_failed(folder):
+    result = command(folder, "shrink", "original", "--write", "early.toml", "--for", "1s")
+    assert (result["headline"], result["exit_code"], result["runs"]) == ("INCOMPLETE", 2, [])
+    _, plan, text = load_plan(str(folder / "early.toml"))
+    assert [fault.kind for fault in plan.fault] == ["pause", "pause", "kill"]
+    assert (plan.load.env, SECRET in text) == ({"API_TOKEN": SECRET}, False)
+
+
+@pytest.mark.parametrize(
+    "case",
+    [
+        ([], KeyboardInterrupt, "INCOMPLETE", 3),
+        ([False, True], OutOfTime, "INCOMPLETE", 2),
+        ([False, True], Terminated, "INCOMPLETE", 2),
+        ([False] * 200, OutOfTime, "NOT REPRODUCED", None),
+    ],
+)
+def test_only_a_finished_search_says_not_reproduced(folder, tmp_path, monkeypatch, case):
+    hits, ending, headline, faults = case
+    outcomes = iter(hits)
+
+    def run(*_, **__):
+        if (is_hit := next(outcomes, None)) is None:
+            raise ending
+        checks = TypeAdapter(list[CheckResult]).validate_python(verdict["checks"] if is_hit else [])
+        return SimpleNamespace(
+            exit_code=int(is_hit),
+            verdict="",
+            reason="",
+            checks=dict(enumerate(checks)),
+            outages=(),
+            requests={},
+            output="",
+        )
+
+    verdict = json.loads((folder / "original/verdict.json").read_text())
+    monkeypatch.setattr("swarmproof.search.series.run_in_child", run)
+    assert shrink_run(folder / "original", None, tmp_path / "bug.toml", Settings(tmp_path, quiet=True)) != 0
+    result = json.loads(next(tmp_path.glob("*/summary.json")).read_text())
+    written = result["plan_file"] and len(load_plan(result["plan_file"])[1].fault)
+    assert (result["headline"], written) == (headline, faults)
+
+
 @pytest.mark.extended
 def test_only_the_kill_remains_and_the_short_plan_fails_again(folder):
     result = command(folder, "shrink", "original", "--write", "bug.toml", "--for", "270s")
@@ -80,7 +130,6 @@ def test_only_the_kill_remains_and_the_short_plan_fails_again(folder):
     assert result["after"]["run_time_s"] <= 10
     assert result["hits"] == sum(truly_lost(folder, run) > 0 for run in result["runs"][-10:])
     assert files_with_the_secret(folder) == []
-    (folder / "bug.toml").write_text((folder / "bug.toml").read_text().replace("***", SECRET))
     assert any(run_plan(folder / "bug.toml", out=folder / "again").ledgers["orders"].lost for _ in range(3))
     (folder / "bug.toml").write_text((folder / "bug.toml").read_text().replace('"lazy"', '"safe"'))
     fixed = run_plan(folder / "bug.toml", out=folder / "again")

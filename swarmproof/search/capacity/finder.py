@@ -6,6 +6,7 @@ from typing import Final
 from swarmproof.exit_codes import EXIT_HARNESS
 from swarmproof.records.rates import MAX_RATE_PER_S
 from swarmproof.runtime.errors import TargetError
+from swarmproof.search._harness_errors import HarnessError
 from swarmproof.search.capacity.bracket import GROWTH, RESOLUTION, Bracket
 from swarmproof.search.capacity.goal import FAULT_AT_S, Goal
 from swarmproof.search.capacity.loads import (
@@ -19,6 +20,7 @@ from swarmproof.search.capacity.overload import WATCHED_HOLDS, Recovery, read_re
 from swarmproof.search.capacity.step import Step, read_step
 from swarmproof.search.capacity.users import Users
 from swarmproof.search.series import Series
+from swarmproof.search.trial import Trial
 
 FIRST_RATE_PER_S: Final = 20.0
 FIRST_USERS: Final = 4
@@ -55,7 +57,7 @@ class Finder:
         series.remaining_s = self._remaining_s
 
     def search(self) -> None:
-        """Errors: OutOfTime, PlanError, TargetError."""
+        """Errors: OutOfTime, HarnessError, PlanError, TargetError."""
         goal = self.goal
         if goal.by_rate:
             start = min(FIRST_RATE_PER_S, goal.max_rate_per_s)
@@ -66,6 +68,14 @@ class Finder:
             self._overload()
         except Stuck as error:
             self.still_failing = str(error)
+        except HarnessError as error:
+            self._check_started(error.trial)
+            raise
+
+    def _check_started(self, trial: Trial) -> None:
+        """Errors: TargetError if the first step sent no load, which leaves nothing to summarize."""
+        if trial.exit_code == EXIT_HARNESS and not self.steps and not (trial.result and trial.result.total.count):
+            raise TargetError(trial.reason)
 
     def _measure(self, level: float, confirming: bool) -> Step:
         purpose = "confirm" if confirming else "search"
@@ -85,8 +95,7 @@ class Finder:
         stages = [*self._lead_in(level), Stage(level, math.ceil(warm_up_s + hold_s + 0.4))]
         users = self._users.count_for(level)
         trial = run_stages(self._series, goal, f"{purpose} {level_text(goal, level)}", stages, users)
-        if trial.exit_code == EXIT_HARNESS and not self.steps and not (trial.result and trial.result.total.count):
-            raise TargetError(trial.reason)
+        self._check_started(trial)
         skipped_s = sum(stage.duration_s for stage in stages[:-1]) + warm_up_s
         step = read_step(Step(level, users, purpose, trial), goal, skipped_s, self.steps)
         if not self.steps and step.fail_ratio == 1 and step.failure:

@@ -76,7 +76,7 @@ class Explorer:
         return bool(self.baseline.trials) and self.baseline.trials[-1].exit_code in (EXIT_VALID, EXIT_THRESHOLD)
 
     def search(self) -> None:
-        """Errors: OutOfTime."""
+        """Errors: OutOfTime, HarnessError."""
         if self._scope.max_runs:
             self._series.remaining_s = self._remaining_s
         try:
@@ -165,7 +165,8 @@ class Explorer:
             raise _Done
         label = _label(experiment, specs)
         seed = self._base.plan.seed + len(series.trials) if seed is None else seed
-        trial = series.run(label, self._base.variant(f"{self._base.name}: {label}", specs, run_time_s), seed)
+        values = self._base.variant(f"{self._base.name}: {label}", specs, run_time_s)
+        trial = series.run(label, values, seed, may_not_start=bool(specs))
         series.say_verdict(trial)
         experiment.trials.append(trial)
         return trial

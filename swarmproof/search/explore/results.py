@@ -14,6 +14,7 @@ from swarmproof.search.summary import COST_COLUMNS, NOT_CHECKED, Row, Summary, c
 from swarmproof.search.trial import SEVERITY, worst_code, worst_of
 
 _UNSELECTED = "not selected by --service or --kind"
+_STOPS = {"budget": "the time budget ended", "running": "not yet", "error": "a harness error stopped the search"}
 
 
 def summary_of(explorer: Explorer, series: Series) -> Summary:
@@ -36,7 +37,9 @@ def summary_of(explorer: Explorer, series: Series) -> Summary:
         columns=("service", "fault", "verdict", "runs", *COST_COLUMNS),
         rows=list(map(_row, shown)),
         lists=[
-            reasons_of(series.trials, dict.fromkeys(repeated, "repeated with more time")),
+            reasons_of(
+                [one for one in series.trials if one.counts], dict.fromkeys(repeated, "repeated with more time")
+            ),
             ("Not tried", _grouped(untried)),
         ],
         data={"rows": list(map(_row_json, shown)), "not_tried": untried},
@@ -62,7 +65,7 @@ def _lead(explorer: Explorer, tried: list[Experiment]) -> str:
 
 
 def _facts(series: Series, shown: list[Experiment], untried: int) -> Iterator[tuple[str, str]]:
-    trials = series.trials
+    trials = [trial for trial in series.trials if trial.counts]
     counts = {code: sum(trial.exit_code == code for trial in trials) for code in SEVERITY}
     if trials:
         yield "runs", ", ".join(f"{number} {headline_of(code)[0]}" for code, number in counts.items() if number)
@@ -101,7 +104,7 @@ def _untried(explorer: Explorer, series: Series) -> Iterator[dict[str, str]]:
     if explorer.baseline.trials and not explorer.is_baseline_sound:
         stop = "the run without faults did not pass"
     else:
-        stop = {"budget": "the time budget ended", "running": "not yet"}.get(series.ending, "stopped before its turn")
+        stop = _STOPS.get(series.ending, "stopped before its turn")
     for experiment in (*explorer.singles, *explorer.combinations):
         if not experiment.trials:
             why = "one of its faults causes a violation alone" if explorer.is_explained(experiment) else stop

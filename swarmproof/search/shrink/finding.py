@@ -14,13 +14,14 @@ from swarmproof.api.result import CheckResult
 from swarmproof.faults.engine import FIRST_LIVE_ID
 from swarmproof.faults.schedule import FaultSpec, build_schedule, parse_fault
 from swarmproof.launcher.scenarios import find_locustfiles, scenario_names
+from swarmproof.plan._redacted import newly_redacted, restore_from
 from swarmproof.plan.errors import PlanError
 from swarmproof.plan.fault_table import FaultTable
 from swarmproof.plan.schema import SUFFIX, parse_plan
 from swarmproof.plan.toml import dump_toml, parse_toml
 from swarmproof.records.faults import FaultRecord
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory, RunDirectoryError
-from swarmproof.redaction import HIDDEN, redact_data
+from swarmproof.redaction import redact_data
 from swarmproof.report.contents import BROKEN, Contents, read_contents
 from swarmproof.search.summary import SUMMARY_JSON
 from swarmproof.search.variants import BasePlan, Values, dump, with_changes
@@ -87,15 +88,14 @@ def _base_plan(contents: Contents, given: Path | None) -> BasePlan:
     facts = contents.facts
     origin: dict[str, Any] = facts.get("origin") or _origin_of_old_run(facts)
     file = given or (Path(origin["file"]) if origin.get("file") else None)
-    values = parse_toml(facts["plan_text"], RUN_JSON)
+    values, missing = restore_from(parse_toml(facts["plan_text"], RUN_JSON), file)
     folder = origin.get("folder")
-    if file is not None and file.suffix == SUFFIX and file.is_file() and (given or not folder or _has_hidden(values)):
-        _, _, text, beside = open_plan(str(file))
-        values = _with_secrets(values, parse_toml(text, str(file)))
-        folder = str(beside.resolve()) if beside and (given or not folder) else folder
+    if file is not None and file.suffix == SUFFIX and file.is_file() and (given or not folder):
+        _, _, _, beside = open_plan(str(file))
+        folder = str(beside.resolve()) if beside else folder
     elif file is not None and (given or not folder):
         folder = str(file.resolve().parent)
-    _refuse_hidden(values)
+    _refuse_redacted(missing)
     is_built_in = facts["plan"]["load"]["locustfile"] in scenario_names()
     if folder or (origin.get("cwd") and not is_built_in):
         values["folder"] = folder or origin["cwd"]
@@ -104,10 +104,10 @@ def _base_plan(contents: Contents, given: Path | None) -> BasePlan:
     ran = facts["plan"] | {"claims": facts["plan"].get("claims") if facts.get("claims_stated") else None}
     written = parse_plan(dump_toml(values), RUN_JSON)
     ran["claims"] = ran["claims"] or written.stated_claims
-    values = with_changes(values, redact_data(dump(written)), ran)
+    restored, values = values, with_changes(values, redact_data(dump(written)), ran)
     values["load"]["locustfile"] = _located(values["load"]["locustfile"], values.get("folder"), origin.get("cwd"))
     launch = {"classes": origin.get("classes", []), "passed": list(_without_outputs(origin.get("passed", [])))}
-    _refuse_hidden([values, launch])
+    _refuse_redacted(newly_redacted(restored, values | {"arguments": launch["passed"]}))
     plan = parse_plan(dump_toml(values), RUN_JSON)
     find_locustfiles(plan.load.locustfile, plan.folder_from(None))
     return BasePlan(str(facts.get("name", "plan")), values, plan, file, launch).with_its_network()
@@ -130,26 +130,11 @@ def _located(locustfiles: str, folder: str | None, cwd: str | None) -> str:
     return ",".join(elsewhere.get(name, name) for name in names)
 
 
-def _with_secrets(stored: Any, original: Any) -> Any:
-    """What the run stored, with each redacted value from the plan's file if it is otherwise the same there."""
-    if isinstance(stored, dict) and isinstance(original, dict):
-        return {key: _with_secrets(value, original.get(key)) for key, value in stored.items()}
-    if isinstance(stored, list) and isinstance(original, list) and len(stored) == len(original):
-        return list(map(_with_secrets, stored, original))
-    if not isinstance(stored, str) or HIDDEN not in stored or original is None or isinstance(original, dict | list):
-        return stored
-    return original if all(part in str(original) for part in stored.split(HIDDEN)) else stored
-
-
-def _has_hidden(values: Any) -> bool:
-    return HIDDEN in repr(values)
-
-
-def _refuse_hidden(values: Any) -> None:
-    if _has_hidden(values):
+def _refuse_redacted(keys: list[str]) -> None:
+    if keys:
         raise PlanError(
-            "the run used a secret, which it did not store; name its plan file with --plan, or, if the secret was on "
-            "the command line, put it into the plan as {env.NAME} and run that"
+            f"the run used a secret in {', '.join(keys)}, which it did not store; name its plan file with --plan, or, "
+            "if the secret was on the command line, put it into the plan as {env.NAME} and run that"
         )
 
 

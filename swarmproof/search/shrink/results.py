@@ -9,13 +9,14 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Final
 
-from swarmproof.exit_codes import EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.exit_codes import EXIT_HARNESS, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.plan._redacted import format_without_secrets
 from swarmproof.plan.errors import PlanError
-from swarmproof.plan.toml import format_plan
 from swarmproof.records.run_directory import write_atomically
 from swarmproof.redaction import redact, redact_data
 from swarmproof.report.terminal import printable
 from swarmproof.runtime.errors import TargetError
+from swarmproof.search._harness_errors import HarnessError
 from swarmproof.search.intervals import confidence_interval, share_text
 from swarmproof.search.series import Series, Settings
 from swarmproof.search.shrink.cases import TAIL_S, Case, Reductions
@@ -29,6 +30,7 @@ from swarmproof.search.violations import LIVENESS
 SHORT_PLAN: Final = "shrunk.toml"
 #: About so many runs pass until the measurement begins.
 _SEARCH_RUNS: Final = 14
+_NOT_MEASURED: Final = "hit rate not measured"
 
 
 def shrink_run(run: Path, plan_file: Path | None, write: Path | None, settings: Settings) -> int:
@@ -62,9 +64,12 @@ class _Shrinking:
 
     def _fails(self, case: Case) -> bool:
         series = self._series
-        trial = series.run(str(case), self._values(case), series.base.plan.seed + len(series.trials))
-        if trial.result is None and len(series.trials) == 1:
-            raise TargetError(trial.error)
+        try:
+            trial = series.run(str(case), self._values(case), series.base.plan.seed + len(series.trials))
+        except HarnessError as error:
+            if error.trial.result is None and len(series.trials) == 1:  # the plan does not start any more
+                raise TargetError(error.trial.error) from None
+            raise
         self._trials[case].append(trial)
         is_hit = self._is_hit(trial)
         series.say("     reproduced" if is_hit else f"     not reproduced ({trial.headline})")
@@ -90,27 +95,44 @@ class _Shrinking:
 
     def _summary(self) -> Summary:
         shrinker, kind = self._shrinker, self._finding.kind
-        best, tally = shrinker.best, shrinker.measured.get(shrinker.best, Tally())
-        has_plan = any(map(self._is_hit, self._trials.get(best, ())))
+        is_complete = self._series.ending == "finished"
+        failed = [case for case, trials in self._trials.items() if any(map(self._is_hit, trials))]
+        # A case is adopted only after two failures, and may then pass when it is measured.
+        best = (
+            shrinker.best if shrinker.best in failed else min(failed, key=lambda one: one.size, default=shrinker.best)
+        )
+        tally = shrinker.measured.get(best, Tally())
+        is_refuted = not failed and is_complete and not shrinker.lacked_time
         rate = f"{tally.hits} of {tally.runs} runs, {best.run_time_s} s each"
-        files = self._write_plans(best, rate if tally.runs else "hit rate not measured") if has_plan else []
-        if not has_plan:
+        files, problems = ([], []) if is_refuted else self._write_plans(best, rate if tally.runs else _NOT_MEASURED)
+        if is_refuted:
             headline, lead = "NOT REPRODUCED", f"no shorter plan gave this violation ({kind})"
+        elif not failed:
+            headline, lead = "INCOMPLETE", f"stopped before a shorter plan gave this violation ({kind})"
         elif not tally.runs:
-            headline, lead = "NOT MEASURED", f"{best} gave this violation ({kind}), but its hit rate is unknown"
+            headline = "NOT MEASURED" if is_complete else "INCOMPLETE"
+            lead = f"{best} gave this violation ({kind}), but its hit rate is unknown"
+        elif not is_complete and not tally.hits:
+            headline, lead = "INCOMPLETE", f"{best} gave this violation ({kind}), and then failed in {rate}"
         else:
             headline, lead = f"fails in {rate}", f"{best} give this violation ({kind})"
-            if tally.runs - tally.hits > MEASURED_RUNS - WANTED_HITS:
+            if not is_complete:
+                headline, lead = "INCOMPLETE", f"{lead}; so far it {headline}"
+            elif tally.runs - tally.hits > MEASURED_RUNS - WANTED_HITS:
                 lead += f"; no plan failed in {WANTED_HITS} of {MEASURED_RUNS} runs"
             elif tally.runs < MEASURED_RUNS:
                 lead += f"; only {tally.runs} of {MEASURED_RUNS} runs were made"
-        others = [trial for trial in self._series.trials if not self._is_hit(trial)]
+        others = [trial for trial in self._series.trials if trial.counts and not self._is_hit(trial)]
         return Summary(
             f"Shrink: {self._finding.base.plan.title or self._finding.base.name}",
             headline,
             lead,
-            EXIT_VALID if shrinker.is_reliable else EXIT_UNKNOWN,
-            facts=[("before", str(self._original)), *(self._facts(best, tally, files[-1]) if files else ())],
+            EXIT_HARNESS if problems else EXIT_VALID if shrinker.is_reliable else EXIT_UNKNOWN,
+            facts=[
+                ("before", str(self._original)),
+                *(self._facts(best, tally, files[-1]) if files else ()),
+                *(("error", problem) for problem in problems),
+            ],
             columns=("plan", "faults", "failed in the search", "failed when measured"),
             rows=[self._row(case, trials) for case, trials in self._trials.items()],
             lists=[("Runs with another outcome", reasons_of(others)[1])],
@@ -122,7 +144,7 @@ class _Shrinking:
                 "measured_runs": tally.runs,
                 "hit_rate_interval": confidence_interval(tally.hits, tally.runs),
                 "before": _case_json(self._original),
-                "after": _case_json(best) if has_plan else None,
+                "after": None if is_refuted else _case_json(best),
             },
         )
 
@@ -137,7 +159,7 @@ class _Shrinking:
         words = shlex.join([*launch["classes"], *launch["passed"]])
         yield "next", f"swarmproof run {shown_path(file)} --repeat {MEASURED_RUNS} {words}".rstrip()
         if redact_data(self._values(best)) != self._values(best):
-            yield "note", "secrets are written as *** in the plan; replace each with {env.NAME}"
+            yield "note", "secrets are written as *** in the plan; to run it without the original, use {env.NAME}"
 
     def _row(self, case: Case, trials: list[Trial]) -> Row:
         hits = list(filter(self._is_hit, trials))
@@ -147,21 +169,25 @@ class _Shrinking:
         rates = [f"{one.hits} of {one.runs}" if one and one.runs else NOT_CHECKED for one in tallies]
         return Row([str(case), shown or "none", *rates], (hits or trials)[0], "invalid" if hits else "valid")
 
-    def _write_plans(self, case: Case, rate: str) -> list[Path]:
-        """In the series' folder as it goes, and to --write at the end."""
-        hit = next(filter(self._is_hit, self._trials[case]))
+    def _write_plans(self, case: Case, rate: str) -> tuple[list[Path], list[str]]:
+        """In the series' folder as it goes, and to --write at the end. Returns the files written, and the errors."""
+        base = self._finding.base
+        seed = next((trial.seed for trial in self._trials.get(case, ()) if self._is_hit(trial)), base.plan.seed)
         wanted = [self._write.absolute()] if self._write is not None and self._series.ending != "running" else []
-        files = [self._series.folder / SHORT_PLAN, *wanted]
-        for file in files:
-            values = self._values(case) | {"seed": hit.seed}
+        files, problems = [], []
+        for file in (self._series.folder / SHORT_PLAN, *wanted):
+            values = self._values(case) | {"seed": seed}
             if file in wanted and "folder" in values:  # relative, so that it can be committed
                 values["folder"] = os.path.relpath(values["folder"], file.parent.resolve())
             top = {key: values.pop(key) for key in ("title", "seed") if key in values}
             values = top | {key: one for key, one in values.items() if (key, one) != ("folder", ".")}
-            write_atomically(
-                file, f"# {printable(redact(self._finding.kind))}: {rate}\n{format_plan(redact_data(values))}"
-            )
-        return files
+            text = format_without_secrets(values, base.file, file.parent if file in wanted else None)
+            try:
+                write_atomically(file, f"# {printable(redact(self._finding.kind))}: {rate}\n{text}")
+                files.append(file)
+            except OSError as error:
+                problems.append(f"cannot write {file}: {error.strerror or error}")
+        return files, problems
 
 
 def _case_json(case: Case) -> dict[str, Any]:
