@@ -154,6 +154,11 @@ def __getattr__(name: str) -> Any:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
     from importlib import import_module
 
+    if name == "run_plan":
+        from swarmproof.runtime._platform import NEEDS_UNIX, can_supervise
+
+        if not can_supervise():
+            raise ImportError(NEEDS_UNIX)
     value = globals()[name] = getattr(import_module(f"{__name__}.{home}"), name)
     return value
 

@@ -3,14 +3,12 @@
 import sys
 
 from swarmproof.exit_codes import EXIT_HARNESS
+from swarmproof.runtime._platform import NEEDS_UNIX, can_supervise
 
 
 def main() -> None:
-    if sys.platform == "win32":
-        print(
-            "error: swarmproof runs on Linux and macOS; on Windows use it in WSL (`wsl --install`) or in a container",
-            file=sys.stderr,
-        )
+    if not can_supervise():
+        print(f"error: {NEEDS_UNIX}", file=sys.stderr)
         sys.exit(EXIT_HARNESS)
     from swarmproof.cli import main as run_command
 

@@ -15,8 +15,9 @@ from locust.argument_parser import DEFAULT_CONFIG_FILES, get_empty_argument_pars
 from swarmproof.exit_codes import EXIT_HARNESS
 from swarmproof.fleet.launch import is_planned
 from swarmproof.locust_adapter.locust_help import asks_for_help
+from swarmproof.runtime._loopback import LOOPBACK
+from swarmproof.runtime._platform import NEEDS_UNIX, can_supervise
 from swarmproof.runtime.own_python import own_environment, own_program
-from swarmproof.targets.base import LOOPBACK
 
 SUPERVISOR: Final = "swarmproof.commands.main_job"
 
@@ -34,6 +35,8 @@ def hand_over_to_supervisor(users: Sequence[Any]) -> None:
     only_prints = options.list_commands or options.show_task_ratio or options.show_task_ratio_json
     if options.worker or only_prints or is_planned(options):
         return
+    if not can_supervise():
+        _refuse(NEEDS_UNIX)
     command = own_program(SUPERVISOR, json.dumps(_job(options, users)), *sys.argv[1:])
     sys.stdout.flush()
     os.execve(command[0], command, os.environ | own_environment())

@@ -4,9 +4,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
+from swarmproof.runtime._loopback import LOOPBACK
 from swarmproof.runtime.errors import TargetError
 from swarmproof.runtime.ports import is_free
-from swarmproof.targets.base import LOOPBACK
 
 #: Locust's own default, so that `locust --worker` needs no port.
 MASTER_PORT: Final = 5557

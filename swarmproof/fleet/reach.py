@@ -7,8 +7,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Any, Final
 
-from swarmproof.network.linked_hosts import port_of
-from swarmproof.targets.base import accepts
+from swarmproof.runtime._loopback import accepts, port_of
 
 ADVICE: Final = "start the workers on the master's machine, or load an address that they can reach"
 

@@ -1,20 +1,9 @@
 """Hosts whose server has a link in front of it: clients that were told its own port go through the link."""
 
 from collections.abc import Mapping
-from typing import Final
 from urllib.parse import urlsplit
 
-_HERE: Final = ("127.0.0.1", "localhost", "::1")
-_PORT_OF_SCHEME: Final = {"http": 80, "ws": 80, "https": 443, "wss": 443}
-
-
-def port_of(host: str) -> int | None:
-    """The port of a URL on this machine, None for others and for what is no URL."""
-    try:
-        url = urlsplit(host)
-        return (url.port or _PORT_OF_SCHEME.get(url.scheme)) if url.hostname in _HERE else None
-    except ValueError:
-        return None
+from swarmproof.runtime._loopback import port_of as port_of  # noqa: PLC0414
 
 
 def through_links(host: str, links: Mapping[int, int]) -> str:

@@ -145,8 +145,8 @@ class ClientFrames:
 
 #: Those of all connections of this process: a thousand pools would each be cold memory when its turn comes.
 CLIENT_FRAMES = ClientFrames(os.urandom)
-# Forked workers share no masks.
-os.register_at_fork(after_in_child=CLIENT_FRAMES.forget_masks)
+if hasattr(os, "register_at_fork"):  # forked workers share no masks
+    os.register_at_fork(after_in_child=CLIENT_FRAMES.forget_masks)
 
 
 class WebSocketClient(Connection):

@@ -5,7 +5,6 @@ an unnamed temporary file, which the system removes however the process ends. A 
 """
 
 import logging
-import os
 import tempfile
 import weakref
 from collections import OrderedDict
@@ -14,6 +13,7 @@ from typing import IO, Final
 
 import msgpack
 
+from swarmproof.records._files import read_at, write_at
 from swarmproof.records.histogram import Histogram, HistogramSum, Packed
 from swarmproof.records.latency_recorder import RESPONSE, SERVICE
 
@@ -147,7 +147,7 @@ class Pages:
         data = msgpack.packb(page.unwritten)
         done = 0
         while done < len(data):
-            done += os.pwrite(self._file.fileno(), data[done:], self._file_bytes + done)
+            done += write_at(self._file.fileno(), data[done:], self._file_bytes + done)
         page.extents.append((done, self._file_bytes))
         self._file_bytes += done
         self._unwritten_bytes -= page.unwritten_bytes
@@ -162,7 +162,7 @@ class Pages:
             return self._cached[page]
         found = {second: list(rows) for second, rows in page.unwritten.items()}
         for extent in page.extents:
-            data = os.pread(self._file.fileno(), *extent)
+            data = read_at(self._file.fileno(), *extent)
             for second, rows in msgpack.unpackb(data, use_list=False, strict_map_key=False).items():
                 found.setdefault(second, []).extend(rows)
         self._cached[page] = found

@@ -12,6 +12,7 @@ from typing import Any
 import msgpack
 import numpy as np
 
+from swarmproof.records._files import open_for_appending
 from swarmproof.records.clock import read_clock
 from swarmproof.records.histogram import GrowingHistogram, Histogram, Ints, merge
 
@@ -175,7 +176,7 @@ class LatencyLog:
     """Appends deltas to a process's file as they are taken: what was recorded survives the process."""
 
     def __init__(self, path: Path, process: str) -> None:
-        self._fd = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
+        self._fd = open_for_appending(path)
         self._process = process
 
     def append(self, delta: Delta) -> None:

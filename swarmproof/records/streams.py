@@ -9,6 +9,8 @@ from typing import Any, BinaryIO
 
 import msgpack
 
+from swarmproof.records._files import open_for_appending
+
 #: Completions are buffered up to this many bytes: losing one only widens an interval, never falsifies it.
 COMPLETION_BUFFER_BYTES = 64 * 1024
 
@@ -22,7 +24,7 @@ class RecordLog:
 
     def __init__(self, path: Path, magic: str, version: int, process: str) -> None:
         self._packer = msgpack.Packer(autoreset=True)
-        self._fd = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
+        self._fd = open_for_appending(path)
         self._buffer = bytearray()
         self._next_id = 1
         self._write(self._packer.pack([magic, version, process, time.monotonic_ns(), time.time_ns()]))

@@ -8,7 +8,9 @@ from types import FrameType
 
 from swarmproof.aliases import keep_released_names
 
-_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+# Windows has no SIGHUP, and the judge of a plain `locust` run also works there.
+_HANGUP = (signal.SIGHUP,) if hasattr(signal, "SIGHUP") else ()
+_SIGNALS = (signal.SIGINT, signal.SIGTERM, *_HANGUP)
 
 
 class Terminated(BaseException):
@@ -19,13 +21,13 @@ def install_signal_handlers() -> None:
     """Turn SIGTERM and SIGHUP into Terminated, in the main thread."""
 
     def raise_terminated(number: int, _frame: FrameType | None) -> None:
-        if number == signal.SIGHUP:  # the shell and the kernel each send one; the second would interrupt the cleanup
-            signal.signal(signal.SIGHUP, lambda _number, _frame: None)
+        if number in _HANGUP:  # the shell and the kernel each send one; the second would interrupt the cleanup
+            signal.signal(number, lambda _number, _frame: None)
         raise Terminated
 
     if threading.current_thread() is threading.main_thread():
-        signal.signal(signal.SIGTERM, raise_terminated)
-        signal.signal(signal.SIGHUP, raise_terminated)
+        for number in (signal.SIGTERM, *_HANGUP):
+            signal.signal(number, raise_terminated)
         # A shell starts background jobs with SIGINT ignored; a supervisor that is told to stop should stop.
         signal.signal(signal.SIGINT, signal.default_int_handler)
 

@@ -19,8 +19,9 @@ OUT_OF_MEMORY = (
 
 def check_memory(least_bytes: int = LEAST_BYTES) -> None:
     """Reserve what is needed at least, and give it back untouched: it costs microseconds. Errors: MemoryError."""
+    options = {"flags": mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS} if hasattr(mmap, "MAP_PRIVATE") else {}  # not Windows
     try:
-        mmap.mmap(-1, least_bytes, flags=mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS).close()
+        mmap.mmap(-1, least_bytes, **options).close()
     except OSError as error:
         raise MemoryError from error
 

@@ -15,8 +15,6 @@ from urllib.parse import urlsplit
 from flask import Blueprint, Response, has_request_context, jsonify, request
 from gevent.lock import BoundedSemaphore
 
-from swarmproof.faults.catalogue import CATALOGUE
-from swarmproof.faults.selection import CLUSTER_SELECTORS, normal_target, split_target
 from swarmproof.fleet import thresholds, web_hosts
 from swarmproof.fleet.launch import is_planned
 from swarmproof.fleet.live import Live
@@ -250,8 +248,14 @@ def carry_out(live: Live, body: dict[str, Any]) -> str:
 def _refuse_if_in_vain(live: Live, kind: str, target: str, options: str) -> None:
     """A fault that was asked for and cannot be done would make the verdict unknown. Errors: BadRequest."""
     status = live.status(fresh=True)
+    if status.reply is None:
+        return
+    # Not at the top: without a supervisor, these pages also work on systems that cannot import its modules.
+    from swarmproof.faults.catalogue import CATALOGUE
+    from swarmproof.faults.selection import CLUSTER_SELECTORS, normal_target, split_target
+
     is_between_nodes = kind == "partition" and "from" not in f"{target} {options}".replace("=", " ").split()
-    if is_between_nodes and status.reply is not None and not status.reply.get("links"):
+    if is_between_nodes and not status.reply.get("links"):
         raise BadRequest(
             "a partition requires proxies between the nodes: set `links = true` in the plan's [[target]]", 409
         )

@@ -76,5 +76,6 @@ class IdSpace:
 request_ids = IdSpace()
 #: Those of protocols that may write them as JSON numbers: JavaScript and others round what is larger than 2**53.
 json_request_ids = IdSpace(53)
-for _space in (request_ids, json_request_ids):
-    os.register_at_fork(after_in_child=_space._restart)
+if hasattr(os, "register_at_fork"):
+    for _space in (request_ids, json_request_ids):
+        os.register_at_fork(after_in_child=_space._restart)

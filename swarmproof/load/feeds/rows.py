@@ -5,7 +5,6 @@ megabytes of memory, and any is there in microseconds. The file has no name, so 
 """
 
 import logging
-import os
 import tempfile
 from array import array
 from collections.abc import Iterator, Sequence
@@ -17,6 +16,7 @@ import orjson
 from swarmproof.load.feeds.encodings import bounded_lines, open_text, undecodable
 from swarmproof.load.feeds.errors import FeedError
 from swarmproof.load.feeds.tables import read_table
+from swarmproof.records._files import read_at
 from swarmproof.records.values import LimitError, read_json
 
 logger = logging.getLogger(__name__)
@@ -64,7 +64,7 @@ class Rows:
     def read(self, place: int) -> bytes:
         """One row, as the text of a JSON object."""
         start = self._ends[place]
-        return os.pread(self._file.fileno(), self._ends[place + 1] - start, start)
+        return read_at(self._file.fileno(), self._ends[place + 1] - start, start)
 
 
 def _objects(file: TextIO, path: Path, given: Format) -> Iterator[bytes]:

@@ -131,7 +131,8 @@ def time_limit(why_overdue: Callable[[], str]) -> Iterator[None]:
             raise _Overdue(why)
 
     watcher = gevent.spawn(watch)
-    owns_timer = signal.getsignal(signal.SIGVTALRM) in (signal.SIG_DFL, signal.SIG_IGN)
+    # Windows has no such timer: there, only a block that yields is interrupted.
+    owns_timer = hasattr(signal, "SIGVTALRM") and signal.getsignal(signal.SIGVTALRM) in (signal.SIG_DFL, signal.SIG_IGN)
     if owns_timer:
         signal.signal(signal.SIGVTALRM, on_cpu_time)
         signal.setitimer(signal.ITIMER_VIRTUAL, 1, 1)
