@@ -1,7 +1,4 @@
-"""Applies a plan's hosts and run time to a user's locustfile, and rejects what it cannot run before the load starts.
-
-A class keeps its host (and path) if a target listens there or the plan has none; otherwise it gets the first target.
-"""
+"""Applies a plan's hosts and run time to a user's locustfile, and rejects what it cannot run before any load."""
 
 import json
 import re
@@ -9,10 +6,9 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
 import gevent
-from locust import FastHttpUser, HttpUser
 from locust.runners import WorkerRunner
 
-from swarmproof.network.linked_hosts import port_of, through_links
+from swarmproof.fleet._class_hosts import UnknownPort, is_http, point_at_targets
 from swarmproof.own_options import PREFIX
 
 #: Options of a plan, and of `swarmproof run`, that our users bring with them.
@@ -38,15 +34,19 @@ class Told(NamedTuple):
         return cls(addresses, has_end, dict(links))
 
 
-def suit(environment: Any, told: Told, refuse: Callable[[str], None]) -> None:
-    """Set the hosts of this process's user classes; `refuse` what cannot run."""
-    if not environment.host:
-        _set_hosts(environment, told.addresses, told.links)
+def suit(
+    environment: Any, told: Told, refuse: Callable[[str], None], say: Callable[[str], None] = lambda line: None
+) -> None:
+    """Set the hosts of this process's user classes, and `say` what changed; `refuse` what cannot run."""
     worker = isinstance(environment.runner, WorkerRunner)
+    try:
+        point_at_targets(environment, told.addresses, told.links, (lambda line: None) if worker else say)
+    except UnknownPort as error:
+        refuse(str(error))
     without = [] if worker or environment.host else [one.__name__ for one in environment.user_classes if _lacks(one)]
     if without and environment.web_ui is None:
         refuse(f"no host for {' and '.join(without)}: set one with --host, in [load] or in the class")
-    for host in {environment.host or one.host for one in environment.user_classes if _is_http(one)}:
+    for host in {environment.host or one.host for one in environment.user_classes if is_http(one)}:
         if host and "://" not in host:
             refuse(f"the host {host} has no scheme: write http://{host}")
         elif host and re.match(r"https?://([\w.]+:\d+,)+[\w.]+:\d+(/|$)", host):
@@ -71,45 +71,9 @@ def _end_in_time(environment: Any) -> None:
         gevent.spawn_later(environment.parsed_options.run_time, end)
 
 
-def _set_hosts(environment: Any, addresses: Sequence[str], links: Mapping[int, int]) -> None:
-    known = {*map(port_of, addresses), *links} - {None}
-    nodes = known.union(*map(_ports_of, addresses)) - {None}
-    for user_class in environment.user_classes:
-        ports = _ports_of(user_class.host or "")
-        places = _places_of(user_class.host or "")
-        is_listed = places and places <= _places_of(" ".join(addresses))  # also in a network namespace
-        if is_listed or port_of(user_class.host or "") in known or (len(ports) > 1 and ports <= nodes):
-            user_class.host = through_links(user_class.host, links)
-        elif addresses:
-            takes_http = _is_http(user_class) or "http" in getattr(user_class, "schemes", ())
-            user_class.host = _for_http(addresses[0]) if takes_http else addresses[0]
-    hosts = {user_class.host for user_class in environment.user_classes}
-    if len(hosts) == 1:
-        (environment.host,) = hosts
-        environment.parsed_options.host = environment.host
-
-
-def _places_of(text: str) -> set[str]:
-    return set(re.findall(r"(?<=[/@,])(?!127\.)[\d.]+:\d+", text))
-
-
-def _ports_of(host: str) -> set[int | None]:
-    """Of a host that may list several nodes."""
-    return {port_of(part if "://" in part else f"//{part}") for part in host.split(",")}
-
-
-def _is_http(user_class: type) -> bool:
-    return issubclass(user_class, HttpUser | FastHttpUser)
-
-
 def _lacks(user_class: Any) -> bool:
     """Whether it needs a host and has none; a user that fires its events by hand may need none."""
-    return user_class.host is None and (_is_http(user_class) or hasattr(user_class, "client_class"))
-
-
-def _for_http(address: str) -> str:
-    """The address of a command is tcp:// unless its plan says more."""
-    return f"http://{address.removeprefix('tcp://')}" if address.startswith("tcp://") else address
+    return user_class.host is None and (is_http(user_class) or hasattr(user_class, "client_class"))
 
 
 def why_unrecognized(message: str) -> str | None:

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from swarmproof.fleet.option_words import fit
-from swarmproof.fleet.script_output import marking_script_output
+from swarmproof.fleet.script_output import _announce_host, marking_script_output
 from swarmproof.locust_adapter.parsers import (
     actions_by_flag,
     actions_of,
@@ -136,13 +136,15 @@ def install(settings: Settings, *, writes_files: bool = True) -> None:
 def _suit(settings: Settings, told: str) -> None:
     from locust import events
 
+    from swarmproof.fleet._class_hosts import separate_ports
     from swarmproof.fleet.own_locustfile import Told, suit
 
     @events.init.add_listener  # type: ignore[untyped-decorator]
     def on_init(environment: Any, **_: Any) -> None:
-        suit(environment, Told.from_text(told), settings.refuse)
+        suit(environment, Told.from_text(told), settings.refuse, _announce_host)
         # Workers that the user starts get them with the other options.
         environment.parsed_options.run_hosts = {user.__name__: user.host for user in environment.user_classes}
+        environment.parsed_options.run_ports = separate_ports(environment)
 
 
 def prepare(whose: str, report: Path, told: str) -> Settings:

@@ -23,7 +23,7 @@ def loopback_ports(addresses: Iterable[str]) -> list[int]:
     """The ports on loopback in addresses such as `kv://127.0.0.1:9001,127.0.0.1:9002`."""
     ports = set()
     for address in addresses:
-        scheme, _, nodes = address.partition("://")
+        scheme, _, nodes = (address if "://" in address else f"tcp://{address}").partition("://")
         ports |= {port_of(f"{scheme}://{node}") for node in nodes.split(",")}
     return sorted(port for port in ports if port is not None)
 
@@ -38,11 +38,13 @@ def this_network() -> str:
 
 def hosts_of(environment: Any) -> list[str]:
     """The addresses that the user classes load."""
-    hosts = (
-        getattr(environment.parsed_options, getattr(user, "host_option", ""), "") or environment.host or user.host
-        for user in environment.user_classes
-    )
-    return sorted({host for host in hosts if host and isinstance(host, str)})
+    options, found = environment.parsed_options, set()
+    for user in environment.user_classes:
+        host = getattr(options, getattr(user, "host_option", ""), "") or environment.host or user.host
+        if host and isinstance(host, str):
+            port = getattr(options, "run_ports", {}).get(user.__name__)
+            found.add(f"{host}:{port}" if port else host)
+    return sorted(found)
 
 
 def unreachable_ports(environment: Any) -> list[int]:

@@ -16,6 +16,7 @@ from swarmproof.locust_adapter.startup import wrap_logging_setup
 from swarmproof.redaction import redact
 
 MARK: Final = "script  "
+_HOST_MARK: Final = "host  "
 #: Per log and look. A script that prints for every request must not keep the supervisor busy.
 MAX_BYTES: Final = 128 * 1024
 
@@ -78,6 +79,11 @@ def marking_script_output() -> Iterator[None]:
         sys.stderr = plain  # the supervisor reports a crash in one sentence
 
 
+def _announce_host(line: str) -> None:
+    """In a Locust process: have the supervisor print a line about a class's host."""
+    print(_HOST_MARK + redact(line).replace("\n", " "), file=sys.__stdout__, flush=True)
+
+
 class ScriptOutput:
     """Follows the logs of the Locust processes."""
 
@@ -100,7 +106,11 @@ class ScriptOutput:
             return []
         data = data[: data.rfind(b"\n") + 1]
         self._offsets[path] = start + len(data)
-        lines = [line.rstrip("\r") for line in data.decode("utf-8", "replace").split("\n") if line.startswith(MARK)]
+        lines = [
+            line.rstrip("\r")
+            for line in data.decode("utf-8", "replace").split("\n")
+            if line.startswith((MARK, _HOST_MARK))
+        ]
         if start > offset and lines:
             lines.insert(0, f"{MARK}... {start - offset} bytes are not shown; see {path}")
         return lines

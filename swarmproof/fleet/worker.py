@@ -54,6 +54,8 @@ class Worker(RunExtension):
         self._shipper, self._has_ended = Shipper(process), False
         for user in self.environment.user_classes:
             user.host = getattr(options, "run_hosts", {}).get(user.__name__, user.host)
+            if port := getattr(options, "run_ports", {}).get(user.__name__):
+                user.port = port
         if not is_same_directory(directory, getattr(options, "run_token", "")):
             directory = self._shipper.local_directory()
         self._master_watch = MasterWatch(getattr(options, "run_master", ""))
