@@ -80,7 +80,7 @@ def plan(
 
     Example: `swarmproof new plan locustfile.py --command "python3 server.py --port 8000"`
     """
-    from swarmproof.new.plan import USUAL_LOCUSTFILE, write_plan
+    from swarmproof.new.plan import USUAL_LOCUSTFILE, _warning_for, write_plan
 
     if not _write_compose_plan(locustfile, command, host, output):
         write_plan(locustfile or Path(USUAL_LOCUSTFILE), command, host, output)
@@ -88,6 +88,8 @@ def plan(
             typer.echo(f"{output}: the lines that start and kill your server are commented out; fill in its command")
         else:
             typer.echo(f"{output}: starts your server, kills it under load, and checks the result")
+        if warning := _warning_for(locustfile or Path(USUAL_LOCUSTFILE), command, host):
+            typer.echo(f"warning: {warning}", err=True)
     typer.echo(f"now: swarmproof run {shlex.quote(str(output))}")
 
 

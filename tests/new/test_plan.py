@@ -1,5 +1,6 @@
 """What `swarmproof new plan` writes for a locustfile is a plan that works, and it never overwrites anything."""
 
+import re
 import tomllib
 from pathlib import Path
 
@@ -116,3 +117,51 @@ def test_the_command_is_given_the_port_that_is_probed_and_loaded(script: Path, h
 def test_behind_a_proxy_the_port_of_the_command_is_probed(script: Path, command: str, port: int) -> None:
     plan = tomllib.loads(plan_text(script, command, "http://127.0.0.1:9000", script.parent))
     assert (plan["target"][0]["ready"], plan["load"]["host"]) == (f"tcp:{port}", "http://127.0.0.1:9000")
+
+
+MQTT = "class Sensor(MqttUser):\n    host = 'localhost'\n    port = 1884\n"
+GRPC = "class Greeter(GrpcUser):\n    host: str = 'localhost:50051'\n"
+
+
+@pytest.mark.parametrize(
+    ("text", "command", "given", "host", "port"),
+    [
+        (MQTT, "mosquitto -c broker.conf", None, None, 1884),
+        (MQTT, "mosquitto -p 2883", None, None, 2883),
+        (MQTT, "mosquitto -c broker.conf", "localhost", "localhost", 1884),
+        ("class Sensor(mqtt.MqttUser): ...", "mosquitto", None, None, 1883),
+        (GRPC, "python3 server.py {port}", None, None, 50051),
+        (GRPC, "python3 server.py", "localhost:6000", "localhost:6000", 6000),
+        ("class Chat:\n    host = 'wss://example.org/chat'", "./serve 9001", None, "ws://127.0.0.1:9001/chat", 9001),
+    ],
+)
+def test_a_host_need_not_be_an_http_url(
+    *, text: str, command: str, given: str | None, host: str | None, port: int, script: Path
+) -> None:
+    script.write_text(text)
+    write_plan(script, command, given, script.with_name("plan.toml"))
+    _, plan, written = load_plan(str(script.with_name("plan.toml")))
+    assert (plan.load.host, tomllib.loads(written)["target"][0]["ready"]) == (host, f"tcp:{port}")
+    assert "guess" not in written
+
+
+@pytest.mark.parametrize("host", ["http://localhost:99999", "http://localhost:port", "a b", "localhost:0"])
+def test_a_host_that_is_no_address_is_refused(host: str, script: Path) -> None:
+    with pytest.raises(NewFilesError, match="is not an address"):
+        plan_text(script, "./serve", host, script.parent)
+
+
+@pytest.mark.parametrize(("command", "warns"), [("gitea web -c app.ini", True), ("gitea web --port {port}", False)])
+def test_a_guessed_port_gets_a_warning(command: str, warns: bool, tmp_path: Path) -> None:
+    (tmp_path / "locustfile.py").write_text("import locust\n")
+    done = swarmproof("new", "plan", "--command", command, directory=tmp_path)
+    assert (done.returncode, "8000" in done.stderr) == (0, warns)
+    assert ("guess" in (tmp_path / "plan.toml").read_text()) == warns
+
+
+def test_the_keys_shown_as_comments_are_valid(script: Path) -> None:
+    text = re.sub(r"(?m)^# (?=\w+ = )", "", plan_text(script, "./serve {files}/app.ini", None, script.parent))
+    script.with_name("app.ini").write_text("port = {port}\n")
+    script.with_name("plan.toml").write_text(text)
+    (target,) = load_plan(str(script.with_name("plan.toml")))[1].target
+    assert {"port", "env", "before", "files"} <= target.model_fields_set
