@@ -51,6 +51,7 @@ MOVED = {
     "swarmproof.fleet.locust_help": "swarmproof.locust_adapter.locust_help",
     "swarmproof.fleet.locust_process": "swarmproof.launcher.locust_process",
     "swarmproof.fleet.roll": "swarmproof.fleet.lost_workers",
+    "swarmproof.fleet.web_hosts": "swarmproof._web_guard.origins",
     "swarmproof.generator": "swarmproof.report.generator",
     "swarmproof.history": "swarmproof.faults.probe_history",
     "swarmproof.judge.appends": "swarmproof.judge.order.appends",

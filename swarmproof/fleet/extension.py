@@ -15,6 +15,7 @@ import gevent
 from locust import events
 from locust.runners import WorkerRunner
 
+from swarmproof._web_guard import guard_web_ui
 from swarmproof.exit_codes import EXIT_HARNESS
 from swarmproof.fleet import busy_poll, name_limit, thresholds
 from swarmproof.fleet.all_requests import record_all_requests
@@ -23,7 +24,6 @@ from swarmproof.fleet.interrupts import interrupt_in_main_greenlet
 from swarmproof.fleet.metrics import add_options as add_metrics_options
 from swarmproof.fleet.redacted_output import redact_locust_output
 from swarmproof.fleet.user_code import watch_user_code
-from swarmproof.fleet.web_hosts import add_options as add_host_options
 from swarmproof.fleet.worker import Worker
 from swarmproof.locust_adapter.default_options import remember_default_options
 from swarmproof.locust_adapter.html_report import extend_html_report
@@ -33,25 +33,20 @@ from swarmproof.own_options import add_own_options
 
 logger = logging.getLogger(__name__)
 
-#: Whether a supervisor has told where the records go; then nobody else may.
-_given_by_supervisor = False
-
 
 def _add_options(parser: Any) -> None:
-    # Straight to the parser: Locust's web form does not show the options of an argument group.
     parser.add_argument(
         "--run-dir",
         default="",
         metavar="DIR",
         help="run directory to write to (default: runs/<time>-<scenario>)",
         env_var="SWARMPROOF_RUN_DIR",
-        include_in_web_ui=not _given_by_supervisor,
+        include_in_web_ui=False,  # the form must not choose where files are written
     )
     busy_poll.add_options(parser)
     thresholds.add_options(parser)
     name_limit.add_options(parser)
     add_metrics_options(parser)
-    add_host_options(parser)
 
 
 def _on_init(environment: Any, **_: Any) -> None:
@@ -77,8 +72,6 @@ def _extend_web_ui(extension: Commander) -> None:
     from swarmproof.fleet.live import Live
     from swarmproof.fleet.web import attach, login
 
-    global _given_by_supervisor
-    _given_by_supervisor = extension.supervised
     attach(extension.environment, Live(extension))
 
     def check_login() -> None:  # when all listeners of init have run: a locustfile may bring a login of its own
@@ -96,5 +89,6 @@ escape_locust_csv()
 remember_default_options()
 interrupt_in_main_greenlet()
 add_own_options(_add_options)
+guard_web_ui()
 events.init.add_listener(_on_init)
 redact_locust_output()

@@ -17,6 +17,7 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Histo
 from prometheus_client.exposition import CONTENT_TYPE_LATEST, generate_latest
 from prometheus_client.registry import Collector
 
+from swarmproof._web_guard.origins import guarded, metrics_problem
 from swarmproof.aliases import keep_released_names
 from swarmproof.fleet.health import Health
 from swarmproof.fleet.run_files import RunFiles
@@ -243,11 +244,12 @@ def _buckets(histogram: Histogram) -> list[tuple[str, float]]:
 class MetricsServer:
     """Serves one registry over HTTP, at ``/metrics`` only."""
 
-    def __init__(self, registry: CollectorRegistry, host: str, port: int) -> None:
-        """Errors: OSError when the port cannot be had."""
+    def __init__(self, registry: CollectorRegistry, host: str, port: int, options: Any = None) -> None:
+        """`options`: Locust's parsed options, for the allowed host names. Errors: OSError if the port is taken."""
         self._registry = registry
+        application = guarded(self._application, options, metrics_problem)
         self._server = gevent.pywsgi.WSGIServer(
-            (host, port), self._application, spawn=gevent.pool.Pool(SCRAPERS), log=None, error_log=logger
+            (host, port), application, spawn=gevent.pool.Pool(SCRAPERS), log=None, error_log=logger
         )
         self._server.start()
         self.port: int = self._server.server_port
@@ -304,7 +306,7 @@ def serve(of: Run) -> MetricsServer | None:
         return None
     host = own_option(options, "metrics_host")
     try:
-        server = MetricsServer(registry, host, int(text))
+        server = MetricsServer(registry, host, int(text), options)
     except OSError as error:
         logger.error("cannot serve metrics at %s:%s: %s; choose another --metrics-port", host, text, error.strerror)
         return None

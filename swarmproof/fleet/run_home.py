@@ -37,7 +37,7 @@ class RunHome:
             return RunDirectory.create("runs", scenario_of(options))
         path = self._given or Path(own_option(options, "run_dir"))
         if self._last is not None and path.absolute() == self._last.path.absolute():
-            # Started again from the web UI, whose form still has the directory of the last test.
+            # Started again from the web UI, and the option still has the directory of the last test.
             return RunDirectory.create(path.parent, scenario_of(options))
         return unused_directory(path)
 

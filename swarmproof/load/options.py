@@ -10,6 +10,7 @@ import functools
 from collections.abc import Callable
 from typing import Any, Final
 
+from swarmproof._web_guard import guard_web_ui
 from swarmproof.load.connections.base import REPLY_TIMEOUT_S
 from swarmproof.load.connections.opening import CONNECT_DEADLINE_S
 from swarmproof.own_options import add_own_options, own_option
@@ -203,6 +204,7 @@ OPTIONS |= {
     },
     "performance_report": {
         "default": "",
+        "include_in_web_ui": False,  # the form must not choose where files are written
         "help": "print F00D's round-trip report at the end, and write it as JSON to this file, such as "
         "test-reports/performance-report.json",
     },
@@ -344,3 +346,6 @@ def _register(parser: Any, **_: Any) -> None:
             **kind,
             **(settings | {"help": f"{settings['help']} (default: {settings['default']})"}),
         )
+
+
+guard_web_ui()

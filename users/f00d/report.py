@@ -18,6 +18,7 @@ from locust.runners import WORKER_REPORT_INTERVAL, MasterRunner, WorkerRunner
 from prometheus_client import CollectorRegistry
 from prometheus_client.exposition import CONTENT_TYPE_LATEST, generate_latest
 
+from swarmproof._web_guard.origins import guarded
 from swarmproof.load import options
 from swarmproof.records.performance_report import Samples, console_block, performance_report, write_report
 from swarmproof.users.f00d import metrics as f00d_metrics
@@ -35,9 +36,12 @@ options.offer("f00d_metrics_port", "performance_report")
 class MetricsServer:
     """GET /metrics over HTTP. Raises OSError when the port cannot be had."""
 
-    def __init__(self, port: int, registry: CollectorRegistry = f00d_metrics.registry) -> None:
+    def __init__(
+        self, port: int, registry: CollectorRegistry = f00d_metrics.registry, parsed_options: Any = None
+    ) -> None:
         self._registry = registry
-        self._server = gevent.pywsgi.WSGIServer((METRICS_HOST, port), self._answer, log=None, error_log=None)
+        application = guarded(self._answer, parsed_options)
+        self._server = gevent.pywsgi.WSGIServer((METRICS_HOST, port), application, log=None, error_log=None)
         self._server.start()
         self.port: int = self._server.server_port
 
@@ -82,7 +86,7 @@ class _Reporting:
         if port and isinstance(self._environment.runner, WorkerRunner):
             port += max(self._environment.runner.worker_index, 0)
         try:
-            self._server = MetricsServer(port)
+            self._server = MetricsServer(port, parsed_options=self._environment.parsed_options)
         except OSError as error:
             logger.error("cannot serve F00D metrics at port %s: %s; choose another port", port, error.strerror)
             return

@@ -51,6 +51,7 @@ OUT_OF_TURN: Final = "message out of turn"
 
 options.OPTIONS["token_file"] = {
     "default": "",
+    "include_in_web_ui": False,  # with the host field, it would send any file to any server
     "help": f"file with the token to send in hello (default: the variable {TOKEN_VARIABLE})",
 }
 options.offer("payload_bytes", "depth", "timeout", "connect_deadline", "token_file", "engine")

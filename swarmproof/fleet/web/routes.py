@@ -1,6 +1,6 @@
 """The live page's routes, under Locust's base path and behind its login.
 
-A POST needs our header and origin, which another site cannot send. `web_hosts` guards against DNS rebinding.
+`swarmproof._web_guard` has checked the origin and host of each request before it gets here.
 """
 
 import functools
@@ -10,12 +10,11 @@ import time
 from collections.abc import Callable
 from importlib import resources
 from typing import Any, Final
-from urllib.parse import urlsplit
 
 from flask import Blueprint, Response, has_request_context, jsonify, request
 from gevent.lock import BoundedSemaphore
 
-from swarmproof.fleet import thresholds, web_hosts
+from swarmproof.fleet import thresholds
 from swarmproof.fleet.launch import is_planned
 from swarmproof.fleet.live import Live
 from swarmproof.fleet.standing import NO_RUN, standing
@@ -96,11 +95,6 @@ def attach(environment: Any, live: Live) -> None:
 
     @web_ui.app.before_request  # type: ignore[untyped-decorator]
     def check_request() -> Response | None:
-        if sentence := web_hosts.problem(request, options):
-            # Our page shows `error`; Locust's start form `message`, but only if the status is that of a success.
-            response = jsonify({"success": False, "message": sentence, "error": sentence})
-            response.status_code = 200 if request.endpoint == "locust.swarm" else 403
-            return _fresh(response)
         if request.endpoint != "locust.swarm":
             return None
         limits = request.form.get(own_name(environment.parsed_options, "threshold"), "")
@@ -194,7 +188,8 @@ def _blueprint(guarded_by_login: Callable[[Any], Any], live: Live, base: str) ->
 
     @route("/swarmproof/act", "POST")
     def act() -> Response:
-        _check_origin()
+        if OWN_HEADER not in request.headers:
+            raise BadRequest(f"only the live page may send this request (the header {OWN_HEADER} is missing)", 403)
         body = request.get_json(silent=True)
         if not isinstance(body, dict):
             raise BadRequest("the request is not a JSON object")
@@ -272,20 +267,6 @@ def _refuse_if_in_vain(live: Live, kind: str, target: str, options: str) -> None
                 "wait until it is healed, or heal it",
                 409,
             )
-
-
-def _check_origin() -> None:
-    if request.headers.get(OWN_HEADER) is None:
-        raise BadRequest(f"only the live page may send this request (the header {OWN_HEADER} is missing)", 403)
-    origin = request.headers.get("Origin")
-    if request.headers.get("Sec-Fetch-Site", "same-origin") != "same-origin" or (
-        origin is not None and urlsplit(origin).netloc != request.host
-    ):
-        raise BadRequest(
-            f"the request came from {origin or 'another site'}, and this UI is at {request.host}; "
-            "a proxy in front of it must forward the Host header",
-            403,
-        )
 
 
 def _asset(name: str, kind: str) -> Response:

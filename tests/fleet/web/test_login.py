@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+import pytest
 from playwright.sync_api import expect
 
 from tests.browser import chromium, keep, nameless, too_faint
@@ -55,7 +56,7 @@ def test_login_base_path_and_a_run_without_a_supervisor(tmp_path: Path) -> None:
     login = {"SWARMPROOF_WEB_PASSWORD": PASSWORD, "SWARMPROOF_WEB_USER": "ann"}
     with (
         chromium(tmp_path / "profile", color_scheme="dark") as browser,
-        web_ui(tmp_path, "--web-login", "-u", "2", "-r", "2", **login) as address,
+        web_ui(tmp_path, "--web-login", "-u", "2", "-r", "2", "--run-dir", "mine", **login) as address,
     ):
         for path in ("", "/live", "/report", "/percentiles.csv", "/standing", "/logs/1", "/asset/page.js"):
             assert status_of(f"{address}/swarmproof{path}") == 302, path
@@ -75,8 +76,6 @@ def test_login_base_path_and_a_run_without_a_supervisor(tmp_path: Path) -> None:
         page.get_by_role("button", name="Login").click()
 
         page.get_by_text("Custom parameters").click()
-        expect(page.get_by_label("Run Dir")).to_be_visible()  # nobody has told where the records go
-        page.get_by_label("Run Dir").fill(str(tmp_path / "mine"))
         page.get_by_label("Threshold").fill("p99{clock tick}<5s; p98<5ms")
         page.get_by_role("button", name="Start").click()
         expect(page.get_by_text("'p98<5ms': there is no metric p98")).to_be_visible()  # and nothing has begun
@@ -100,22 +99,29 @@ def test_login_base_path_and_a_run_without_a_supervisor(tmp_path: Path) -> None:
         facts = json.loads((tmp_path / "mine" / "run.json").read_text())
         assert facts["thresholds"] == {"p99{clock tick}": "< 5s", "rate": "> 1000000"}
         assert [result["holds"] for result in facts["threshold_results"]["evidence"]["results"]] == [True, False]
-        # Started again into the same directory, which holds a run: said on the page, and nothing is overwritten.
-        form = {"user_count": "2", "spawn_rate": "2", "run_dir": str(tmp_path / "mine"), "threshold": "rate>1"}
+        form = {"user_count": "2", "spawn_rate": "2", "threshold": "rate>1"}
         page.request.post(f"{address}/swarm", form=form)
         expect(page.locator("#tiles")).to_contain_text("running")
         page.request.post(f"{address}/stop")
         (again,) = tmp_path.glob("2*-clockwork")  # a directory of its own, beside the first
         assert json.loads((again / "run.json").read_text())["thresholds"]["rate"] == "> 1"
-        other = tmp_path / "other" / "latency"
-        other.mkdir(parents=True)
-        (other / "x.msgpack").write_bytes(b"")
-        page.request.post(f"{address}/swarm", form=form | {"run_dir": str(other.parent)})
-        expect(page.locator("#summary")).to_contain_text("already contains a run", timeout=WITHIN_MS)
         assert browser.complaints == []
 
         page.context.clear_cookies()
         expect(page.get_by_role("alert")).to_contain_text("You are signed out", timeout=WITHIN_MS)
+
+
+@pytest.mark.extended
+def test_the_page_says_why_a_test_cannot_begin(tmp_path: Path) -> None:
+    earlier = tmp_path / "used" / "latency" / "x.msgpack"
+    earlier.parent.mkdir(parents=True)
+    earlier.write_bytes(b"")
+    with chromium(tmp_path / "profile") as browser, web_ui(tmp_path, "--run-dir", "used") as address:
+        page = browser.page()
+        page.goto(f"{address}/swarmproof")
+        page.request.post(f"{address}/swarm", form={"user_count": "2", "spawn_rate": "2"})
+        expect(page.locator("#summary")).to_contain_text("already contains a run")
+    assert list(earlier.parent.iterdir()) == [earlier]
 
 
 def test_a_login_without_a_password_is_refused_with_the_remedy(tmp_path: Path) -> None:
