@@ -164,7 +164,7 @@ def _choose_at_random(cluster: ClusterTarget, wanted: str, rng: random.Random) -
 def _choose_by_role(cluster: ClusterTarget, wanted: str, rng: random.Random) -> Choice:
     found = cluster.leader()
     if found is None:
-        raise NotNow("the cluster had no leader")
+        raise NotNow(cluster.why_leader_is_unknown())
     leader = cluster.member_of(found.node)
     followers = [member for member in cluster.members if member is not leader and member.process.pid is not None]
     if wanted == "leader":

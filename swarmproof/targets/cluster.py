@@ -276,6 +276,10 @@ class ClusterTarget(Target):
         """Who leads now, as the watch knows; None before `start`."""
         return self.watch.leader() if self.watch is not None and self.has_leader else None
 
+    def why_leader_is_unknown(self) -> str:
+        """Why `leader()` has returned None."""
+        return "the cluster had no leader"
+
     def member_of(self, node_id: int) -> ClusterMember:
         return self._members[node_id - 1]
 

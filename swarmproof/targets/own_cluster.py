@@ -169,6 +169,11 @@ class OwnCluster(ClusterTarget):
     def _reads_logs(self) -> bool:
         return isinstance(self.leader_key, str) and self.leader_key.startswith(LOG)
 
+    def why_leader_is_unknown(self) -> str:
+        if behind := [one.name for one, source in zip(self._members, self._sources, strict=False) if source.is_behind]:
+            return f"the log of {', '.join(behind)} could not be followed (log less, or use a `leader` command)"
+        return super().why_leader_is_unknown()
+
     def limits(self) -> list[str]:
         unknown = self._users_error and not self.has_leader
         return [f"the roles of the nodes of {self.name}: {self._users_error}"] if unknown else []

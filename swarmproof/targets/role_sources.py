@@ -24,6 +24,14 @@ LOG: Final = "log:"
 _MAX_LINE_BYTES: Final = 64 * 1024
 #: An answer is used for so long after the next one was due.
 _GRACE_S: Final = 1.0
+#: A log is read in such blocks. A longer line is searched in pieces.
+_BLOCK_BYTES: Final = 256 * 1024
+#: One question reads for at most this long, so that the answer does not expire before the next.
+_READ_FOR_S: Final = 0.25
+#: For so long the last known role is used while a log has unread lines. After that the role is unknown.
+_MAX_BEHIND_S: Final = 2.0
+#: The plain characters at the start of a regular expression, without one that has a quantifier.
+_LITERAL_START: Final = re.compile(r"\^?([\w :=,-]+)(?![*?{])")
 
 
 class Source:
@@ -35,6 +43,8 @@ class Source:
     detail = ""
     #: Asking again will not help.
     is_broken = False
+    #: It has fallen too far behind its log to know the role.
+    is_behind = False
 
     def ask(self) -> NodeStatus:
         """Errors: KvUnavailable."""
@@ -61,18 +71,50 @@ class LogSource(Source):
     def __init__(self, path: Path, pattern: re.Pattern[str], start: Callable[[], int]) -> None:
         self._path, self._pattern, self._start = path, pattern, start
         self._offset = self._term = 0
+        self._behind_since: float | None = None
+        literal = _LITERAL_START.match(pattern.pattern) if "|" not in pattern.pattern else None
+        #: Every matching line contains this, so most blocks need not be split into lines.
+        self._literal = literal[1].encode() if literal and pattern.flags == re.UNICODE else b""
 
     def ask(self) -> NodeStatus:
-        start = self._start()
-        with suppress(OSError), self._path.open("rb") as log:
-            log.seek(max(start, self._offset))
-            while (line := log.readline(_MAX_LINE_BYTES)).endswith(b"\n") or len(line) == _MAX_LINE_BYTES:
-                self._offset = log.tell()
-                if found := self._pattern.search(line.decode("utf-8", "replace").rstrip("\r\n")):
-                    groups = [found["term"]] if "term" in self._pattern.groupindex else found.groups()
-                    self._term = next((int(one) for one in groups if one and one.isdecimal() and len(one) < 20), 0)
-                    self.line = self._offset
+        start, asked_at = self._start(), time.monotonic()
+        self._offset = max(start, self._offset)
+        if self._read_to_the_end(asked_at + _READ_FOR_S):
+            self._behind_since, self.is_behind, self.detail = None, False, ""
+        else:
+            self._behind_since = self._behind_since or asked_at
+            self.is_behind = time.monotonic() - self._behind_since > _MAX_BEHIND_S
+        if self.is_behind:
+            raise KvUnavailable("its log grows faster than it can be searched")
         return NodeStatus(LEADER, self._term) if (self.line or 0) > start else NodeStatus(FOLLOWER)
+
+    def _read_to_the_end(self, deadline: float) -> bool:
+        """Search the new whole lines. Returns False if some are left at the deadline."""
+        with suppress(OSError), self._path.open("rb") as log:
+            while True:
+                log.seek(self._offset)
+                block = log.read(_BLOCK_BYTES)
+                is_full = len(block) == _BLOCK_BYTES
+                size = block.rfind(b"\n") + 1 or (_BLOCK_BYTES if is_full else 0)
+                if size and self._literal in block:
+                    self._search(block[:size])
+                self._offset += size
+                if not is_full:
+                    break
+                if time.monotonic() > deadline:
+                    return False
+        return True
+
+    def _search(self, block: bytes) -> None:
+        """Take the last matching line of a block that begins at the current offset."""
+        lines = block.decode("utf-8", "replace").removesuffix("\n").split("\n")[::-1]
+        if b"\r" in block:
+            lines = [line.rstrip("\r") for line in lines]
+        if found := next(filter(None, map(self._pattern.search, lines)), None):
+            groups = [found["term"]] if "term" in self._pattern.groupindex else found.groups()
+            self._term = next((int(one) for one in groups if one and one.isdecimal() and len(one) < 20), 0)
+            up_to_the_match = block.removesuffix(b"\n").rsplit(b"\n", lines.index(found.string))[0]
+            self.line = self._offset + len(up_to_the_match) + 1
 
 
 class ProtocolSource(Source):

@@ -3,8 +3,11 @@
 from pathlib import Path
 
 import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
 
-from swarmproof.targets.kv_client import NodeStatus
+from swarmproof.targets import role_sources
+from swarmproof.targets.kv_client import KvUnavailable, NodeStatus
 from swarmproof.targets.role_sources import LogSource, log_pattern
 from swarmproof.targets.roles import Roles
 
@@ -56,3 +59,39 @@ def test_a_log_counts_whole_lines_of_the_current_process(tmp_path: Path) -> None
         assert source.ask()[:2] == ("leader", 12)
         start[0] = log.tell()
     assert source.ask().role == "follower"
+
+
+@settings(max_examples=200, derandomize=True, deadline=None)
+@given(
+    st.sampled_from([r"leads (\d)", r"^leads? (\d)$", r"leads (\d)|won", r"(?i)LEADS\s+(\d)", r"leadx{0}s (\d)\Z"]),
+    st.lists(
+        st.sampled_from([b"leads 1", b"lead 2", b"x leads 3 x", b"leads 4\r", b"won", b"leads", b"5", b"", b"\xff"])
+    ),
+)
+def test_blocks_give_the_same_claim_as_single_lines(tmp_path_factory, text: str, lines: list[bytes]) -> None:
+    path, pattern = tmp_path_factory.getbasetemp() / "blocks.log", log_pattern(text)
+    path.write_bytes(b"".join(line + b"\n" for line in lines))
+    offset, end, term = 0, None, 0
+    for line in lines:
+        offset += len(line) + 1
+        if found := pattern.search(line.decode("utf-8", "replace").rstrip("\r")):
+            end, term = offset, int(found[1] or 0)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(role_sources, "_BLOCK_BYTES", 24)
+        patch.setattr(role_sources, "_READ_FOR_S", 60)
+        source = LogSource(path, pattern, lambda: 0)
+        assert (source.ask().term, source.line) == (term, end)
+
+
+def test_a_backlog_keeps_the_last_role_for_a_while_and_is_then_admitted(tmp_path: Path, monkeypatch) -> None:
+    path = tmp_path / "log"
+    path.write_bytes(b"leads 1\n" + b"noise\n" * 200_000 + b"leads 2\n")
+    source = LogSource(path, log_pattern(r"log:leads (\d)"), lambda: 0)
+    monkeypatch.setattr(role_sources, "_READ_FOR_S", 0)
+    assert (source.ask()[:2], source.is_behind) == (("leader", 1), False)
+    monkeypatch.setattr(role_sources, "_MAX_BEHIND_S", 0)
+    with pytest.raises(KvUnavailable):
+        source.ask()
+    assert source.is_behind
+    monkeypatch.setattr(role_sources, "_READ_FOR_S", 60)
+    assert (source.ask()[:2], source.is_behind) == (("leader", 2), False)
