@@ -4,7 +4,10 @@ An endpoint is the name of a member, or `links.CLIENTS` for the load and every p
 """
 
 from collections.abc import Iterable, Mapping, Set
-from typing import NamedTuple, Protocol
+from typing import Final, NamedTuple, Protocol
+
+#: The nodes in namespaces share one /24 subnet with the hub and the probes.
+MAX_NAMESPACES: Final = 252
 
 
 class Route(NamedTuple):

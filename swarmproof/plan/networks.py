@@ -8,6 +8,7 @@ from swarmproof.faults.preconditions import needs_packets, needs_proxy
 from swarmproof.fleet.launch import Launch
 from swarmproof.network.links import CLIENTS, PEERS
 from swarmproof.network.namespaces.availability import why_unavailable
+from swarmproof.network.packets import MAX_NAMESPACES
 from swarmproof.plan.aims import Aims
 from swarmproof.plan.errors import PlanError
 from swarmproof.plan.fault_table import FaultTable
@@ -143,6 +144,9 @@ def _obstacle(plan: Plan, launch: Launch, isolated: Mapping[str, str]) -> str | 
     """What in the plan or the options rules out a private network."""
     if plan.network == "proxy":
         return 'the plan has network = "proxy"'
+    nodes = sum(len(table.names_among(plan.target)) for table in plan.target if _name(table) in isolated)
+    if nodes > MAX_NAMESPACES:
+        return f"at most {MAX_NAMESPACES} processes can have one, and {nodes} would need one"
     if launch.expect_workers:
         return "workers that you start cannot reach the nodes in them; use --workers instead of --expect-workers"
     if launch.web_host not in LOCAL_HOSTS:

@@ -113,3 +113,14 @@ def test_the_remedy_names_the_setting_that_forbids_them(tmp_path: Path) -> None:
 def test_the_machines_network_is_not_taken_for_the_hub() -> None:
     with pytest.raises(TargetError):
         require_entered()
+
+
+def test_the_number_of_namespaces_is_checked_with_the_plan() -> None:
+    def services(last: int) -> list[Any]:
+        sizes = enumerate([63, 63, 63, last])
+        return [{"kind": "command", "name": f"s{n}x", "instances": size, "command": "s {port}"} for n, size in sizes]
+
+    assert len(choose_network(plan(services(63), network="namespaces"), probe=allowed).isolated) == 4
+    with pytest.raises(PlanError, match=r"252.*253"):
+        choose_network(plan(services(64), network="namespaces"), probe=allowed)
+    assert choose_network(plan(services(64)), probe=allowed).isolated == {}

@@ -20,7 +20,7 @@ from swarmproof.network.links import ANSWER_WITHIN_S, CLIENTS, STARTED_WITHIN_S
 from swarmproof.network.namespaces import detour
 from swarmproof.network.namespaces.entering import name_address, require_entered
 from swarmproof.network.namespaces.routing import HUB_ADDRESS, SUBNET, Router, visiting
-from swarmproof.network.packets import Impairment, PacketCounts, Route
+from swarmproof.network.packets import MAX_NAMESPACES, Impairment, PacketCounts, Route
 from swarmproof.runtime.errors import TargetError, TargetNotStarted
 from swarmproof.runtime.guard import Guard
 from swarmproof.runtime.node import Node, Runtime
@@ -31,7 +31,7 @@ NAME: Final = "packet-detour"
 #: The namespace for the supervisor's own probes. It is no endpoint, so faults never affect it.
 PROBES: Final = "(probes)"
 PROBES_ADDRESS: Final = f"{SUBNET}.253"
-MAX_NODES: Final = 252
+MAX_NODES: Final = MAX_NAMESPACES
 
 T = TypeVar("T")
 
