@@ -18,6 +18,7 @@ from swarmproof.plan._redacted import text_without_secrets
 from swarmproof.plan.graph import Graph
 from swarmproof.plan.schema import Plan
 from swarmproof.redaction import redact_data
+from swarmproof.running.services import start_time_s
 from swarmproof.stores.advice import open_advice
 from swarmproof.stores.systems import SYSTEMS
 from swarmproof.targets.base import Target
@@ -56,6 +57,7 @@ def facts_at_start(
                 "name": target.name,
                 "kind": target.kind,
                 "address": target.address,
+                "start_s": start_time_s(target),
                 "protocol": SYSTEMS[target.kind].protocol if target.kind in SYSTEMS else "",
                 "cluster": isinstance(target, ClusterTarget),
                 "packet_network": target.packet_network is not None,

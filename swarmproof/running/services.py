@@ -6,6 +6,7 @@ import time
 from collections.abc import Callable, Sequence
 from graphlib import TopologicalSorter
 from typing import Final
+from weakref import WeakKeyDictionary
 
 from swarmproof.plan.graph import Edges
 from swarmproof.redaction import redact
@@ -18,6 +19,13 @@ from swarmproof.targets.disks import settle_disks
 _POLL_S: Final = 0.05
 #: A start that does not notice the end of its processes by then is abandoned. The guard ends what it still starts.
 _CANCEL_WITHIN_S: Final = 3.0
+
+_start_times_s: WeakKeyDictionary[Target, float] = WeakKeyDictionary()
+
+
+def start_time_s(target: Target) -> float:
+    """How long `start_all` waited for it after starting its last process, so without builds and `before` steps."""
+    return _start_times_s.get(target, 0.0)
 
 
 def start_all(
@@ -37,6 +45,8 @@ def start_all(
         if before_each is not None:
             before_each()
         target.start()
+        if started_ns := max((member.process.started_ns for member in target.members), default=0):
+            _start_times_s[target] = round((time.monotonic_ns() - started_ns) / 1e9, 3)
         say(f"{target.name} ready at {redact(target.address)}" if target.address else f"{target.name} ready")
 
     walk = _Walk(start)

@@ -73,7 +73,9 @@ def cost_cells(trial: Trial) -> list[str]:
         NOT_CHECKED if number is None else count(number)
         for number in (*map(trial.requests, ("failed", "unknown")), *map(trial.writes, ("lost", "duplicated")))
     )
-    outage = NOT_CHECKED if trial.outage_s is None else in_words(trial.outage_s) if trial.outage_s else "none"
+    outage = NOT_CHECKED if trial.outage_s is None else "none"
+    if trial.outage_s:  # it may have been rounded up to whole seconds
+        outage = f"up to {in_words(trial.outage_s)}"
     return [
         outage if trial.has_recovered or trial.result is None else "not ended",
         f"{failed} (+{unknown} unknown)" if trial.requests("unknown") else failed,

@@ -1,6 +1,7 @@
 """Which faults `explore` chooses for which plan, and for how long."""
 
 import itertools
+import json
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -119,6 +120,17 @@ def test_combinations_overlap_only_if_they_are_meant_to():
         assert (second.at_s < first.at_s + first.heal_after_s) == (experiment.order is Order.DURING)
         assert 2 < first.at_s < second.at_s + second.heal_after_s < run_time_s
         assert timing.schedule(experiment, long=True)[1] >= run_time_s + 10
+
+
+def test_a_slow_start_lengthens_the_runs_that_restart_the_service(tmp_path):
+    timing, faults = Timing(0, 0, 10), raft_faults()
+    kill, pause = (Experiment((faults[label],)) for label in ("kill leader", "pause leader"))
+    usual_s = timing.schedule(pause)[1]
+    (tmp_path / "run.json").write_text(json.dumps({"targets": [{"name": kill.service, "start_s": 8}]}))
+    timing.learn_starts(SimpleNamespace(directory=tmp_path))
+    (spec,), run_time_s = timing.schedule(kill)
+    assert run_time_s - spec.at_s - spec.heal_after_s >= 8 + 3
+    assert timing.schedule(pause)[1] == usual_s
 
 
 def test_one_slow_recovery_lengthens_only_its_own_runs():

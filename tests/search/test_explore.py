@@ -126,3 +126,13 @@ def test_a_slow_recovery_gets_a_longer_run_which_decides(tmp_path):
     result = command(tmp_path, "explore", plan, "--kind", "kill", "--max-runs", "3")
     _, short, long = result["runs"]
     assert (short["verdict"], code_of(long), result["rows"][-1]["number"]) == ("unknown", 0, long["number"])
+
+
+@pytest.mark.extended
+def test_a_service_that_starts_slowly_gets_time_to_restart_in_its_first_run(tmp_path):
+    plan = write_plan(tmp_path, "safe")
+    wrapper = json.dumps(["sh", "-c", 'sleep 6; exec "$@"', "sh"])[:-1]
+    (tmp_path / plan).write_text((tmp_path / plan).read_text().replace("command = [", f"command = {wrapper}, "))
+    _, kill = command(tmp_path, "explore", plan, "--kind", "kill", "--max-runs", "2")["runs"]
+    assert code_of(kill) == 0
+    assert "| up to " in next(tmp_path.glob("runs/*/summary.md")).read_text()

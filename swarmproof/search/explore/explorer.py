@@ -121,6 +121,7 @@ class Explorer:
             load = self._base.plan.load
             cycle_s = 0.0 if load.schedule() or not result.total.rate else load.users / result.total.rate
             self._timing = Timing(self._base.ramp_up_s, cycle_s, self._base.recovery_within_s)
+            self._timing.learn_starts(self.baseline.trials[-1])
             self._plan_experiments({name for name, used in result.services.items() if used.peak_processes > 1})
 
     def _try_other_timings(self) -> None:

@@ -5,7 +5,9 @@ from collections import defaultdict
 from dataclasses import dataclass, field, replace
 from typing import Final
 
+from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.schedule import FaultSpec
+from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.search.explore.candidates import Candidate
 from swarmproof.search.explore.experiments import Experiment, Order
 from swarmproof.search.explore.recipes import Hold
@@ -22,6 +24,8 @@ BRIEF_HOLD_S: Final = 0.2
 AFTER_FAILOVER_S: Final = 1.5
 #: Load after the last heal, beyond the time that the service took to restart.
 TAIL_S: Final = 3.0
+#: A restart may take longer than the first start: there is data to recover, and the load competes with it.
+_RESTART_FACTOR: Final = 1.5
 #: Users that think for longer than this are not waited for.
 MAX_CYCLE_S: Final = 15.0
 
@@ -31,10 +35,17 @@ class _Service:
     failover_s: float | None = None
     hold_s: float = FIRST_HOLD_S
     restart_s: float = 1.0
+    #: How long it took to become ready in the run without faults.
+    start_s: float = 0.0
     #: Even the longest hold caused no election.
     never_fails_over: bool = False
     #: The labels of the experiments from which it needed a long run to recover.
     slow_after: set[str] = field(default_factory=set)
+
+    def heal_s(self, spec: FaultSpec) -> float:
+        """How long it may take to be back after the end of that fault."""
+        restarts = CATALOGUE[spec.kind].heal_word == "restart" or spec.kind.startswith("rolling")
+        return max(self.restart_s, _RESTART_FACTOR * self.start_s if restarts else 0)
 
     def needs_long_run(self, label: str) -> bool:
         """One slow recovery is taken for that fault's, two for the service's."""
@@ -63,11 +74,16 @@ class Timing:
             service = self._services[fault.service]
             specs.append(replace(fault.spec, at_s=round(at_s, 2), heal_after_s=hold_s))
             turns = fault.size if fault.spec.kind.startswith("rolling") else 1
-            each_s = (service.restart_s + (service.failover_s or 0) * (turns > 1)) * (2 if long else 1)
+            each_s = (service.heal_s(fault.spec) + (service.failover_s or 0) * (turns > 1)) * (2 if long else 1)
             end_s = max(end_s, at_s + (hold_s or 0) + turns * each_s + (turns - 1))
-            at_s += 1 if experiment.order is Order.DURING else (hold_s or 0) + service.restart_s
+            at_s += 1 if experiment.order is Order.DURING else (hold_s or 0) + service.heal_s(fault.spec)
         long = long or any(self._services[one.service].needs_long_run(experiment.label) for one in experiment.faults)
         return specs, math.ceil(end_s + TAIL_S + self._cycle_s + (self._recovery_within_s if long else 0))
+
+    def learn_starts(self, trial: Trial) -> None:
+        """Of the run without faults."""
+        for target in (RunDirectory(trial.directory).read_json(RUN_JSON) or {}).get("targets", ()):
+            self._services[target["name"]].start_s = target["start_s"]
 
     def learn_restart(self, fault: Candidate, hold_s: float, trial: Trial) -> None:
         """Of a run with one fault."""
