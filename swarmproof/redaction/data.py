@@ -1,6 +1,7 @@
 """Secrets in command lines, plans and other nested data. Only texts change, so a file keeps its structure."""
 
 import base64
+import html
 import os
 import re
 import sys
@@ -8,8 +9,17 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, Final
 from urllib.parse import unquote_to_bytes
 
-from swarmproof.redaction.known import find_known, inherit, redact, redact_known, remember_in_context, remember_secret
-from swarmproof.redaction.names import HIDDEN, is_secret, looks_random
+from swarmproof.redaction._settings import find_settings, is_reference, looks_generated
+from swarmproof.redaction.known import (
+    _remember_with_name,
+    find_known,
+    inherit,
+    redact,
+    redact_known,
+    remember_in_context,
+    remember_secret,
+)
+from swarmproof.redaction.names import HIDDEN, is_distinctive, is_secret, looks_random
 from swarmproof.redaction.patterns import SEPARATOR, Span, find_login, find_secrets, find_short_options, hide
 
 #: Fields that programs compare. They stay even if a password has the same text.
@@ -21,6 +31,9 @@ _ASSIGNMENT: Final = re.compile(r"(?:--option=)?([\w.-]+)=")
 _HEADER: Final = re.compile(r"([\w-]+): *+(?:(?i:bearer|basic|token) +)?")
 _URL_START: Final = re.compile(r"\s*[\w+.:-]*://|\w+:/")
 _BASIC_LOGIN: Final = re.compile(r"(?:http|ws)s?://([^\s/]+)@")
+_ESCAPE: Final = re.compile(r"\\(u[0-9a-fA-F]{4}|x[0-9a-fA-F]{2}|.)")
+_CONTINUATION: Final = re.compile(r"\\\r?\n\s*")
+_QUOTE_IN_QUOTES: Final = re.compile(r"""'\\''|'"'"'|''""")
 
 #: Gets a text, its name, and the secrets that only its surroundings reveal.
 _Visit = Callable[[str, str, list[Span]], str]
@@ -35,8 +48,14 @@ def redact_data(value: Any, *, known_only: bool = False) -> Any:
 
 
 def remember(value: Any) -> None:
-    """Find the secrets in an input, such as a plan or a command line, and hide them wherever they appear later."""
-    _walk(value, "", "", _remembered)
+    """Find the secrets in an input, such as a plan or a command line, and hide them wherever they appear later.
+
+    A single text is read as a configuration file, and so is each value of a table `env`.
+    """
+    if isinstance(value, str):
+        _remember_configuration(value)
+    else:
+        _walk(value, "", "", _remembered)
 
 
 def remember_process() -> None:
@@ -57,7 +76,11 @@ def _without_known(text: str, name: str, _spans: list[Span]) -> str:
 
 
 def _remembered(text: str, _name: str, spans: list[Span]) -> str:
-    evident = list(find_secrets(text))
+    return _remember_spans(text, spans, list(find_secrets(text)))
+
+
+def _remember_spans(text: str, spans: list[Span], evident: list[Span]) -> str:
+    """`evident`: those that are also recognized without knowing the name of the text."""
     for start, end in {*spans, *evident}:
         remember_secret(text[start:end])
         if start and text.startswith("@", end) and (start, end) not in evident:
@@ -67,10 +90,41 @@ def _remembered(text: str, _name: str, spans: list[Span]) -> str:
     return text
 
 
+def _remember_configuration(text: str) -> None:
+    settings = list(find_settings(text, is_configuration=True))
+    for name_start, start, end, is_distinct in settings:
+        value = text[start:end]
+        for reading in _readings(value) if is_distinct else ():
+            remember_secret(reading)
+        # A password that is an ordinary word, or a key that reads like a name, is hidden only where its name is.
+        if is_distinct != is_distinctive(value) and name_start < start:
+            _remember_with_name(text[name_start:start], value)
+    decided = {setting.start for setting in settings if not setting.is_distinct}
+    others = [span for span in find_secrets(text) if span[0] not in decided and not is_reference(text[slice(*span)])]
+    _remember_spans(text, [], others)
+
+
+def _readings(written: str) -> set[str]:
+    """What a program may read from a value, whose syntax is not known."""
+    joined = _CONTINUATION.sub("", written)
+    readings = {written, html.unescape(written), _ESCAPE.sub(_unescaped, joined), _QUOTE_IN_QUOTES.sub("'", written)}
+    # `auth-pass mymaster X` and `PASSWORD=X program` have other words beside the secret.
+    return readings | {word for word in written.split() if looks_generated(word)}
+
+
+def _unescaped(escape: re.Match[str]) -> str:
+    code = escape[1]
+    return chr(int(code[1:], 16)) if len(code) > 1 else {"n": "\n", "r": "\r", "t": "\t"}.get(code, code)
+
+
 def _walk(value: Any, name: str, table: str, visit: _Visit) -> Any:
     if isinstance(value, str):
         if table == "env" and looks_random(value):
             return visit(value, name, [(0, len(value))])
+        if table == "env" and visit is _remembered:
+            _remember_configuration(value)
+            spans = list(_by_name(name, value))
+            return _remembered(value, name, spans) if spans else value
         is_evidence = table == "thresholds" or (name in ("key", "code") and table not in _SETTINGS)
         return visit(value, name, [] if is_evidence else list(_by_name(name, value)))
     if isinstance(value, Mapping):

@@ -1,6 +1,7 @@
 """The secret values that this process knows, and the redaction of a text."""
 
 import contextlib
+import html
 import json
 import os
 import re
@@ -9,22 +10,28 @@ from functools import lru_cache
 from typing import Final
 from urllib.parse import quote, quote_plus, unquote
 
-from swarmproof.redaction.names import is_distinctive
+from swarmproof.redaction._pieces import Pieces, lines_of
+from swarmproof.redaction.names import is_distinctive, looks_random
 from swarmproof.redaction.patterns import SEPARATOR, Span, find_secrets, hide
 
 #: Passes the supervisor's secrets to its Locust processes, which do not read the plan.
 VARIABLE: Final = "SWARMPROOF_REDACTED_VALUES"
 #: Linux refuses to start a program with a variable of 128 KiB.
 _MAX_VARIABLE_CHARS: Final = 100_000
-_MAX_VALUES: Final = 2_000
+#: Counts spellings and lines: a password has up to ten, a private key 150.
+_MAX_VALUES: Final = 10_000
+_MAX_PARTS: Final = 500
 _MAX_CACHED_CHARS: Final = 1_000
 # A server may repeat only the token of "Bearer TOKEN", or one cookie of several.
 _PART: Final = re.compile(r"(?:^(?i:bearer|basic|token) +|(?:^|; ?)[\w.-]+=|^\w+:)([^\s;]+)")
 # In a connection string or a form, other settings follow the password.
 _REST: Final = re.compile(r"[;&][\w ]+=.*")
+_ALPHANUMERIC: Final = re.compile(r"[^\W_]")
 
-#: A text to search for -> how many characters at each of its ends are context. Replaced whole: threads read it.
-_known: dict[str, int] = {}
+#: A text to search for -> how many characters at its start and end are context. Replaced whole: threads read it.
+_known: dict[str, tuple[int, int]] = {}
+#: The index of a version of `_known`. It is built when first needed.
+_index: tuple[object, Pieces] = (_known, Pieces(()))
 
 
 def redact(text: str) -> str:
@@ -58,35 +65,56 @@ def redact_bytes(data: bytes) -> bytes:
 
 
 def find_known(text: str) -> Iterator[Span]:
-    for value, context in _known.items():
+    global _index
+    known, (indexed, pieces) = _known, _index
+    if indexed is not known:
+        pieces = Pieces(value for value, context in known.items() if not any(context))
+        _index = known, pieces
+    yield from pieces.find(text)
+    for value, (before, after) in known.items():
         if value in text:
             start = 0
             while (start := text.find(value, start)) >= 0:
-                yield start + context, start + len(value) - context
+                yield start + before, start + len(value) - after
                 start += len(value)
 
 
 def remember_secret(value: str) -> None:
     """Hide this value wherever it appears from now on, unless it is so ordinary that it may mean something else."""
-    for one in filter(
-        is_distinctive,
-        {value, _REST.sub("", value.strip()), unquote(value), *value.split(SEPARATOR), *_PART.findall(value)},
-    ):
-        _add(dict.fromkeys(_spellings(one), 0))
+    parts = {value, _REST.sub("", value.strip()), unquote(value), *value.split(SEPARATOR), *_PART.findall(value)}
+    # A service may log one line or one word of it.
+    parts.update(line for line in lines_of(value) if not line.startswith("-----") and _ALPHANUMERIC.search(line))
+    parts.update(filter(looks_random, value.split()))
+    distinctive = sorted(filter(is_distinctive, parts), key=len, reverse=True)[:_MAX_PARTS]
+    _add({spelling: (0, 0) for one in distinctive for spelling in _spellings(one)})
+
+
+def _remember_with_name(name: str, value: str) -> None:
+    """Hide an ordinary value where it follows `name`, which includes the separator, such as `password: `."""
+    _add({spell(name + value): (len(spell(name)), 0) for spell in (str, _as_json)})
 
 
 def remember_in_context(text: str) -> None:
     """Hide all but the first and last character of this text, such as `:a b@`, wherever it appears."""
-    _add(dict.fromkeys((text, repr(text)[1:-1]), 1))
+    _add(dict.fromkeys((text, repr(text)[1:-1]), (1, 1)))
 
 
 def _spellings(value: str) -> set[str]:
     raw = value.encode(errors="replace")
     in_urls = {quote(raw), quote(raw, safe=""), quote_plus(raw)}
-    return {value, *in_urls, json.dumps(value)[1:-1], repr(value)[1:-1], value.replace("'", "\\'")}
+    escaped = {_as_json(value), json.dumps(value, ensure_ascii=False)[1:-1], repr(value)[1:-1], repr(raw)[2:-1]}
+    quoted = {value.replace("'", quote) for quote in ("\\'", "''", "'\"'\"'")}
+    in_markup = {html.escape(value), html.escape(value, quote=False)}
+    # An error may be quoted in another, and `redact_bytes` reads each byte as a character.
+    twice = {_as_json(_as_json(value)), repr(repr(value)[1:-1])[1:-1]}
+    return {value, *in_urls, *escaped, *quoted, *in_markup, *twice, raw.decode("latin-1")}
 
 
-def _add(values: dict[str, int]) -> None:
+def _as_json(value: str) -> str:
+    return json.dumps(value)[1:-1]
+
+
+def _add(values: dict[str, tuple[int, int]]) -> None:
     global _known
     if len(_known) < _MAX_VALUES and not values.keys() <= _known.keys():
         _known = _known | values
@@ -104,7 +132,7 @@ def environment_for_children() -> dict[str, str]:
     """What lets another process of ours hide the same values."""
     passed, size = {}, 0
     for value in sorted(_known, key=len):
-        size += len(json.dumps({value: 0}))
+        size += len(json.dumps({value: _known[value]}))
         if size <= _MAX_VARIABLE_CHARS:
             passed[value] = _known[value]
     return {VARIABLE: json.dumps(passed)} if passed else {}
@@ -113,4 +141,5 @@ def environment_for_children() -> dict[str, str]:
 def inherit() -> None:
     """Take over the values of the parent process."""
     with contextlib.suppress(ValueError, TypeError, AttributeError):
-        _add({value: int(context) for value, context in json.loads(os.environ.pop(VARIABLE, "{}")).items() if value})
+        passed = json.loads(os.environ.pop(VARIABLE, "{}"))
+        _add({value: (int(before), int(after)) for value, (before, after) in passed.items() if value})

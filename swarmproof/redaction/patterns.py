@@ -2,8 +2,10 @@
 
 import re
 from collections.abc import Iterable, Iterator
+from itertools import pairwise
 from typing import Final
 
+from swarmproof.redaction._settings import find_settings
 from swarmproof.redaction.names import HIDDEN, is_placeholder, is_secret, looks_random, may_be_secret
 
 Span = tuple[int, int]
@@ -41,8 +43,17 @@ _TOKEN: Final = re.compile(
     r"Bearer (?![a-z]{1,14}(?![\w-]))([\w.~+/=-]{6,})|(?<![\w-])(eyJ[\w-]{8,}+\.[\w-]{4,}+\.[\w-]*+)"
     r"|PRIVATE KEY-----\s*+([A-Za-z0-9+/=\s\\]{16,}+)(?=-----END)|:([^\s:]+)@tcp\("
     r"|\b(?:PASSWORD|IDENTIFIED BY) '([^'$\"{\n]++)'|\b(?:set|SET) (?:requirepass|masterauth) ([^\s\"'`${]++)"
+    r"|\bauth-pass [\w.-]++ ([^\s\"'`${]++)"
 )
-_TOKEN_MARKS: Final = re.compile(r"Bearer |eyJ|PRIVATE KEY|@tcp\(|PASSWORD '|IDENTIFIED BY|requirepass|masterauth")
+_TOKEN_MARKS: Final = re.compile(
+    r"Bearer |eyJ|PRIVATE KEY|@tcp\(|PASSWORD '|IDENTIFIED BY|requirepass|masterauth|auth-pass"
+)
+_KEY_EDGE: Final = re.compile(r"-----(BEGIN|END) [A-Z ]{0,20}PRIVATE KEY(?: BLOCK)?-----")
+_KEY_PART: Final = re.compile(
+    r"(?<![A-Za-z0-9+/])(?:[A-Za-z0-9+/]{40,}+=*+|[A-Za-z0-9+/]{2,}+=*+(?=[\"'}\r]*+$))", re.M
+)
+#: A private key of 8192 bits, with a log's prefix on each line.
+_MAX_KEY_CHARS: Final = 32 * 1024
 # A URL within the query of another.
 _ENCODED: Final = re.compile(r"%(?:3F|26)([\w.-]++)%3D((?:(?!%26)[\w.~%+-])++)", re.IGNORECASE)
 _SHORT_OPTION: Final = re.compile(
@@ -54,6 +65,11 @@ _SHORT_OPTION: Final = re.compile(
 
 def find_secrets(text: str) -> Iterator[Span]:
     """In no order; they may overlap."""
+    yield from _find_outside_settings(text)
+    yield from ((setting.start, setting.end) for setting in find_settings(text))
+
+
+def _find_outside_settings(text: str) -> Iterator[Span]:
     if "@" in text:
         for url in _URL.finditer(text):
             yield from find_login(text, *url.span(1))
@@ -68,6 +84,7 @@ def find_secrets(text: str) -> Iterator[Span]:
         yield from (found.span(2) for found in _ENCODED.finditer(text) if is_secret(found[1], found[2]))
     if _TOKEN_MARKS.search(text):
         yield from map(_matched, _TOKEN.finditer(text))
+        yield from _key_lines(text)
 
 
 def find_login(text: str, start: int, end: int) -> Iterator[Span]:
@@ -103,6 +120,21 @@ def hide(text: str, spans: Iterable[Span]) -> str:
             parts += (text[position:start], HIDDEN)
         position = max(position, end)
     return "".join(parts) + text[position:] if parts else text
+
+
+def _key_lines(text: str) -> Iterator[Span]:
+    """The lines of a private key that was logged one at a time, with prefixes."""
+    for begin, end in pairwise([*_KEY_EDGE.finditer(text), None]):
+        if begin and begin[1] == "BEGIN":
+            limit = min(begin.end() + _MAX_KEY_CHARS, end.start() if end else len(text))
+            is_in_key = False  # only the last line is short, and it follows a full one
+            for part in _KEY_PART.finditer(text, begin.end(), limit):
+                is_full = len(part[0]) >= 40
+                if is_full or is_in_key:
+                    yield part.span()
+                if is_in_key and not is_full and end is None:
+                    break
+                is_in_key = is_full
 
 
 def _named(text: str, names: re.Pattern[str]) -> Iterator[Span]:

@@ -1,6 +1,5 @@
 """Finds the lines that a log gained in a period, from its size over time. The log needs no timestamps."""
 
-import re
 from array import array
 from bisect import bisect_left, bisect_right
 from itertools import accumulate
@@ -9,8 +8,7 @@ from typing import BinaryIO, Final
 
 from swarmproof.records.fault_logs import LogLine
 from swarmproof.records.plain_text import printable
-from swarmproof.redaction.known import find_known
-from swarmproof.redaction.patterns import find_secrets, hide
+from swarmproof.redaction._logs import read_redacted
 from swarmproof.report.numbers import some
 
 #: Beyond this, the older half of the marks is thinned out.
@@ -19,11 +17,6 @@ MAX_MARKS: Final = 20_000
 EDGE_LINES: Final = 25
 EDGE_BYTES: Final = 8 * 1024
 MAX_LINE_CHARS: Final = 400
-
-_COLOUR: Final = re.compile(r"\x1b\[[0-9;]*m")
-# An excerpt may begin or end within a private key, where the redaction's patterns do not recognize it.
-_KEY_LINE: Final = re.compile(r"^(?![0-9a-f]+\r?$)[A-Za-z0-9+/]{64,76}\r?$", re.MULTILINE)
-_LINE: Final = re.compile(r"[^\n]+")
 
 
 class LogIndex:
@@ -54,21 +47,24 @@ class LogIndex:
         """The first and last lines completed in the period, redacted. Without `from_ns`, only the last ones."""
         try:
             with self.path.open("rb") as log:
-                start = 0 if from_ns is None else self._offset_at(log, from_ns)
-                end = self._offset_at(log, to_ns)
-                head_start, head = _whole_lines(log, start, start if from_ns is None else min(end, start + EDGE_BYTES))
-                head = head[:EDGE_LINES]
-                head_end = head_start + sum(map(len, head))
-                tail_start, tail = _whole_lines(log, max(head_end, end - EDGE_BYTES), end)
+                return self._lines(log, from_ns, to_ns)
         except OSError as error:
             return [LogLine(None, f"the log cannot be read: {error.strerror}")]
+
+    def _lines(self, log: BinaryIO, from_ns: int | None, to_ns: int) -> list[LogLine]:
+        start = 0 if from_ns is None else self._offset_at(log, from_ns)
+        end = self._offset_at(log, to_ns)
+        head_start, head = _whole_lines(log, start, start if from_ns is None else min(end, start + EDGE_BYTES))
+        head = head[:EDGE_LINES]
+        head_end = head_start + sum(map(len, head))
+        tail_start, tail = _whole_lines(log, max(head_end, end - EDGE_BYTES), end)
         tail_start += sum(map(len, tail[:-EDGE_LINES]))
         tail = tail[-EDGE_LINES:]
         omitted = end - start - sum(map(len, head + tail))
         if omitted <= 0:
-            return self._decoded(start, head + tail)
+            return self._decoded(log, start, head + tail)
         note = LogLine(None, f"{some(omitted, 'byte')} omitted")
-        return [*self._decoded(head_start, head), note, *self._decoded(tail_start, tail)]
+        return [*self._decoded(log, head_start, head), note, *self._decoded(log, tail_start, tail)]
 
     def _offset_at(self, log: BinaryIO, at_ns: int) -> int:
         """The end of the last line that was complete then."""
@@ -78,11 +74,8 @@ class LogIndex:
         newline = log.read(size - start).rfind(b"\n")
         return size if newline < 0 and start else start + newline + 1
 
-    def _decoded(self, start: int, lines: list[bytes]) -> list[LogLine]:
-        text = _COLOUR.sub("", b"".join(lines).decode("utf-8", "replace"))
-        secrets = [*find_secrets(text), *find_known(text), *(key.span() for key in _KEY_LINE.finditer(text))]
-        # A secret of several lines is hidden line by line, so that each line keeps its time.
-        text = hide(text, [part.span() for span in secrets for part in _LINE.finditer(text, *span)])
+    def _decoded(self, log: BinaryIO, start: int, lines: list[bytes]) -> list[LogLine]:
+        text = read_redacted(log, start, start + sum(map(len, lines))) if lines else ""
         return [
             LogLine(self._times_ns[bisect_left(self._sizes, start + end)], _shortened(line))
             for end, line in zip(accumulate(map(len, lines)), text.split("\n"), strict=False)
@@ -90,7 +83,7 @@ class LogIndex:
 
 
 def _whole_lines(log: BinaryIO, start: int, end: int) -> tuple[int, list[bytes]]:
-    """The lines between two offsets, and where they begin. In a fragment, a secret would not be recognized."""
+    """The lines between two offsets, and where they begin."""
     if end <= start:
         return start, []
     log.seek(max(0, start - 1))

@@ -82,7 +82,10 @@ def _read(source: str, path: Path) -> Template:
     if b"\0" in data:
         raise ValueError(f"files: {path} is binary or UTF-16; placeholders need text such as UTF-8")
     text = data.decode("utf-8", "surrogateescape")  # line ends and 8-bit encodings are preserved
-    return Template(source, text, bool(mode & stat.S_IXUSR), _variables(source, text))
+    variables = _variables(source, text)
+    remember(text)
+    remember(_VARIABLE.sub(lambda found: variables[found[1]], text))  # a secret may be only partly from a variable
+    return Template(source, text, bool(mode & stat.S_IXUSR), variables)
 
 
 def _variables(source: str, text: str) -> dict[str, str]:
