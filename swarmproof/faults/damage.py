@@ -14,6 +14,7 @@ from typing import ClassVar, Final
 from swarmproof.faults.fault import Fault, Injection, NoEffect, has_caught_up, signal_to
 from swarmproof.faults.options import Option
 from swarmproof.records.periods import show_s
+from swarmproof.redaction._logs import quote_output
 from swarmproof.runtime.errors import TargetError
 from swarmproof.runtime.process import KILL_WITHIN_S, State
 from swarmproof.stores.systems import DATA
@@ -87,7 +88,7 @@ class _Damage(Fault):
                 if process.pid is not None:
                     injection.memory["after"] = f"; {member.name} started with it{since}"
                     return
-            refusal = (process.last_lines(1) or ["no output"])[0]
+            refusal = quote_output("".join(process.last_lines(1))) or "no output"
             process.stop()
             _put_back(member, path)
             member.start()

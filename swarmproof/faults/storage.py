@@ -14,6 +14,7 @@ from swarmproof.disks.disk import Disk
 from swarmproof.faults.fault import Fault, Injection, NoEffect, has_caught_up, names_of, not_running
 from swarmproof.faults.options import Option
 from swarmproof.records.periods import parse_duration_s, show_s
+from swarmproof.redaction._logs import quote_output
 from swarmproof.runtime.process import State
 from swarmproof.stores.systems import DATA, DISK_FAULT_FILE
 from swarmproof.targets.base import Member
@@ -85,7 +86,7 @@ class _Refusing(_OnDisk):
         if member.process.state is not State.EXITED:
             return None
         said = next((line for line in reversed(member.process.last_lines(20)) if self.error in line), None)
-        return f"{member.name} stopped: it {member.process.describe_end()} ({said})" if said else None
+        return f"{member.name} stopped: it {member.process.describe_end()} ({quote_output(said)})" if said else None
 
     def heal_one(self, injection: Injection, member: Member) -> None:
         """Start again what has stopped, or does not work again by itself."""

@@ -22,6 +22,7 @@ from swarmproof.launcher.last_words import last_words, why_not_loaded
 from swarmproof.launcher.locust_arguments import TRANSLATED, Answer, ArgumentMistake, Question, sort_arguments
 from swarmproof.locust_adapter.startup import load_without_working_directory
 from swarmproof.redaction import remember_secret
+from swarmproof.redaction._logs import read_tail
 from swarmproof.runtime.errors import TargetError
 from swarmproof.runtime.own_python import own_environment, own_program
 
@@ -49,8 +50,7 @@ def check_arguments(question: Question, env: Mapping[str, str] | None = None) ->
                     os.killpg(process.pid, signal.SIGKILL)
         result.seek(0)
         found = json.loads(result.read() or "{}")
-        log.seek(max(0, log.seek(0, os.SEEK_END) - _TAIL_BYTES))
-        lines = log.read().decode("utf-8", "replace").splitlines()
+        lines = read_tail(log, _TAIL_BYTES).splitlines()
     if "answer" in found:
         answer = Answer(**found["answer"])
         for secret in answer.secrets:

@@ -47,6 +47,7 @@ from swarmproof.protocols.kv import (
     Value,
     mistake_in,
 )
+from swarmproof.redaction import redact
 
 RANGE_PATH: Final = "/v3/kv/range"
 PUT_PATH: Final = "/v3/kv/put"
@@ -290,7 +291,8 @@ def _answer(current: _Round, response: HttpResponse) -> KvReply | None:
 
 
 def _refusal_in_plain_text(response: HttpResponse) -> KvReply:
-    text = f"HTTP status {response.status}: {response.body[:MAX_REFUSAL_BYTES].decode('utf-8', 'replace')}"
+    body = redact(response.body[: 8 * MAX_REFUSAL_BYTES].decode("utf-8", "replace"))  # the cut may be in a secret
+    text = f"HTTP status {response.status}: {body[:MAX_REFUSAL_BYTES]}"
     if response.status == 404:
         text = "HTTP status 404: no JSON gateway found (etcd --enable-grpc-gateway)"
     return KvReply(ERROR if response.status in _NEVER_APPLIED_HTTP else UNKNOWN, error=text.rstrip(": \n"))

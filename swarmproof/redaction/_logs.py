@@ -1,6 +1,7 @@
 """How text gets out of a log: redacted before it is cut or split into lines, or not at all if logs are private."""
 
 import codecs
+import os
 import re
 from itertools import accumulate
 from typing import BinaryIO, Final
@@ -33,7 +34,12 @@ def are_logs_private() -> bool:
 
 def quote_output(text: str) -> str:
     """What a message may show of the output of a service, step or container. Shorten it only afterwards."""
-    return WITHHELD if _are_private and text else _redact_part("", text, "")
+    return WITHHELD if _are_private and text else redact_lines(text)
+
+
+def redact_lines(text: str) -> str:
+    """As `redact`, but the text keeps its number of lines."""
+    return _redact_part("", text, "")
 
 
 def read_redacted(log: BinaryIO, start: int, end: int) -> str:
@@ -42,6 +48,12 @@ def read_redacted(log: BinaryIO, start: int, end: int) -> str:
     decoder = codecs.getincrementaldecoder("utf-8")("replace")
     sizes = (start - first, max(0, end - start), MARGIN_BYTES)
     return _redact_part(*(_COLOUR.sub("", decoder.decode(log.read(size))) for size in sizes))
+
+
+def read_tail(log: BinaryIO, size_bytes: int, offset: int = 0) -> str:
+    """As `read_redacted`, for at most the last `size_bytes` after `offset`."""
+    end = log.seek(0, os.SEEK_END)
+    return read_redacted(log, max(offset, end - size_bytes), end)
 
 
 def _redact_part(before: str, part: str, after: str) -> str:

@@ -7,6 +7,7 @@ from swarmproof.records.fault_logs import FAULT_LOGS, LogLine, read_excerpts
 from swarmproof.records.faults import FaultRecord
 from swarmproof.records.resources import MAX_POINTS, ServiceUsage
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.redaction._logs import redact_lines
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, rate
 from swarmproof.report.page import render
@@ -54,8 +55,10 @@ def fault_logs(run: RunDirectory, fault: FaultRecord, start_ns: int) -> list[dic
 
 
 def _text(lines: list[LogLine], start_ns: int) -> str:
+    texts = redact_lines("\n".join(line.text for line in lines)).split("\n")  # earlier releases hid less
     return "\n".join(
-        f"{'…':>8}  {text}" if at_ns is None else f"{(at_ns - start_ns) / 1e9:6.1f} s  {text}" for at_ns, text in lines
+        f"{'…':>8}  {text}" if at_ns is None else f"{(at_ns - start_ns) / 1e9:6.1f} s  {text}"
+        for (at_ns, _), text in zip(lines, texts, strict=False)
     )
 
 

@@ -6,10 +6,11 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from typing import Final
 
-from swarmproof.records.fault_logs import FAULT_LOGS, Excerpt, write_excerpts
+from swarmproof.records.fault_logs import FAULT_LOGS, Excerpt, LogLine, write_excerpts
 from swarmproof.records.faults import FaultRecord
 from swarmproof.records.resources import RESOURCES_JSONL, Reading, Sample, append_samples
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.redaction._logs import WITHHELD, are_logs_private
 from swarmproof.running.log_index import LogIndex
 from swarmproof.runtime.node import Node
 
@@ -53,6 +54,8 @@ class _Service:
         return Reading(round(used_s, 3), usage.memory_bytes, usage.processes, self.log.size_bytes, starts_ns)
 
     def excerpt(self, fault: FaultRecord, now_ns: int) -> Excerpt:
+        if are_logs_private():
+            return Excerpt(self.node.name, str(self.log.path), [], [LogLine(None, WITHHELD)], [])
         log, end_ns = self.log, _end_ns(fault) or now_ns
         before, during = log.lines(None, fault.requested_ns), log.lines(fault.requested_ns, end_ns)
         return Excerpt(self.node.name, str(log.path), before, during, log.lines(end_ns, end_ns + AFTER_HEAL_NS))

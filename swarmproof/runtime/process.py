@@ -11,7 +11,7 @@ from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
-from swarmproof.redaction import redact
+from swarmproof.redaction._logs import WITHHELD, are_logs_private, quote_output, read_tail
 from swarmproof.runtime.errors import TargetNotReady, TargetNotStarted
 from swarmproof.runtime.guard import Guard
 from swarmproof.runtime.inspection import delivery_of, family_of, kill_descendant
@@ -43,9 +43,18 @@ def log_tail(path: Path, offset: int = 0) -> str:
     return ""
 
 
+def _last_lines(path: Path, offset: int, count: int) -> list[str]:
+    """The last lines after `offset`, without secrets; none if the log cannot be read."""
+    with contextlib.suppress(OSError), path.open("rb") as log:
+        return list(deque(read_tail(log, TAIL_BYTES, offset).splitlines(), maxlen=count))
+    return []
+
+
 def describe_log(path: Path, lines: Sequence[str]) -> str:
     """The log's path and last lines, for the end of a message. Several lines stay apart, as in a traceback."""
-    lines = [line.rstrip()[:QUOTED_CHARS] for line in lines if line.strip()]
+    if are_logs_private():
+        return f"its log ({path}) is {WITHHELD}"
+    lines = [line.rstrip()[:QUOTED_CHARS] for line in quote_output("\n".join(lines)).split("\n") if line.strip()]
     if len(lines) > 1:
         return "\n    ".join([f"its log ({path}) ends with:", *lines])
     return f"its log ends with: {lines[0]} ({path})" if lines else f"its log is empty ({path})"
@@ -154,9 +163,7 @@ class ChildProcess:
 
     def last_lines(self, count: int = TAIL_LINES) -> list[str]:
         """The last lines of the log that this start of the process wrote, without secrets."""
-        return [
-            redact(line) for line in deque(log_tail(self.log_path, self._log_offset_bytes).splitlines(), maxlen=count)
-        ]
+        return _last_lines(self.log_path, self._log_offset_bytes, count)
 
     # Its life.
 

@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import ClassVar, Final
 
+from swarmproof.redaction._logs import quote_output
 from swarmproof.runtime._unix_sockets import refuses_sockets
 from swarmproof.runtime.errors import TargetError
 from swarmproof.runtime.guard import Guard
@@ -82,7 +83,7 @@ class ServerPrograms:
         if process.exit_code:
             lines = process.last_lines(self.lines_of_error)
             said = self.said.findall("\n".join(lines)) or lines[-1:]
-            raise TargetError(f"{name} {process.describe_end()}: {'; '.join(said) or 'no output'}")
+            raise TargetError(f"{name} {process.describe_end()}: {quote_output('; '.join(said)) or 'no output'}")
         return "\n".join(process.last_lines(LINES))
 
     def end(self) -> None:

@@ -19,7 +19,8 @@ from swarmproof.users.http.round_trips import Trip
 # Statuses by which a server says that it will not do it now: no answer that could be wrong.
 REFUSALS: Final = frozenset({429, 500, 502, 503, 504})
 # Of the body of a possible cache hit, in case it turns out to be a violation.
-_KEPT_BYTES: Final = 256
+#: More than a record keeps: it is cut after its secrets are hidden.
+_KEPT_BYTES: Final = 1024
 
 
 def judge(recording: HttpRecording, name: str, response: Any, trip: Trip, expect: Any) -> RequestFailure | None:

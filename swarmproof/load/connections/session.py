@@ -13,6 +13,7 @@ from typing import Any, NamedTuple, Protocol
 from swarmproof.aliases import keep_released_names
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.records.violations import SHAPE, UNKNOWN_ID
+from swarmproof.redaction import redact
 
 
 class Reply(Protocol):
@@ -100,7 +101,7 @@ class Session:
 
     def example(self, reply: Any) -> bytes:
         """Some bytes of a reply, for the record of a violation."""
-        return repr(reply).encode()[:256]
+        return redact(repr(reply)[:1024]).encode()[:256]
 
 
 class CodecSession(Session):

@@ -15,7 +15,15 @@ from typing import Any, Final, NamedTuple
 
 from swarmproof.runtime.errors import TargetError, TargetNotReady, TargetNotStarted
 from swarmproof.runtime.node import Child, Delivery, Node, Result, State, Usage
-from swarmproof.runtime.process import KILL_WITHIN_S, LOG_NAME, STOP_WITHIN_S, TAIL_LINES, describe_log, log_tail
+from swarmproof.runtime.process import (
+    KILL_WITHIN_S,
+    LOG_NAME,
+    STOP_WITHIN_S,
+    TAIL_LINES,
+    _last_lines,
+    describe_log,
+    log_tail,
+)
 from swarmproof.systems.compose import inspection, logs
 from swarmproof.systems.compose.engine import Engine, EngineError, frames
 
@@ -130,10 +138,10 @@ class Container:
         return f"exited with code {self._code}"
 
     def last_lines(self, count: int = TAIL_LINES) -> list[str]:
-        return log_tail(self.log_path, self.log_offset).splitlines()[-count:]
+        return _last_lines(self.log_path, self.log_offset, count)
 
     def with_log(self, message: str) -> str:
-        lines = self.last_lines() or log_tail(self.log_path).splitlines()[-TAIL_LINES:]
+        lines = self.last_lines() or _last_lines(self.log_path, 0, TAIL_LINES)
         return f"{message}; {describe_log(self.log_path, lines)}"
 
     def is_stopped_by_kernel(self) -> bool:

@@ -10,6 +10,7 @@ from base64 import b64decode, b64encode
 from typing import Any, Final
 
 from swarmproof.protocols.etcd import DELETE_PATH, PUT_PATH, RANGE_PATH, STATUS_PATH
+from swarmproof.redaction import redact
 from swarmproof.stores.store import Node, Preflight, Store
 
 FOLDER: Final = "swarmproof/"
@@ -73,7 +74,7 @@ class Gateway:
             reply = {}
         if status == 200 and "header" in reply:
             return reply
-        said = str(reply.get("message") or f"HTTP status {status}: {data[:200].decode(errors='replace')}")
+        said = str(reply.get("message") or f"HTTP status {status}: {redact(data.decode(errors='replace'))[:200]}")
         raise EtcdError(next((remedy for text, remedy in _REMEDIES.items() if text in said), said))
 
     def quota(self) -> float:

@@ -13,6 +13,7 @@ from swarmproof.records.events import EventLog
 from swarmproof.records.faults import read_faults
 from swarmproof.records.ledgers import LedgerLog
 from swarmproof.records.operations import OK, HistoryError
+from swarmproof.redaction import redact
 from swarmproof.workloads.ledger.read_client import BrokenReader, describe
 from swarmproof.workloads.ledger.read_pages import MAX_SAMPLED_ROWS, Sample
 from swarmproof.workloads.ledger.read_writes import Write, writes_of
@@ -35,10 +36,12 @@ def why_unproved(acknowledged: Sequence[Write], snapshot: Snapshot) -> str:
         return "no write was acknowledged"
     text = f"the reader found no acknowledged write, such as {acknowledged[0].key!r}"
     if snapshot.stored:
-        return f"{text}; lookup= returned {next(iter(snapshot.stored.values()))!r:.60}, which is not its ref"
+        return (
+            f"{text}; lookup= returned {redact(repr(next(iter(snapshot.stored.values())))):.60}, which is not its ref"
+        )
     if snapshot.first_rows:
         return (
-            f"{text}, among {snapshot.rows} values such as {snapshot.first_rows[0]!r:.60}; "
+            f"{text}, among {snapshot.rows} values such as {redact(repr(snapshot.first_rows[0])):.60}; "
             "it must return the refs, or the ids given to ref.assign(), from every page"
         )
     return text

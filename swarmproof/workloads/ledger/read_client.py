@@ -152,7 +152,7 @@ def time_limit(why_overdue: Callable[[], str]) -> Iterator[None]:
 
 def describe(error: BaseException) -> str:
     """One line without secrets, with the place in the user's code."""
-    text = redact(" ".join(str(error).split()))[:_MAX_MESSAGE]
+    text = " ".join(redact(str(error)).split())[:_MAX_MESSAGE]
     if isinstance(error, ReadError | BrokenReader):
         return text
     frames = traceback.extract_tb(error.__traceback__)

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Final
 import gevent
 
 from swarmproof.records.ledgers import as_text
+from swarmproof.redaction import redact
 from swarmproof.workloads.ledger.read_client import STALL_S, BrokenReader, ReadClient, ReadError, describe, time_limit
 from swarmproof.workloads.ledger.read_pages import MAX_SAMPLED_ROWS, Sample, next_page_hint
 from swarmproof.workloads.ledger.read_trace import Trace
@@ -217,7 +218,8 @@ class Reader:
             except (LookupError, TypeError, ValueError) as error:
                 raise ReadError(f"lookup= must return False for a missing key, but raised {describe(error)}") from error
         raise BrokenReader(
-            f"lookup= returned {answer!r:.60} for {key!r}, which was never written; it must return False, None or 0"
+            f"lookup= returned {redact(repr(answer)):.60} for {key!r}, which was never written; "
+            "it must return False, None or 0"
         )
 
 
@@ -254,7 +256,9 @@ def _interpret(answers: Mapping[str, Answer], writes: Sequence[Write]) -> Snapsh
         if answer is True or str(answer) == write.key:
             snapshot.found[write.key] = 1
         elif write.server_id is None:
-            raise BrokenReader(f"lookup= returned {answer!r:.60} for {write.key!r}; return True, a count or that ref")
+            raise BrokenReader(
+                f"lookup= returned {redact(repr(answer)):.60} for {write.key!r}; return True, a count or that ref"
+            )
         else:
             snapshot.stored[write.key] = str(answer)
     return snapshot

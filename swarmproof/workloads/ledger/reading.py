@@ -11,6 +11,7 @@ from swarmproof.records.events import EventLog
 from swarmproof.records.faults import read_faults
 from swarmproof.records.ledgers import LedgerLog, Reading
 from swarmproof.records.operations import OK
+from swarmproof.redaction import redact
 from swarmproof.workloads.ledger.proof import Proof, why_unproved
 from swarmproof.workloads.ledger.read_client import RECOVERY_S, BrokenReader, describe
 from swarmproof.workloads.ledger.read_pages import why_truncated
@@ -112,8 +113,8 @@ class FinalRead:
         snapshot = self.snapshot
         if old := self.reader.baseline & snapshot.found.keys():
             self.error = (
-                f"the reader listed {len(old)} of this test's refs or ids, such as {min(old)!r:.60}, before the load "
-                "began, so old rows cannot be told from new ones; use the refs that write() generates"
+                f"the reader listed {len(old)} of this test's refs or ids, such as {redact(repr(min(old))):.60}, "
+                "before the load began, so old rows cannot be told from new ones; use the refs that write() generates"
             )
         if not self.reader.is_proved:  # a short test may end before the proof
             if write := next(filter(snapshot.has, self._expected), None):
