@@ -1,6 +1,7 @@
 """Which targets of a plan its faults hit, whether that can be done, and what it needs: links, disks, clocks."""
 
 from collections.abc import Sequence
+from typing import Final
 
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.fault import has_own_network
@@ -14,6 +15,9 @@ from swarmproof.stores.systems import CLOCK, LEADER
 from swarmproof.targets.disks import STRICT
 from swarmproof.targets.tables import TargetTable
 
+#: More would not start on one machine, and checking their references would take long.
+_MAX_PROCESSES: Final = 1_024
+
 
 class Aims:
     """The targets of a plan, as its faults see them."""
@@ -24,8 +28,10 @@ class Aims:
         self._services = [self._service(table) for table in targets]
 
     def check_names(self) -> None:
-        """Errors: ValueError if two processes would have the same name."""
+        """Errors: ValueError if there are too many processes, or two would have the same name."""
         names = [name for service in self._services for name in (*service.nodes, *service.companions)]
+        if len(names) > _MAX_PROCESSES:
+            raise ValueError(f"the targets have {len(names)} nodes and instances; a plan may have {_MAX_PROCESSES}")
         for name in names:
             if names.count(name) > 1:
                 raise ValueError(f"two targets would have a process {name!r}; give one of them another `name`")

@@ -124,3 +124,10 @@ def test_the_number_of_namespaces_is_checked_with_the_plan() -> None:
     with pytest.raises(PlanError, match=r"252.*253"):
         choose_network(plan(services(64), network="namespaces"), probe=allowed)
     assert choose_network(plan(services(64)), probe=allowed).isolated == {}
+
+
+def test_the_number_of_all_processes_is_limited() -> None:
+    targets = [{"kind": "command", "name": f"s{n}x", "instances": 64, "command": "s {port}"} for n in range(16)]
+    assert len(plan(targets).target) == 16
+    with pytest.raises(ValueError, match=r"1025.*1024"):
+        plan([*targets, {"kind": "command", "command": "s {port}"}])
