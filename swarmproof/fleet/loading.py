@@ -6,8 +6,10 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
+from swarmproof.fleet._destinations import Destinations
 from swarmproof.fleet.busy_poll import BusyPoll
 from swarmproof.fleet.health import HealthProbe
+from swarmproof.fleet.launch import is_planned
 from swarmproof.fleet.little import LittlesLaw, lanes_of
 from swarmproof.own_options import own_option
 from swarmproof.records.latency import Delta
@@ -28,6 +30,7 @@ class Loading:
         self.little = LittlesLaw()
         self._written: list[Delta] = []  # and not yet added up
         self._stopping_ns = 0
+        self._destinations = Destinations()
 
     def start(self, directory: Path, process: str) -> None:
         """Records go to the files named `process` in that run directory."""
@@ -35,18 +38,22 @@ class Loading:
         recorder.start(directory, process)
         if own_option(self._environment.parsed_options, "busy_poll", False):
             self.busy_poll.start()
+        if is_planned(self._environment.parsed_options):
+            self._destinations.start()
         self.probe.start()
         self.little.start()
 
     def stopping(self, now_ns: int) -> None:
         """The users are told to stop. Those that wait then do not wait for the server any more, but for their end."""
         self._stopping_ns = now_ns
+        self._destinations.stop()
         recorder.latency.stopped_ns = now_ns + int((self._environment.stop_timeout or 0.0) * 1e9)
 
     def reckon(self) -> Iterator[None]:
         """In parts. Whoever does not go on to the end loses nothing: the next call does it."""
         yield from recorder.gathering()
         yield
+        self._destinations.report(recorder.evidence)
         self._written.append(recorder.flush())
         yield
         self._add_up()
@@ -62,6 +69,7 @@ class Loading:
             self._add_up()
 
     def stop(self) -> None:
+        self._destinations.stop()
         self.probe.stop()
         recorder.stop()
 

@@ -17,6 +17,7 @@ from swarmproof.judge.run_events import RunEvents, no_events, run_events
 from swarmproof.judge.stale_reads import StaleReads, stale_reads
 from swarmproof.judge.verdict import Examined, plural
 from swarmproof.outages.affected import Clients
+from swarmproof.records._traffic import Traffic, read_traffic
 from swarmproof.records.clocks import read_clocks
 from swarmproof.records.faults import FaultPeriod, FaultRecord, read_faults
 from swarmproof.records.history import user_operations
@@ -155,6 +156,11 @@ class Case:
     @cached_property
     def read_back(self) -> ReadBack:
         return ReadBack.of(self.facts)
+
+    @cached_property
+    def _traffic(self) -> Traffic | None:
+        """Errors: RunDirectoryError."""
+        return read_traffic(self._run) if self._run else None
 
     @cached_property
     def node_names(self) -> NodeNames:

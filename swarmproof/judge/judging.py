@@ -7,6 +7,7 @@ from typing import Final
 
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks import (
+    _targets,
     beside_keys,
     duplicates,
     durability,
@@ -42,6 +43,7 @@ _OF_KEYS: Final[tuple[Callable[[Case], Check | None], ...]] = (
 #: Those that need more of a run than its history.
 _OF_RUN: Final[tuple[Callable[[Case], Check | None], ...]] = (
     protocol.check,
+    _targets.check,
     faults.check,
     liveness.check,
     user_code.check,

@@ -152,6 +152,11 @@ class LinkControl:
             self.names |= {plan.name for plan in plans}
             self.framed = self.framed - {plan.name for plan in plans} | {plan.name for plan in plans if plan.framed}
 
+    def _opened(self) -> list[LinkPlan]:
+        """With both hosts filled in."""
+        with self._changing:
+            return list(self._plans.values())
+
     def branch(self, name: str, new_name: str) -> Mapping[int, int]:
         with self._changing:
             plans = [self._plans[part] for part in self._parts[name]]

@@ -14,10 +14,14 @@ from swarmproof.redaction import redact
 
 #: Different exceptions, and different reasons, that are kept apart; what is beyond is counted under OTHERS.
 KINDS_KEPT: Final = 100
+#: The same for addresses: a cluster has many.
+_ADDRESSES_KEPT: Final = 1000
 #: Characters kept of a message: it may hold a whole reply.
 TEXT_KEPT: Final = 300
 
 OTHERS: Final = "others"
+#: A word in a key of `Evidence.acknowledged_by`: a redirect led to those servers.
+REDIRECTED: Final = "redirected"
 
 #: A user that has waited for less when it is stopped does not count as blocked.
 BLOCKED_AFTER_S: Final = 1.0
@@ -102,6 +106,10 @@ class Evidence:
         self.blocked: dict[str, tuple[int, float]] = {}
         #: The last monotonic second in which a user was seen running; known when the test stops.
         self.users_until_s: int | None = None
+        #: Address -> how often the users connected, or sent a datagram, to it.
+        self.destinations: Counter[str] = Counter()
+        #: The addresses that acknowledged a ledger's write, separated by spaces -> how many writes.
+        self.acknowledged_by: Counter[str] = Counter()
         self._taken: dict[str, set[str]] = {}
 
     def add_raised(self, place: Place, message: str, after_loss_s: int | None) -> None:
@@ -120,6 +128,12 @@ class Evidence:
         why = redact(why)
         self.idle[why[:TEXT_KEPT] if why in self.idle or len(self.idle) < KINDS_KEPT else OTHERS] += 1
 
+    def count_destination(self, address: str, count: int) -> None:
+        _count_bounded(self.destinations, {address: count})
+
+    def count_acknowledgement(self, servers: Iterable[str], *, was_redirected: bool) -> None:
+        _count_bounded(self.acknowledged_by, {" ".join([*sorted(servers), *[REDIRECTED] * was_redirected]): 1})
+
     def add_blocked(self, place: str, count: int, longest_s: float) -> None:
         place = place if place in self.blocked or len(self.blocked) < KINDS_KEPT else OTHERS
         before, before_s = self.blocked.get(place, (0, 0.0))
@@ -132,9 +146,10 @@ class Evidence:
             taken["raised"] = [
                 [*place, raised.count, raised.message, dict(raised.after_loss)] for place, raised in self.raised.items()
             ]
-        for name, counter in (("refused", self.refused), ("idle", self.idle)):
-            if counter:
+        for name in ("refused", "idle", "destinations", "acknowledged_by"):
+            if counter := getattr(self, name):
                 taken[name] = dict(counter)
+                setattr(self, name, Counter())
         for name, names in (("heard", self.heard), ("one_way", self.one_way), ("intervals", self.intervals)):
             if new := names - self._taken.setdefault(name, set()):
                 taken[name] = sorted(new)
@@ -143,7 +158,7 @@ class Evidence:
             taken["blocked"], self.blocked = self.blocked, {}
         if self.users_until_s is not None:
             taken["users_until_s"], self.users_until_s = self.users_until_s, None
-        self.raised, self.refused, self.idle = {}, Counter(), Counter()
+        self.raised = {}
         return taken
 
     def add(self, taken: dict[str, Any], shift_s: int = 0) -> None:
@@ -156,6 +171,8 @@ class Evidence:
                 raised.after_loss[int(second) + shift_s] += int(number)
         self.refused.update(_counts(taken.get("refused", {})))
         self.idle.update(_counts(taken.get("idle", {})))
+        _count_bounded(self.destinations, _counts(taken.get("destinations", {})))
+        _count_bounded(self.acknowledged_by, _counts(taken.get("acknowledged_by", {})))
         self.heard.update(_names(taken.get("heard", ())))
         self.one_way.update(_names(taken.get("one_way", ())))
         self.intervals.update(_names(taken.get("intervals", ())))
@@ -163,6 +180,11 @@ class Evidence:
             self.add_blocked(str(where), int(count), float(longest_s))
         if "users_until_s" in taken:
             self.users_until_s = max(self.users_until_s or 0, int(taken["users_until_s"]) + shift_s)
+
+
+def _count_bounded(counter: Counter[str], more: dict[str, int]) -> None:
+    for name, count in more.items():
+        counter[name if name in counter or len(counter) < _ADDRESSES_KEPT else OTHERS] += count
 
 
 def _counts(given: dict[Any, Any]) -> dict[str, int]:

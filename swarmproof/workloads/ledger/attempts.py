@@ -33,6 +33,8 @@ class Attempt:
     is_http: bool = True
     #: A `request` event has been matched with it.
     reported: bool = False
+    #: The socket address of the server, if it is known.
+    peer: tuple[str, int] | None = None
 
     @property
     def writes(self) -> bool:

@@ -41,6 +41,14 @@ def _around(owner: Any, name: str) -> Callable[[Observer], None]:
     return install
 
 
+def _peer_of(sock: Any) -> tuple[str, int] | None:
+    try:
+        peer = sock.getpeername()
+    except (OSError, AttributeError):  # it is closed, or no socket
+        return None
+    return peer[:2] if isinstance(peer, tuple) else None
+
+
 def _http_client(module: Any) -> None:
     """Used by HttpUser, requests, urllib3 and urllib."""
 
@@ -70,9 +78,10 @@ def _http_client(module: Any) -> None:
     @_around(module.HTTPConnection, "getresponse")
     def getresponse(_: Scope, call: Any, connection: Any) -> Any:
         attempt = vars(connection).pop(_ATTEMPT, None)
+        peer = _peer_of(connection.sock)
         response = call()
         if attempt:
-            attempt.status = response.status
+            attempt.status, attempt.peer = response.status, peer
         return response
 
 
@@ -113,10 +122,12 @@ def _geventhttpclient(module: Any) -> None:
             return call()
         attempt = sending[scope]()
         try:
-            return call()
+            sock = call()
         except BaseException:
             attempt.unsent = True
             raise
+        attempt.peer = _peer_of(sock)
+        return sock
 
 
 def _httpx(module: Any) -> None:
@@ -130,6 +141,8 @@ def _httpx(module: Any) -> None:
             attempt.unsent = True
             raise
         attempt.status = response.status_code
+        if stream := response.extensions.get("network_stream"):
+            attempt.peer = _peer_of(stream.get_extra_info("socket"))
         return response
 
 
@@ -147,6 +160,7 @@ def _own_http(_: Any) -> None:
             return original(self, request_id, data, call)
         method, url, _ = data[: data.index(b"\r\n")].decode("latin-1").split(" ", 2)
         attempt = scope.begin(method, url, data)
+        attempt.peer = _peer_of(self._sock)
         answer = original(self, request_id, data, call)
         attempt.status = answer.head.status
         return answer

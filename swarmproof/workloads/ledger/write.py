@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from gevent import GreenletExit, getcurrent
 
+from swarmproof.records._traffic import address_of
 from swarmproof.records.ledgers import PARTIAL, STOPPED, LedgerLog, as_text
 from swarmproof.records.operations import FAIL, INFO, OK
 from swarmproof.records.recorder import recorder
@@ -154,6 +155,8 @@ class Write:
             log.end_write(
                 self._number, self._ref, status, server_id=self._id, attempts=attempts, request=request, cause=cause
             )
+            if status == OK:
+                self._note_servers(writing)
 
     def assign(self, server_id: object) -> None:
         text = self._writer.key_text("an id", server_id)
@@ -167,6 +170,13 @@ class Write:
             raise RuntimeError(f"Ledger({self._writer.name!r}): set the outcome of a write inside its with-block")
         self._override = status
         self._usual.overrides = True
+
+    def _note_servers(self, writing: list[Attempt]) -> None:
+        """Where the write was acknowledged, if that is known for every step that may have stored it."""
+        steps = [one for one in writing if self._writer.statuses.acknowledges(one)]
+        if steps and all(one.peer for one in steps):
+            servers = {address_of(*one.peer) for one in steps if one.peer}
+            recorder.evidence.count_acknowledgement(servers, was_redirected=any(one.is_redirect for one in writing))
 
     def _writing(self, block: Block) -> list[Attempt]:
         """A write that was acknowledged on its own does not depend on the writes nested in its block."""

@@ -1,0 +1,133 @@
+"""The targets check: the load reached the plan's targets, so that the other checks are about them."""
+
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Any, Final
+
+from swarmproof.judge._reach import Period, Reach, Reached
+from swarmproof.judge.case import Case
+from swarmproof.judge.verdict import NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, plural
+from swarmproof.records._traffic import (
+    BY_OTHER_PROCESS,
+    BY_UDP,
+    BY_UNIX_SOCKET,
+    NOT_LOCAL,
+    UNIX,
+    Traffic,
+    host_and_port,
+)
+from swarmproof.records.evidence import OTHERS, REDIRECTED, Evidence
+from swarmproof.redaction import redact
+
+NAME: Final = "targets"
+#: Addresses in one sentence; the evidence has all.
+SHOWN: Final = 3
+
+_WHY_HIDDEN: Final = {
+    NOT_LOCAL: "it is not a process on this machine",
+    BY_OTHER_PROCESS: "its port belongs to a process that cannot be inspected",
+    BY_UNIX_SOCKET: "requests through its Unix socket cannot be counted",
+    BY_UDP: "UDP datagrams cannot be traced",
+}
+
+
+def check(case: Case) -> Check | None:
+    traffic, period = case._traffic, _period(case)
+    if traffic is None or period is None or case.latency is None:
+        return None
+    recorded = case.latency.evidence
+    reach = Reach(traffic, {one: count for one, count in recorded.destinations.items() if one != OTHERS}, period)
+    targets = {member.target: Reached.NO for member in traffic.members}
+    for name, level in reach.reached.items():
+        targets[reach.members[name].target] = max(targets[reach.members[name].target], level)
+    loaded = [name for name, level in targets.items() if level == Reached.YES]
+    listening = {member.target for member in traffic.members if member.addresses}
+    hit = {
+        name for fault in case.faults if fault.took_effect for name in fault.chosen.split(", ") if name in reach.members
+    }
+    hit_targets = {reach.members[name].target for name in hit}
+    missed = [name for name, level in targets.items() if level == Reached.NO and name in listening]
+    is_all_missed = max(targets.values(), default=Reached.NO) == Reached.NO
+    accused = [name for name in missed if is_all_missed or name in hit_targets]
+    # A container's published ports may have other numbers for the users than the plan knows.
+    knows_addresses = not any(NOT_LOCAL in member.hidden for member in traffic.members)
+    elsewhere = reach.elsewhere if knows_addresses else []
+
+    gaps = []
+    if accused:
+        faults = "" if is_all_missed else f", so {'its' if len(accused) == 1 else 'their'} faults prove nothing"
+        gaps.append(f"{_listed(accused)} received none of the load{faults}{_instead(reach, elsewhere)}")
+    elif knows_addresses and not traffic.unobserved and listening:
+        gaps += _writes_elsewhere(reach, recorded)
+
+    not_checked = [f"{name}: it received none of the load" for name in missed if name not in accused]
+    for name, level in targets.items():
+        if level == Reached.PERHAPS and name in listening and (name in hit_targets or not loaded):
+            not_checked.append(f"whether {name} received any of the load: {_why_unknown(traffic, name)}")
+    if not listening and hit:
+        not_checked.append(f"whether {_listed(sorted(hit_targets))} received any of the load: no target has a port")
+    idle = [name for name in sorted(hit) if reach.reached[name] == Reached.NO and reach.members[name].target in loaded]
+    not_checked += [f"{name} under load: only other instances of {reach.members[name].target} had any" for name in idle]
+    if elsewhere and not gaps:
+        not_checked.append(f"what the users sent to {_listed(elsewhere, SHOWN)}, outside the plan")
+
+    evidence: dict[str, Any] = {
+        "reached": loaded,
+        "unreached": missed,
+        "undecided": [name for name in targets if name not in (*loaded, *missed)],
+        "other_destinations": [redact(address) for address in elsewhere],
+    }
+    if gaps:
+        verdict, reason = UNKNOWN, "; ".join(gaps)
+    elif loaded:
+        verdict, reason = VALID, f"the load reached {_listed(loaded)}"
+    else:
+        verdict, reason = NOT_APPLICABLE, "the way of the load could not be observed"
+    examined = Examined(period.requests, "requests")
+    return Check(
+        NAME, verdict, redact(reason), evidence, examined=examined, not_checked=tuple(map(redact, not_checked))
+    )
+
+
+def _period(case: Case) -> Period | None:
+    """None for a load that did not end or made no request, which other checks report."""
+    start_ns, end_ns = case.load.get("start_ns"), case.load.get("end_ns")
+    requests = sum(case.latency.outcomes()[:3]) if case.latency else 0
+    if not (isinstance(start_ns, int) and isinstance(end_ns, int) and (requests or case.operations)):
+        return None
+    first_fault_ns = min([end_ns, *(fault.requested_ns for fault in case.faults)])
+    return Period(start_ns, end_ns, first_fault_ns, requests or case.operations)
+
+
+def _instead(reach: Reach, elsewhere: Sequence[str]) -> str:
+    """Where the load went, as far as that is known."""
+    parts = [f"the users connected to {_listed(elsewhere, SHOWN)}"] if elsewhere else []
+    parts += [f"{name} sent data to {address}" for name, address in reach.outside_calls()[:SHOWN]]
+    return f": {' and '.join(parts)}, outside the plan" if parts else ""
+
+
+def _writes_elsewhere(reach: Reach, recorded: Evidence) -> Iterator[str]:
+    """Ledger writes that only servers outside the plan acknowledged."""
+    for key, count in recorded.acknowledged_by.most_common():
+        servers = [word for word in key.split() if word != REDIRECTED]
+        if key == OTHERS or any(map(reach.member_at, servers)):
+            continue
+        # A gateway to which a target redirects would pass the request back to where the users began.
+        candidates = list(reach.direct) if REDIRECTED in key.split() else list(reach.members)
+        if not any(reach.may_be_forwarded(server, count, candidates) for server in servers):
+            how = ", after a redirect" if REDIRECTED in key.split() else ""
+            yield f"{_listed(servers)}, outside the plan, acknowledged {plural(count, 'checked write')}{how}"
+
+
+def _why_unknown(traffic: Traffic, target: str) -> str:
+    hidden = {way for member in traffic.members if member.target == target for way in member.hidden}
+    reasons = [traffic.unobserved, *(why for way, why in _WHY_HIDDEN.items() if way in hidden)]
+    return next(filter(None, reasons), "its traffic could not be told from idle traffic")
+
+
+def _listed(names: Iterable[str], at_most: int | None = None) -> str:
+    """A client of `localhost` tries ::1 too, which is left out beside 127.0.0.1."""
+    names = list(names)
+    names = [one for one in names if not one.startswith("[::1]") or f"127.0.0.1:{host_and_port(one)[1]}" not in names]
+    shown = [one.removeprefix(UNIX) for one in names[:at_most]]
+    shown += [f"{len(names) - len(shown)} more"] if len(names) > len(shown) else []
+    return " and ".join([", ".join(shown[:-1]), shown[-1]]) if len(shown) > 1 else "".join(shown)

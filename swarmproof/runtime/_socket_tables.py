@@ -1,0 +1,205 @@
+"""The sockets of one network namespace, from Linux's sock_diag(7). It needs no privilege.
+
+A dump lists the open sockets. The kernel also reports each TCP socket that it destroys, with its final counters, so
+connections that begin and end between two dumps are seen too, even if a reset leaves no TIME_WAIT entry.
+"""
+
+import ctypes
+import errno
+import os
+import socket
+import struct
+from collections.abc import Collection, Iterator
+from pathlib import Path
+from typing import Final, NamedTuple
+
+_NETLINK_SOCK_DIAG: Final = 4
+_SOCK_DIAG_BY_FAMILY: Final = 20
+_DUMP_REQUEST: Final = 0x301
+_ERROR, _DONE = 2, 3
+#: SKNLGRP_INET_TCP_DESTROY and SKNLGRP_INET6_TCP_DESTROY, as bits.
+_DESTROYED_TCP: Final = 0b101
+_INET_DIAG_INFO: Final = 2
+_UNIX_DIAG_NAME, _UNIX_DIAG_PEER = 0, 2
+_SHOW_NAME_AND_PEER: Final = 0b101
+_SO_ATTACH_FILTER, _SO_COOKIE = 26, 57
+
+LISTEN: Final = 10
+#: Every TCP state but SYN_SENT, SYN_RECV, TIME_WAIT, CLOSE and NEW_SYN_RECV, which have no counters.
+_WITH_COUNTERS: Final = sum(1 << state for state in (1, 4, 5, 8, 9, LISTEN, 11))
+_ALL_STATES: Final = 0xFFFFFFFF
+
+_HEADER: Final = struct.Struct("=IHHII")
+_ATTRIBUTE: Final = struct.Struct("=HH")
+#: inet_diag_msg. The ports are in network byte order.
+_INET: Final = struct.Struct("=BB2xHH16s16s4xQ16xI")
+_UNIX: Final = struct.Struct("=2xBxI8x")
+#: Of tcp_info: last_data_sent, last_data_recv, data_segs_in, data_segs_out.
+_TCP_INFO: Final = struct.Struct("=44xI4xI96xII")
+_MAPPED: Final = bytes(10) + b"\xff\xff"
+
+#: The kernel sends a dump in parts of at most 32 KiB.
+_READ_BYTES: Final = 1 << 16
+#: Room for about 3,000 reports, where the system allows as much.
+_QUEUE_BYTES: Final = 2 << 20
+_MAX_REPORTS_AT_ONCE: Final = 4000
+#: A filter has a limited size; with more ports, all reports pass.
+_MAX_FILTERED_PORTS: Final = 400
+_DUMP_WITHIN_S: Final = 5.0
+
+
+class InetSocket(NamedTuple):
+    """Hosts are packed. `cookie` identifies the socket; `inode` is 0 once no process holds it."""
+
+    state: int
+    host: bytes
+    port: int
+    peer_host: bytes
+    peer_port: int
+    cookie: int
+    inode: int
+    last_sent_ms: int = 0
+    last_received_ms: int = 0
+    segments_in: int = 0
+    segments_out: int = 0
+
+
+class UnixSocket(NamedTuple):
+    """An accepted socket has the `name` of its listener. An abstract name begins with `@`."""
+
+    state: int
+    inode: int
+    name: str
+    peer_inode: int
+
+
+class SocketTables:
+    """Those of the namespace in which it is created. Not thread-safe. Errors: OSError, also on other systems."""
+
+    def __init__(self) -> None:
+        if not hasattr(socket, "AF_NETLINK") or not Path("/proc/self/stat").read_bytes():
+            raise OSError(errno.ENOSYS, "this is not Linux")
+        self._dumps = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_SOCK_DIAG)
+        self._reports = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_SOCK_DIAG)
+        self._reported_ports: Collection[int] | None = None
+        try:
+            self._dumps.settimeout(_DUMP_WITHIN_S)
+            self._reports.setblocking(False)
+            self._reports.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, _QUEUE_BYTES)
+            self.report_only(frozenset())
+            self._reports.bind((0, _DESTROYED_TCP))
+        except OSError:
+            self.close()
+            raise
+
+    def close(self) -> None:
+        self._dumps.close()
+        self._reports.close()
+
+    def tcp(self) -> Iterator[InetSocket]:
+        return self._inet(socket.IPPROTO_TCP, _WITH_COUNTERS)
+
+    def udp(self) -> Iterator[InetSocket]:
+        return self._inet(socket.IPPROTO_UDP, _ALL_STATES)
+
+    def unix(self) -> Iterator[UnixSocket]:
+        """Those that have a name."""
+        request = struct.pack("=B3xIII8x", socket.AF_UNIX, _ALL_STATES, 0, _SHOW_NAME_AND_PEER)
+        for message in self._dump(request):
+            state, inode = _UNIX.unpack_from(message)
+            if name := _attribute(message, _UNIX.size, _UNIX_DIAG_NAME):
+                peer = _attribute(message, _UNIX.size, _UNIX_DIAG_PEER)
+                text = os.fsdecode(b"@" + name[1:] if name[0] == 0 else name.rstrip(b"\0"))
+                yield UnixSocket(state, inode, text, struct.unpack("=I", peer)[0] if peer else 0)
+
+    def report_only(self, ports: frozenset[int]) -> None:
+        """Let `closed` see only sockets with one of these ports at either end."""
+        if ports == self._reported_ports:
+            return
+        load_port, jump_if_equal, finish, whole = 0x28, 0x15, 0x06, 0xFFFF  # classic BPF
+        steps = []
+        for offset in (_HEADER.size + 4, _HEADER.size + 6) if len(ports) <= _MAX_FILTERED_PORTS else ():
+            steps.append((load_port, 0, 0, offset))
+            for port in ports:
+                steps += [(jump_if_equal, 0, 1, port), (finish, 0, 0, whole)]
+        steps.append((finish, 0, 0, 0 if steps else whole))
+        program = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in steps))
+        described = struct.pack("HP", len(steps), ctypes.addressof(program))
+        self._reports.setsockopt(socket.SOL_SOCKET, _SO_ATTACH_FILTER, described)
+        self._reported_ports = ports
+
+    def closed(self) -> tuple[list[InetSocket], bool]:
+        """The TCP sockets destroyed since the last call, and whether the kernel has dropped some reports."""
+        found, has_dropped = [], False
+        for _ in range(_MAX_REPORTS_AT_ONCE):
+            try:
+                found.append(_inet_socket(self._reports.recv(4096)[_HEADER.size :]))
+            except BlockingIOError:
+                break
+            except OSError as error:
+                if error.errno != errno.ENOBUFS:
+                    raise
+                has_dropped = True
+        return found, has_dropped
+
+    def _inet(self, protocol: int, states: int) -> Iterator[InetSocket]:
+        for family in (socket.AF_INET, socket.AF_INET6):
+            request = struct.pack("=BBBxI48x", family, protocol, 1 << (_INET_DIAG_INFO - 1), states)
+            yield from map(_inet_socket, self._dump(request))
+
+    def _dump(self, request: bytes) -> Iterator[bytes]:
+        self._dumps.send(_HEADER.pack(_HEADER.size + len(request), _SOCK_DIAG_BY_FAMILY, _DUMP_REQUEST, 0, 0) + request)
+        while True:
+            data, at = self._dumps.recv(_READ_BYTES), 0
+            while at < len(data):
+                length, kind, *_ = _HEADER.unpack_from(data, at)
+                if kind in (_ERROR, _DONE):
+                    if code := -struct.unpack_from("=i", data, at + _HEADER.size)[0]:
+                        raise OSError(code, os.strerror(code))
+                    return
+                yield data[at + _HEADER.size : at + length]
+                at += (length + 3) & ~3
+
+
+def cookie_of(one: socket.socket) -> int:
+    """Errors: OSError."""
+    return int(struct.unpack("=Q", one.getsockopt(socket.SOL_SOCKET, _SO_COOKIE, 8))[0])
+
+
+def host_text(host: bytes) -> str:
+    return socket.inet_ntop(socket.AF_INET if len(host) == 4 else socket.AF_INET6, host)
+
+
+def socket_inodes(pid: int) -> Iterator[int]:
+    """Of the sockets that this process holds; none if it has ended or belongs to another user."""
+    try:
+        descriptors = os.listdir(f"/proc/{pid}/fd")
+    except OSError:
+        return
+    for descriptor in descriptors:
+        try:
+            link = os.readlink(f"/proc/{pid}/fd/{descriptor}")
+        except OSError:
+            continue
+        if link.startswith("socket:["):
+            yield int(link[8:-1])
+
+
+def _inet_socket(message: bytes) -> InetSocket:
+    family, state, port, peer_port, host, peer_host, cookie, inode = _INET.unpack_from(message)
+    if family == socket.AF_INET:
+        host, peer_host = host[:4], peer_host[:4]
+    elif host.startswith(_MAPPED):
+        host, peer_host = host[12:], peer_host[12:]
+    info = _attribute(message, _INET.size, _INET_DIAG_INFO)
+    counters = _TCP_INFO.unpack_from(info) if len(info) >= _TCP_INFO.size else ()
+    return InetSocket(state, host, socket.ntohs(port), peer_host, socket.ntohs(peer_port), cookie, inode, *counters)
+
+
+def _attribute(message: bytes, at: int, wanted: int) -> bytes:
+    while at < len(message):
+        length, kind = _ATTRIBUTE.unpack_from(message, at)
+        if kind == wanted:
+            return message[at + _ATTRIBUTE.size : at + length]
+        at += (max(length, _ATTRIBUTE.size) + 3) & ~3
+    return b""
