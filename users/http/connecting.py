@@ -9,7 +9,7 @@ from swarmproof.load.connections.transport import Endpoint, TlsFilter, dial, raw
 from swarmproof.load.recording.failures import ConnectFailed
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.users.http.failures import Refused
-from swarmproof.users.http.heads import head_of
+from swarmproof.users.http.heads import _refuse_bare_line_feeds, head_of
 from swarmproof.users.http.reader import MAX_HEAD_BYTES
 
 if TYPE_CHECKING:
@@ -48,12 +48,13 @@ def _ask_proxy(authority: str, sock: Any) -> None:
     """Have the proxy connect us to the server. Raises ConnectFailed, OSError."""
     sock.sendall(f"CONNECT {authority} HTTP/1.1\r\nHost: {authority}\r\n\r\n".encode("latin-1"))
     said = b""
-    while _END not in said:
-        data = sock.recv(MAX_HEAD_BYTES)
-        said += data
-        if not data or len(said) > MAX_HEAD_BYTES:
-            raise ConnectFailed("the proxy did not answer CONNECT")
     try:
+        while _END not in said:
+            _refuse_bare_line_feeds(said)
+            data = sock.recv(MAX_HEAD_BYTES)
+            said += data
+            if not data or len(said) > MAX_HEAD_BYTES:
+                raise ConnectFailed("the proxy did not answer CONNECT")
         status = head_of(said[: said.index(_END) + len(_END)]).status
     except RemoteProtocolError:
         raise ConnectFailed("the proxy's answer to CONNECT is not HTTP") from None

@@ -20,6 +20,8 @@ _STEP_BYTES: Final = 1_048_576
 # Up to this compressed size a gzip body is first tried in one call; beyond it the decoder's overhead does not matter.
 _SMALL_BYTES: Final = 16_384
 _GZIP_BITS: Final = 16 + zlib.MAX_WBITS
+# The first two bytes of a member, by format. Bare deflate has none.
+_MEMBER_STARTS: Final = {_GZIP_BITS: (b"\x1f\x8b",), zlib.MAX_WBITS: (b"x\x01", b"x\x5e", b"x\x9c", b"x\xda")}
 
 
 class Decoder(Protocol):
@@ -39,19 +41,36 @@ class Decoder(Protocol):
 
 
 class _Zlib:
+    """Several members in a row are one body. Other bytes after a complete member are ignored, as in Locust."""
+
     def __init__(self, window_bits: int) -> None:
         self._unpacker = zlib.decompressobj(window_bits)
         self._window_bits = window_bits
+        self._rest = b""  # received, but not yet unpacked
+        self._ignores_rest = False
 
     def feed(self, data: bytes) -> bytes:
-        unpacker = self._unpacker
-        data = unpacker.unconsumed_tail + data
-        if unpacker.eof:  # several members in a row are one body, too
-            data = unpacker.unused_data + data
-            if not data.strip(b"\0"):
-                return b""
-            unpacker = self._unpacker = zlib.decompressobj(self._window_bits)
-        return unpacker.decompress(data, _STEP_BYTES)
+        if self._ignores_rest:
+            return b""
+        self._rest += data
+        while not self._unpacker.eof or self._begin_member():
+            unpacker = self._unpacker
+            piece = unpacker.decompress(self._rest, _STEP_BYTES)
+            self._rest = unpacker.unused_data if unpacker.eof else unpacker.unconsumed_tail
+            if piece or not unpacker.eof:
+                return piece
+        return b""
+
+    def _begin_member(self) -> bool:
+        """Whether another member follows; if so, it is unpacked next."""
+        self._rest = self._rest.lstrip(b"\0")  # padding
+        if len(self._rest) < 2:
+            return False
+        if self._rest[:2] not in _MEMBER_STARTS.get(self._window_bits, ()):
+            self._rest, self._ignores_rest = b"", True
+            return False
+        self._unpacker = zlib.decompressobj(self._window_bits)
+        return True
 
     @property
     def is_whole(self) -> bool:

@@ -153,6 +153,12 @@ def head_of(raw: bytes) -> Head:
     return head_at(raw) or parse_with_llhttp(raw)
 
 
+def _refuse_bare_line_feeds(start: bytes) -> None:
+    """Raise RemoteProtocolError if this incomplete head has a line without CR: its end would never be found."""
+    if start.count(b"\n") != start.count(b"\r\n"):
+        raise RemoteProtocolError("the response headers end their lines with LF instead of CRLF")
+
+
 def _content_coding(value: str) -> str:
     coding = value.strip().lower()
     return "" if coding == "identity" else coding

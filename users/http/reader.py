@@ -17,7 +17,7 @@ from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.frames import TRUNCATED
 from swarmproof.users.http.chunks import ChunkedBody, Piece, only_chunk
 from swarmproof.users.http.decoding import too_large
-from swarmproof.users.http.heads import CHUNKED, UNTIL_CLOSE, Head, head_at, parse_with_llhttp
+from swarmproof.users.http.heads import CHUNKED, UNTIL_CLOSE, Head, _refuse_bare_line_feeds, head_at, parse_with_llhttp
 from swarmproof.users.http.ids import echo_in
 from swarmproof.users.http.streams import Stream
 
@@ -163,6 +163,7 @@ class HttpReader(Session):
                     raise RemoteProtocolError("not an HTTP response", repr(data[:60]))
                 if len(data) > MAX_HEAD_BYTES:
                     raise RemoteProtocolError("the response headers are too long")
+                _refuse_bare_line_feeds(data)
                 self._rest = data
                 return b""
             head = parse_with_llhttp(data[:end])

@@ -30,6 +30,14 @@ def may_repeat(connection: HttpConnection, template: Template) -> bool:
     return connection.session.is_between and template.method in REPEATABLE
 
 
+def _as_utf8(value: str) -> str:
+    """Header values are read as Latin-1, but servers write a `Location` in UTF-8."""
+    try:
+        return value.encode("latin-1").decode()
+    except UnicodeError:
+        return value
+
+
 class Trip:
     """One request of the script's, with all that it took. Times (monotonic): of the first try, of the last response."""
 
@@ -113,7 +121,7 @@ class RoundTrips:
 
     def _redirected(self, template: Template, body: Body, answer: Answer) -> tuple[Template, Body]:
         """The request that the server asks for instead."""
-        url = urljoin(template.url, answer.head.location)
+        url = urljoin(template.url, _as_utf8(answer.head.location))
         if not is_absolute(url):
             raise BadUrl("redirected to a URL that is not HTTP")
         method = template.method

@@ -29,6 +29,7 @@ from swarmproof.load.user import ProtocolUser
 from swarmproof.locust_adapter.users import never_thinks
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.host import BadHost
+from swarmproof.users.http._tls import context_from, factory_of
 from swarmproof.users.http.connecting import Terms
 from swarmproof.users.http.encoder import encoder_for, header_text
 from swarmproof.users.http.exchange import HttpEngineConnection
@@ -70,7 +71,7 @@ class FastHttpUser(ProtocolUser, RestMixin[Any]):
     #: Connections that several users share.
     client_pool: HTTPClientPool | None = None
     #: Gives the TLS context: for a CA or a client certificate of one's own.
-    ssl_context_factory: Callable[[], ssl.SSLContext] | None = None
+    ssl_context_factory: Callable[..., ssl.SSLContext] | None = None
 
     #: A larger body is a failure, unless it is read with `stream=True`.
     max_body_bytes: int = MAX_BODY_BYTES
@@ -147,7 +148,7 @@ class FastHttpUser(ProtocolUser, RestMixin[Any]):
         ca_file: str = options.value(self.environment.parsed_options, "tls_ca")
         context: Callable[[], ssl.SSLContext]
         if self.ssl_context_factory is not None:
-            context = _once(type(self).ssl_context_factory or self.ssl_context_factory)
+            context = context_from(factory_of(self), ca_file, insecure=bool(self.insecure))
         elif ca_file or not self.insecure:
             context = lambda: client_context(ca_file)  # noqa: E731
         else:
@@ -181,18 +182,6 @@ def _trusting() -> ssl.SSLContext:
     return context
 
 
-def _once(factory: Callable[[], ssl.SSLContext]) -> Callable[[], ssl.SSLContext]:
-    """One user has one context: making one takes milliseconds."""
-    made: list[ssl.SSLContext] = []
-
-    def context() -> ssl.SSLContext:
-        if not made:
-            made.append(factory())
-        return made[0]
-
-    return context
-
-
 _shared: WeakKeyDictionary[HTTPClientPool, Pool] = WeakKeyDictionary()
 # Of geventhttpclient's pool, with its defaults.
 _POOL_DEFAULTS = {"concurrency": 1, "connection_timeout": 5.0, "network_timeout": 5.0}
@@ -214,8 +203,8 @@ def _shared_pool(given: HTTPClientPool, terms: Terms, depth: int, on_stray: Any)
         }
         if "proxy_host" in settings:
             changes["proxy"] = settings["proxy_host"], settings["proxy_port"]
-        if "ssl_context_factory" in settings:
-            changes["context"] = _once(settings["ssl_context_factory"])
+        if settings.get("ssl_context_factory"):
+            changes["context"] = context_from(settings["ssl_context_factory"], "", insecure=settings.get("insecure"))
         elif "insecure" in settings:
             changes["context"] = _trusting if settings["insecure"] else lambda: client_context("")
         pool = _shared[given] = Pool(terms._replace(**changes), settings["concurrency"], depth, on_stray)

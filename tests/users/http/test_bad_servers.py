@@ -17,6 +17,7 @@ from tests.load.in_process import in_process
 from tests.users.http.servers import Pages, Scripted, ok, pages
 
 LOST = "connection closed by server"
+BARE_LF = "malformed reply: the response headers end their lines with LF instead of CRLF"
 
 
 @pytest.fixture
@@ -31,6 +32,8 @@ def kept(monkeypatch: pytest.MonkeyPatch) -> violations.ViolationLog:
     ("answer", "failure"),
     [
         (b"\x16\x03\x01\x02\x00", "malformed reply: not an HTTP response"),
+        (b"HTTP/1.1 200 OK\nContent-Length: 2\n\nhi", BARE_LF),
+        (b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\nhi", BARE_LF),
         (b"SSH-2.0-OpenSSH_9.6\r\n", "malformed reply: not an HTTP response"),
         (
             b"HTTP/1.1 200 OK\r\nContent-Length: 5\r\nContent-Length: 7\r\n\r\nhello",

@@ -6,11 +6,14 @@ import subprocess
 import threading
 from collections.abc import Iterator
 from contextlib import suppress
+from functools import partial
 from typing import Any
 
 import gevent
+import locust
 import pytest
 from geventhttpclient.client import HTTPClientPool
+from locust.env import Environment
 
 from swarmproof.users.http import FastHttpUser
 from tests.dishonest.tcp import MisbehavingServer, Peer
@@ -90,6 +93,87 @@ def test_a_client_certificate_comes_with_the_context(https: Any, certificate: tu
     with in_process(FastHttpUser, https.url) as (user, heard):
         user.client.get("/")
     assert heard.bad == {("/", "TLS failed: tlsv13 alert certificate required"): 1}
+
+
+def with_certificate(certificate: tuple[str, str], cafile: str | None = None) -> ssl.SSLContext:
+    made = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    made.load_verify_locations(cafile or certificate[0])
+    made.load_cert_chain(*certificate)
+    return made
+
+
+def on_both(attributes: dict[str, Any], url: str) -> list[str | None]:
+    """What the server says to Locust's class and to ours, with these class attributes; None after a failure."""
+    stock = type("Stock", (locust.FastHttpUser,), {"host": url, **attributes})(Environment())
+    with in_process(type("Ours", (FastHttpUser,), {"abstract": True, **attributes}), url) as (user, _):
+        responses = [one.client.get("/") for one in (stock, user)]
+        texts = [response.text if response.status_code == 200 else None for response in responses]
+    stock.client.client.close()
+    return texts
+
+
+def factory_forms(certificate: tuple[str, str]) -> dict[str, dict[str, Any]]:
+    make = partial(with_certificate, certificate)
+
+    def required_cafile(self: Any, cafile: str) -> ssl.SSLContext:
+        made = make()
+        made.load_verify_locations(cafile)
+        return made
+
+    def set_on_instance(self: Any, environment: Any) -> None:
+        self.ssl_context_factory = lambda: make()  # noqa: PLW0108  # a plain function, which must stay unbound
+        (FastHttpUser if isinstance(self, FastHttpUser) else locust.FastHttpUser).__init__(self, environment)
+
+    forms = {
+        "method": lambda self: with_certificate(self.files),
+        "method with cafile": required_cafile,
+        "method with keywords": lambda self, **_: with_certificate(self.files),
+        "decorated method": lambda *arguments, **_: with_certificate(arguments[0].files),
+        "static method": staticmethod(lambda: make()),  # noqa: PLW0108
+        "static method with cafile": staticmethod(lambda cafile: required_cafile(None, cafile)),
+        "class method": classmethod(lambda cls: with_certificate(cls.files)),
+        "property": property(lambda self: lambda: with_certificate(self.files)),
+        "callable object": type("Factory", (), {"__call__": lambda _: make()})(),
+    }
+    found = {name: {"ssl_context_factory": form, "files": certificate} for name, form in forms.items()}
+    return found | {"instance": {"ssl_context_factory": lambda _: 1 / 0, "__init__": set_on_instance}}
+
+
+@pytest.mark.parametrize("form", factory_forms(("", "")))
+def test_each_form_of_context_factory_works_as_in_locust(form: str, https: Any, certificate: tuple[str, str]) -> None:
+    https.socket.context.verify_mode = ssl.CERT_REQUIRED
+    assert on_both(factory_forms(certificate)[form], https.url) == ["{'commonName': 'localhost'}"] * 2
+
+
+def test_insecure_decides_what_a_factorys_context_verifies(https: Any, certificate: tuple[str, str]) -> None:
+    verifying = {"ssl_context_factory": lambda _: with_certificate(certificate)}
+    wrong_name = https.url.replace("localhost", "127.0.0.1")
+    assert on_both(verifying, wrong_name) == ["{'commonName': 'localhost'}"] * 2
+    assert on_both(verifying | {"insecure": False}, wrong_name) == [None, None]
+    trusting = {"ssl_context_factory": lambda _: ssl._create_unverified_context()}
+    assert on_both(trusting, https.url) == ["nobody"] * 2
+    assert on_both(trusting | {"insecure": False}, https.url) == [None, None]
+
+
+def test_a_factorys_context_gets_the_authorities_it_lacks(
+    https: Any, certificate: tuple[str, str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    class Bare(FastHttpUser):
+        abstract = True
+        ssl_context_factory = staticmethod(lambda: ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
+
+    def status(**options: str) -> int:
+        with in_process(Bare, https.url, **options) as (user, _):
+            return user.client.get("/").status_code
+
+    assert (status(), status(tls_ca=certificate[0])) == (0, 200)
+    monkeypatch.setenv("SSL_CERT_FILE", certificate[0])
+    assert status() == 200
+
+
+def test_a_pools_factory_may_take_cafile(https: Any, certificate: tuple[str, str]) -> None:
+    pool = HTTPClientPool(ssl_context_factory=lambda cafile: with_certificate(certificate))
+    assert on_both({"client_pool": pool}, https.url) == ["{'commonName': 'localhost'}"] * 2
 
 
 class Proxy(MisbehavingServer):

@@ -9,6 +9,8 @@ from typing import Any
 
 import brotli
 import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
 
 from swarmproof.users.http import FastHttpUser
 from swarmproof.users.http.decoding import decode, decoder_of, pieces
@@ -105,3 +107,30 @@ def test_data_without_end_is_unpacked_as_it_is_asked_for() -> None:
 
 def test_several_frames_are_one_body() -> None:
     assert decode(zstd.compress(b"one ") + zstd.compress(b"two"), "zstd", 100) == b"one two"
+
+
+@pytest.mark.parametrize("encoding", ["gzip", "deflate"])
+@pytest.mark.parametrize("trailing", [b"\n", b"\r\n", b"\0\0\0", b"<!-- served in 3 ms -->"])
+def test_bytes_after_the_compressed_data_are_ignored(encoding: str, trailing: bytes) -> None:
+    body = PACK[encoding](TEXT) + trailing
+    assert ask(encoding, body).content == TEXT
+    assert ask(encoding, body, stream=True, read=lambda response: response.content).content == TEXT
+
+
+def test_a_second_gzip_member_must_be_intact() -> None:
+    member = gzip.compress(TEXT)
+    for second in (member[:-9], member[:-8] + bytes(8)):
+        with pytest.raises(Undecodable):
+            decode(member + second, "gzip", 10_000)
+
+
+@settings(max_examples=60, derandomize=True, deadline=None)
+@given(
+    st.lists(st.sampled_from([b"", b"one", TEXT, bytes(1_100_000)]), min_size=1, max_size=4),
+    st.sampled_from([b"", b"\n", b"\0\0junk"]),
+    st.integers(1, 3_000),
+)
+def test_gzip_members_are_read_wherever_the_body_is_split(members: list[bytes], trailing: bytes, size: int) -> None:
+    body, decoder = b"".join(map(gzip.compress, members)) + trailing, decoder_of("gzip")
+    found = [piece for at in range(0, len(body), size) for piece in pieces(decoder, body[at : at + size])]
+    assert (b"".join(found) == b"".join(members), decoder.is_whole) == (True, True)

@@ -67,9 +67,11 @@ class RecordingServer(StreamServer):
         self.url = f"http://127.0.0.1:{self.server_port}"
         self.locations = dict(LOCATIONS)
         self.seen: list[Seen] = []
+        self.newest_socket: Any = None
 
     def handle(self, sock: Any, _: Any) -> None:
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self.newest_socket = sock
         try:
             with sock.makefile("rb") as file:
                 while line := file.readline():

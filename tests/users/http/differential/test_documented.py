@@ -48,6 +48,11 @@ ROWS = {
     "connecting fails": Difference(
         "see(min(timeit(lambda: c.get(closed), number=1) for _ in range(8)) > 0.045)", [False], [True]
     ),
+    "the server closes an idle connection just before a POST": Difference(
+        "c.get(other.url); other.newest_socket.shutdown(2); see(c.post(other.url, 'x').status_code, len(other.seen))",
+        [200, 2],
+        [0, 1],
+    ),
     "an unknown argument": Difference("c.get('/', page=3); see(seen[0].target)", ["/?page=3"], ["TypeError"]),
     "empty `params=` after a query": Difference("c.get('/?a', params={}); see(seen[0].target)", ["/?a&"], ["/?a"]),
     "a list or `None` in a form": Difference(
@@ -80,6 +85,11 @@ ROWS = {
         "see(other.seen[0].headers['host'] == ['shop.test'], 'transfer-encoding' in other.seen[0].headers)",
         [True, True],
         [False, False],
+    ),
+    "a `Location` in UTF-8": Difference(
+        "other.locations['cafe'] = '/café?q=é'; c.get(other.url + '/status-302/to-cafe'); see(other.seen[1].target)",
+        ["/caf%C3%83%C2%A9?q=%C3%83%C2%A9"],
+        ["/caf%C3%A9?q=%C3%A9"],
     ),
     "an invalid URL or method": Difference(
         "see(c.request('', '/').status_code, c.get('ftp://x').status_code)", ["ValueError"], [0, 0]
