@@ -87,10 +87,14 @@ class OutcomeUnknown(RequestFailure):
     """The operation may or may not have been applied."""
 
 
+class _ReadFailed(ConnectFailed):
+    """The server was reached, but answered the read that tests a new connection with an error."""
+
+
 class Attempts:
     """What is known of one operation while it is tried."""
 
-    __slots__ = ("anywhere", "doubtful", "failure", "first_call_ns", "node", "number", "refusals")
+    __slots__ = ("anywhere", "doubtful", "failure", "first_call_ns", "node", "number", "read_as", "refusals")
 
     def __init__(self, anywhere: bool) -> None:
         self.anywhere = anywhere  # any node will do, not only the leader
@@ -100,6 +104,7 @@ class Attempts:
         self.doubtful = False  # some attempt may have been applied
         self.failure: RequestFailure | None = None  # of the last attempt
         self.node: Node | None = None  # the last that was asked
+        self.read_as: tuple[Any, str] | None = None  # of a read: its recording and request name
 
 
 class KvClient(BaseClient):
@@ -244,6 +249,7 @@ class KvClient(BaseClient):
                 self._number, op, request.key, request.value, request.expect, stale=request.stale, final=final
             )
         attempts = Attempts(anywhere)
+        attempts.read_as = (self.recording, name) if op == GET else None
         try:
             reply = self._try(op, partial(self._attempt, request), attempts, intended_ns)
         except BaseException as error:  # stopped: the history keeps it open, which is `info`
@@ -359,7 +365,11 @@ class KvClient(BaseClient):
         attempts.refusals += 1
         if attempts.refusals == len(self.cluster.nodes):
             attempts.refusals = 0
-            self.recording.failed("connect", intended_ns, intended_ns, monotonic_ns(), attempts.failure)
+            # An error from the server is no failure to connect. A write was not sent, so it counts only if it gives up.
+            counted_as = attempts.read_as if isinstance(attempts.failure, _ReadFailed) else (self.recording, "connect")
+            if counted_as is not None:
+                recording, name = counted_as
+                recording.failed(name, intended_ns, intended_ns, monotonic_ns(), attempts.failure)
 
     def _on_connect(self, started_ns: int, ended_ns: int, failure: ConnectFailed | None) -> None:
         if failure is None and self.reading is None:  # one that fails is told of when all nodes do

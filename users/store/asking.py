@@ -83,6 +83,7 @@ class AskingClient(KvClient):
             number = node.id if node is not None else None
             identity = log.invoke(self._number, model, what, key, value, node=number, final=where.get("final", False))
         attempts = Attempts(node is not None or where.get("anywhere", False))
+        attempts.read_as = (recording, what) if reads else None
         try:
             if node is not None:
                 reply = self._ask_once(question, node, attempts)

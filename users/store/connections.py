@@ -1,6 +1,7 @@
 """One caller's connections to the nodes of a store, each made by the store's own client library."""
 
-from collections.abc import Callable
+import re
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from time import monotonic_ns
 from typing import Any, Final, NamedTuple
@@ -17,6 +18,7 @@ from swarmproof.stores.answering import words_of
 from swarmproof.stores.housekeeping import redact_password
 from swarmproof.stores.store import Node as Place
 from swarmproof.stores.store import Store
+from swarmproof.users.kv.client import _ReadFailed
 from swarmproof.users.kv.cluster import Cluster, Node
 
 # What a library may take to end a connection, which may be to a node that is gone.
@@ -25,6 +27,8 @@ DISCONNECT_WITHIN_S: Final = 1.0
 PREPARE_WITHIN_S: Final = 10.0
 # How often the final reads reconnect to a single address in search of the primary.
 FINAL_RECONNECTS: Final = 20
+# Many libraries' errors for a lost or missing connection are no OSError, and show what they are only by their name.
+_CONNECTION_ERROR: Final = re.compile("Connect|Disconnect|Timeout")
 
 # What this process has prepared (`Store.prepare`), one at a time.
 _prepared: set[Any] = set()
@@ -88,6 +92,7 @@ class Connections:
     def _connect(self, node: Node) -> Store:
         started_ns = monotonic_ns()
         store = self._access.new_store(self._user)
+        is_reading = False
         try:
             with gevent.Timeout(self._access.connect_within_s):
                 store.connection = store.connect(self._place(node))
@@ -97,6 +102,7 @@ class Connections:
                 tells = self._ask_standing(node, store)
             self._prepare(node, store)
             if not tells:
+                is_reading = True
                 with gevent.Timeout(self._access.connect_within_s):
                     self._ask_anything(store)
         except gevent.Timeout:
@@ -104,7 +110,8 @@ class Connections:
             raise NoAnswer(f"no connection within {self._access.connect_within_s:g} s") from None
         except Exception as error:
             self.drop(node)
-            raise self._failed(error) from error
+            failure = self._failed(error)
+            raise (_ReadFailed(failure.text) if is_reading and _is_an_answer(error) else failure) from error
         self._on_connect(started_ns, monotonic_ns(), None)
         return store
 
@@ -180,12 +187,24 @@ class Connections:
 
     def _failed(self, error: BaseException) -> ConnectFailed:
         """In the system's words if it is an error of the system's, else in the library's."""
-        cause: BaseException | None = error
-        while cause is not None:
+        for cause in _causes(error):
             if isinstance(cause, OSError) and cause.strerror:
                 return ConnectFailed(words_for(cause))
-            cause = cause.__cause__ or cause.__context__
         return ConnectFailed(servers_words(self._access.without_password(words_of(error))))
+
+
+def _causes(error: BaseException | None) -> Iterator[BaseException]:
+    while error is not None:
+        yield error
+        error = error.__cause__ or error.__context__
+
+
+def _is_an_answer(error: BaseException) -> bool:
+    """Whether nothing in this error points to the connection. An HTTP status may be an OSError, but has no errno."""
+    return not any(
+        (isinstance(cause, OSError) and cause.errno is not None) or _CONNECTION_ERROR.search(type(cause).__name__)
+        for cause in _causes(error)
+    )
 
 
 def _disconnect(store: Store) -> None:

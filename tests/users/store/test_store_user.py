@@ -96,6 +96,55 @@ def test_a_write_that_all_refuse_has_surely_failed(history: Any) -> None:
     assert statuses(history()) == [("put", "fail")]
 
 
+class Overloaded(Node):
+    """Answers its next `errors` reads with an error."""
+
+    errors = 0
+
+    def answer(self, request: list[Any]) -> dict[str, Any] | None:
+        if request[0] == "get" and self.errors:
+            self.errors -= 1
+            return {"refused": "overloaded"}
+        return super().answer(request)
+
+
+class WithoutRefusals(Small):
+    refusals = ()
+
+
+def test_a_read_that_the_server_answers_with_an_error_is_no_failure_to_connect(history: Any) -> None:
+    node = Overloaded()
+    with serving(node) as host, in_process(WithoutRefusals, host) as (user, told):
+        assert user.client.put("k", "v") is not None
+        node.errors = 3  # the read itself, which is repeated, and the first reads of two new connections
+        assert user.client.get("k") is not None
+        assert told.bad == {("get", "overloaded"): 2}
+
+
+def test_a_write_is_not_sent_while_reads_fail(history: Any) -> None:
+    node = Overloaded()
+    node.errors = 10_000
+    with serving(node) as host, in_process(WithoutRefusals, host, timeout=0.05) as (user, told):
+        assert user.client.put("k", "v") is None
+        assert (told.bad, node.writes) == ({("put", "overloaded"): 1}, 0)
+    assert statuses(history()) == [("put", "fail")]
+
+
+def test_a_library_that_connects_with_its_first_read_fails_to_connect(history: Any) -> None:
+    class Lazy(Small):
+        def connect(self, node: Any) -> Any:
+            return node
+
+        def get(self, key: str) -> Any:
+            return SmallClient(self.connection.host, self.connection.port).ask("get", key)
+
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        with in_process(Lazy, f"tcp://127.0.0.1:{closed.getsockname()[1]}", timeout=0.05) as (user, told):
+            assert user.client.put("k", "v") is None
+            assert {name for name, _ in told.bad} == {"connect", "put"}
+
+
 class Telling(Small):
     """Its nodes say who leads."""
 
