@@ -2,7 +2,7 @@
 
 import argparse
 import random
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar, cast
 
 from locust import events
@@ -23,7 +23,6 @@ from swarmproof.stores.address import without_password
 from swarmproof.stores.housekeeping import Housekeeper
 from swarmproof.stores.schemes import resolve_scheme, scheme_of
 from swarmproof.users.kv import existing
-from swarmproof.users.kv.backlog import split_text
 from swarmproof.users.kv.client import KvClient
 from swarmproof.users.kv.final_reads import read_everything
 from swarmproof.users.kv.groups import group_of
@@ -60,6 +59,9 @@ class KvUser(ProtocolUser):
     keyspace: ClassVar[str] = ""
     #: See `Store.run_mark`.
     run_mark: str = ""
+    #: While `read_written` runs: the user that does the final reads, whichever class's method asks for them.
+    _final_user: ClassVar["KvUser | None"] = None
+    _began_reading = False
 
     def configure(self, parsed_options: Any) -> None:
         group = self.store_group(self.environment) or ""
@@ -122,30 +124,52 @@ class KvUser(ProtocolUser):
         # The host may have been typed into the web form.
         user.client = user._final_client(written.writer.host if written.writer else cls.target(environment))
         user.client.reading, user.client.pace = reading, Pace()
+        KvUser._final_user = user
         try:
-            user.on_start()
-            for model, names in written.names.items():
-                reading.model, reading.split = model, split_text
-                user._read_model(model, names, log)
+            keys, others = written.names.get(KEYS), {name: some for name, some in written.names.items() if name != KEYS}
+            found = (
+                cls._overriding("read_everything", environment).read_everything(environment, keys, log) if keys else {}
+            )
+            if keys and not reading.asked:  # an override has read them in its own way
+                reading.asked, reading.answered = len(keys), _by_number(found.get("nodes", {}))
+            problem = (cls._read_workloads(environment, others) if others else "") or found.get("problem")
         finally:
+            KvUser._final_user = None
             user.client.close()
-        return reading.to_json()
+        return reading.to_json() | ({"problem": str(problem)} if problem else {})
+
+    @classmethod
+    def _overriding(cls, method: str, environment: Any) -> Any:
+        """The class whose `method` is called: this one, or else one that uses the same data and overrides it."""
+        group = cls.store_group(environment)
+        for one in (cls, *environment.user_classes):
+            is_overridden = sum(method in vars(base) for base in one.__mro__) > 1
+            if is_overridden and issubclass(one, KvUser) and one.store_group(environment) == group:
+                return one
+        return cls
+
+    @classmethod
+    def _read_workloads(cls, environment: Any, names: Mapping[str, Sequence[str]]) -> str:
+        """Do the final reads of workloads other than keys; returns what went wrong, or ""."""
+        return ""
+
+    @classmethod
+    def _reading_user(cls, environment: Any) -> "KvUser":
+        """The user for final reads, started unless it has a `mistake`. Outside `read_written` it is a new one."""
+        user = KvUser._final_user or cls(environment)
+        if not (user.mistake or user._began_reading):
+            user._began_reading = True
+            user.on_start()
+        return user
 
     def _final_client(self, target: Host) -> KvClient:
         return cast(KvClient, self._make_client(target))
 
-    def _read_model(self, model: str, names: Sequence[str], log: OperationLog) -> None:
-        if model == KEYS:
-            read_everything(self.client, names, log)
-
     @classmethod
     def read_everything(cls, environment: Any, keys: Sequence[str], log: OperationLog) -> dict[str, Any]:
-        """Read `keys` at every node, as a new user of this class; what came of it (see `final_reads`)."""
-        user = cls(environment)
-        if user.mistake:
-            return {"problem": user.mistake}
-        user.on_start()
-        return read_everything(user.client, keys, log)
+        """Read `keys` at every node after the load; returns {"nodes": {"n1": answered, ...}} or {"problem": text}."""
+        user = cls._reading_user(environment)
+        return {"problem": user.mistake} if user.mistake else read_everything(user.client, keys, log)
 
     # -- what a workload is made of ----------------------------------------------------------------------------------
 
@@ -199,6 +223,12 @@ class KvUser(ProtocolUser):
 
     def _read(self, key: str) -> KvReply | None:
         return self.client.get(key, stale=random.random() < self._stale_share, anywhere=self._anywhere)
+
+
+def _by_number(nodes: Mapping[str, int]) -> dict[int, int]:
+    return {
+        int(name[1:]) if name[1:].isdecimal() else number: got for number, (name, got) in enumerate(nodes.items(), 1)
+    }
 
 
 KvUser.operations = {

@@ -13,7 +13,6 @@ from swarmproof.locust_adapter.listeners import listeners_of
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.host import Host
 from swarmproof.protocols.kv import APPEND, DELETE, GET, PUT
-from swarmproof.records.operations import OperationLog
 from swarmproof.records.workloads import KEYS, needed_methods
 from swarmproof.registry import PluginError
 from swarmproof.stores.address import Login, parse_store_host
@@ -173,28 +172,25 @@ class StoreBaseUser(KvUser):
         self.is_patient = False  # a node that hangs must not block the verdict
         return super()._final_client(target)
 
-    def _read_model(self, model: str, names: Sequence[str], log: OperationLog) -> None:
-        if model in WORKLOADS and isinstance(self.client, StoreClient):
-            workload = WORKLOADS[model](self)
-            if self.client.reading:
-                self.client.reading.split = workload.split
-            workload.finish(self.client, names)
-        else:
-            super()._read_model(model, names, log)
+    @classmethod
+    def _read_workloads(cls, environment: Any, names: Mapping[str, Sequence[str]]) -> str:
+        return str(cls._overriding("finish_workloads", environment).finish_workloads(environment, names) or "")
 
     @classmethod
     def finish_workloads(cls, environment: Any, names: Mapping[str, Sequence[str]]) -> str:
-        """At the end of a run, as a new user: whatever ends each workload. What went wrong, in a sentence, or "".
+        """Do each workload's final reads after the load; returns what went wrong in a sentence, or "".
 
-        `names`: by model, what the run's events are about.
+        `names`: by workload, the lists, queues, sets and so on that the run used.
         """
-        user = cls(environment)
+        user = cls._reading_user(environment)
         if user.mistake:
             return user.mistake
-        user.on_start()
         for model, of_model in names.items():
             if model in WORKLOADS and isinstance(user.client, StoreClient):
-                WORKLOADS[model](user).finish(user.client, of_model)
+                workload = WORKLOADS[model](user)
+                if reading := user.client.reading:
+                    reading.model, reading.split = model, workload.split
+                workload.finish(user.client, of_model)
         return ""
 
     @classmethod
