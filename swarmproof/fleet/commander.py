@@ -48,6 +48,9 @@ from swarmproof.stores.address import without_passwords
 
 logger = logging.getLogger(__name__)
 
+# Locust's timer for the run time starts shortly before the load does.
+_EARLY_BY_S = 0.5
+
 
 class Commander(RunExtension):
     """One run after the other; what the pages and `/metrics` show of it is read from here."""
@@ -60,6 +63,7 @@ class Commander(RunExtension):
         #: When the load began and ended (monotonic); 0 while it has not.
         self.start_ns = self.end_ns = 0
         self._stopping_ns = 0
+        self._stopped_by_script = False
         self._quitter: Any = None  # the greenlet that shuts Locust down
         self._clock = read_clock()
         self._home = RunHome(environment.parsed_options)
@@ -117,7 +121,7 @@ class Commander(RunExtension):
             self._judging.join()
         self._judging = self._judged = self._audit = None
         self._outstanding, self._unreachable, self.stopped_by_hand = Outstanding(), "", False
-        self._stopping_ns = 0
+        self._stopping_ns, self._stopped_by_script = 0, False
         self._results.forget()
         options = self.environment.parsed_options
         try:
@@ -259,6 +263,11 @@ class Commander(RunExtension):
 
     def _on_test_stopping(self, **_: Any) -> None:
         self._stopping_ns = time.monotonic_ns()
+        run_time_s = getattr(self.environment.parsed_options, "run_time", None) or 0
+        is_early = (self._stopping_ns - self.start_ns) / 1e9 < run_time_s - _EARLY_BY_S
+        # After a signal, Locust announces that it quits before it stops the test.
+        has_other_cause = self._quitter is not None or self._aborted or self._unreachable or self.stopped_by_hand
+        self._stopped_by_script = is_early and not has_other_cause
         super()._on_test_stopping()
 
     def _end(self) -> None:
@@ -372,6 +381,7 @@ class Commander(RunExtension):
             **workers,
             **(self._clocks.facts() if self._clocks else {}),
             "aborted": self._aborted,
+            **({"ended_by_script": True} if self._stopped_by_script and not lost else {}),
             **({"unreachable": self._unreachable} if self._unreachable else {}),
             **self.health.facts(),
             **kernel_times(self.environment.parsed_options, self.health),

@@ -11,7 +11,7 @@ _SECONDS_NAMED = 5
 
 def generator_lines(load: dict[str, Any]) -> list[str]:
     """Of run.json's `load`; [] when it says nothing."""
-    lines = [_own_delay(load), _busy_seconds(load), arrivals_text(load), clock_text(load)]
+    lines = [_early_end(load), _own_delay(load), _busy_seconds(load), arrivals_text(load), clock_text(load)]
     if load.get("kernel_times") is False:
         lines.append("--receive-times kernel is unavailable, so response times end when the generator read the reply")
     lines.append(unanswered_text(load.get("unanswered")))
@@ -23,6 +23,14 @@ def generator_lines(load: dict[str, Any]) -> list[str]:
     lines.append(lost_text(load))
     lines.append(str(load.get("generator_advice") or ""))
     return [line for line in lines if line]
+
+
+def _early_end(load: dict[str, Any]) -> str:
+    if not load.get("ended_by_script"):
+        return ""
+    return (
+        f"the script ended the run after {(load['end_ns'] - load['start_ns']) / 1e9:.1f} s of {load['run_time_s']:g} s"
+    )
 
 
 def _own_delay(load: dict[str, Any]) -> str:

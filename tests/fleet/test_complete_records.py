@@ -94,6 +94,7 @@ def test_a_task_that_quits_ends_the_run_and_loses_nothing(
     assert Counter(server.log) == {"/good": 20, "/broken": 5}
     assert LatencyStore.load(result.run).outcomes() == (20, 5, 0, 0)
     assert result.requests("/good") == 20
+    assert result.run.read_json(RUN_JSON)["load"]["ended_by_script"]
     check = judge(result.run).check("user code")
     assert check.verdict == "invalid"
     assert check.evidence["failed_asserts"] == result.log.count("Uncaught exception in event handler") >= 4
