@@ -54,7 +54,7 @@ def run_in_process(
     request.launch.check(web=request.web, workers=request.plan.load.workers)
     values = request.plan.model_dump(by_alias=True)
     check_store_password(values["load"], request.launch.passed)
-    for sentence in doubtful_values(values):
+    for sentence in (*request.plan._warnings, *doubtful_values(values)):
         Printer().warn(sentence)
     exit_code, contents = supervise(request)
     return None if contents is None else _result(exit_code, contents)

@@ -75,7 +75,7 @@ def _for_plan(words: Sequence[str], equip: _Equip, root: Path, printer: Printer)
         raise PlanError(f"{words[0]} has no [[target]] to start")
     plan = plan.model_copy(update={"target": [equip(table) for table in plan.target]})
     network = choose_network(plan, by_hand=True)
-    for sentence in (*network.warnings, *doubtful_values(plan.model_dump(include={"target"}))):
+    for sentence in (*plan._warnings, *network.warnings, *doubtful_values(plan.model_dump(include={"target"}))):
         printer.warn(sentence)
     folder = Path(words[0]).parent / (plan.folder or "")
     tables = [table.relative_to(folder) for table in network.tables]

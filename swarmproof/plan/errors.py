@@ -2,7 +2,7 @@
 
 import difflib
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from pydantic import BaseModel, ValidationError
@@ -49,7 +49,7 @@ def sentence_for(
     first = mistakes[0]
     if isinstance(cause := first.get("ctx", {}).get("error"), PlacedError):
         return cause.located(text, where)
-    place = [part for part in first["loc"] if part not in kinds or first["loc"].index(part) != 2]
+    place = [part for depth, part in enumerate(first["loc"]) if depth != 2 or part not in kinds]
     place = [
         part for part in place if not (isinstance(part, str) and part.startswith(("function-", "tuple[", "list[")))
     ]
@@ -77,6 +77,8 @@ def _what(
     if kind == "union_tag_invalid":
         other = 'for any other program use kind = "command", with `nodes` for a cluster (see `swarmproof new cluster`)'
         return f"there is no target kind {mistake['ctx']['tag']!r}; there are: {', '.join(kinds)}; {other}"
+    if advice := _misplaced_table(kind, value, place):
+        return advice
     subject = f"{key} = {_shown(_redacted(value, place))} in {table}" if place else "the plan"
     if kind == "literal_error":
         return f"{subject} must be {mistake['ctx']['expected'].replace(' or ', ', ').replace(', ', ' or ')}"
@@ -87,6 +89,38 @@ def _what(
     message = message.replace("Input should be", "must be").replace("a valid", "a")
     message = message.replace("integer", "whole number").replace("string", "text")
     return f"{subject} {message[:1].lower()}{message[1:]}"
+
+
+def _misplaced_table(kind: str, value: object, place: Sequence[int | str]) -> str:
+    """Advice where TOML has made a table or a list that the author did not intend, or ""."""
+    match place, value:
+        case [("target" | "fault")] | ["load", "stage"], dict() if kind == "list_type":
+            name = ".".join(map(str, place))
+            return f"write [[{name}]] with double brackets, once for each {place[-1]}, instead of [{name}]"
+        case [("load" | "thresholds" | "evidence") as name], [dict(), *_]:
+            return f"write [{name}] with single brackets instead of [[{name}]]; a plan has only one"
+        case ["thresholds", name], dict(inner) if digits := next((key for key in inner if key[:1].isdecimal()), ""):
+            return f'a key with a dot needs quotes: write "{name}.{digits}" = ... in [thresholds]'
+    return ""
+
+
+def _refuse_booleans_as_numbers(written: Any, checked: Any, place: Place, text: str, where: str) -> None:
+    """Errors: PlanError if pydantic has turned a `true` in `written` into a 1 in `checked`."""
+    parts: Iterable[tuple[int | str, Any, Any]] = ()
+    if isinstance(checked, BaseModel):
+        fields = type(checked).model_fields.items()
+        checked = {field.alias or name: getattr(checked, name) for name, field in fields}
+    if isinstance(written, Mapping) and isinstance(checked, Mapping):
+        parts = ((key, written[key], checked[key]) for key in written if key in checked)
+    elif isinstance(written, list) and isinstance(checked, list | tuple):
+        parts = zip(range(len(written)), written, checked, strict=False)
+    elif isinstance(written, bool) and type(checked) in (int, float):
+        table, key = _words_for(place)
+        raise PlanError(
+            PlacedError(f"{key} = {_shown(written)} in {table} must be a number", place).located(text, where)
+        )
+    for part, one, other in parts:
+        _refuse_booleans_as_numbers(one, other, (*place, part), text, where)
 
 
 def _words_for(place: Sequence[int | str]) -> tuple[str, str]:
@@ -112,11 +146,11 @@ def line_of(text: str, place: Sequence[int | str]) -> int | None:
                 if header[1] == "[[" and depth == len(names):
                     counts[path] = counts.get(path, -1) + 1
                 table = [*path, counts[path]] if path in counts else [*path]
-            if table and list(place[: len(table)]) == table:
+            if table and table in (list(place[: len(table)]), [*place, 0]):
                 best = number
             continue
-        key = re.match(r"\s*\"?([^\"=\s]+)\"?\s*=", line)
-        if key and [*table, key[1]] == list(place[: len(table) + 1]):
+        key = re.match(r"\s*(\"?)([^\"=\s]+)\"?\s*=", line)
+        if key and [*table, key[2] if key[1] else key[2].partition(".")[0]] == list(place[: len(table) + 1]):
             return number
     return best
 
@@ -133,5 +167,7 @@ def _redacted(value: Any, place: Sequence[int | str]) -> Any:
 
 
 def _shown(value: object) -> str:
+    if isinstance(value, bool):
+        return str(value).lower()
     text = repr(value) if not isinstance(value, str) else f'"{value}"'
     return text if len(text) <= 60 else text[:57] + "..."

@@ -1,11 +1,18 @@
 """The dependencies between a plan's targets, from their references and `depends_on`."""
 
-import difflib
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from graphlib import CycleError, TopologicalSorter
 
+from swarmproof.plan._literal_braces import choices, doubts, is_for_program
 from swarmproof.plan.errors import Place, PlacedError
-from swarmproof.targets.references import Reference, broken_pattern, inner_ports_in, line_of_key, references_in
+from swarmproof.targets.references import (
+    _ADDRESS_FIELDS,
+    Reference,
+    broken_pattern,
+    inner_ports_in,
+    line_of_key,
+    references_in,
+)
 from swarmproof.targets.tables import TargetTable
 
 #: For each target's name, the names of the targets that it waits for.
@@ -43,6 +50,13 @@ class Graph:
             for number, (name, table) in enumerate(tables)
         }
 
+    def _doubts(self) -> Iterator[PlacedError]:
+        """Warnings about braces that are passed on to a program but may be a mistake."""
+        for number, table in enumerate(self._tables.values()):
+            for key, text in table.templates():
+                for braces, warning in doubts(text, self._fields) if is_for_program(table.kind, key, text) else ():
+                    yield PlacedError(warning, ("target", number, key), braces)
+
     def references(self, text: str, place: Place, file: str = "") -> list[Reference]:
         """Those in `text`, checked. `file`: where the text is from, if not from the plan. Errors: PlacedError."""
 
@@ -54,6 +68,8 @@ class Graph:
             message = f"incomplete pattern: write it like {example}, and quote it in a command line if it has spaces"
             raise error(message, start[0], text.count("\n", 0, start.start()) + 1)
         found = references_in(text, self._fields)
+        if place[0] == "target" and is_for_program([*self._tables.values()][int(place[1])].kind, place[2], text):
+            found = [reference for reference in found if self._is_meant(*reference)]
         for reference in found:
             if reason := self._why_unknown(*reference):
                 message = f"unknown reference {reference}: {reason} (write {{{reference}}} for the literal text)"
@@ -72,16 +88,22 @@ class Graph:
         if name in containers:
             self._tables[self._owners[name]].publish(name, int(port))
         elif containers and (text == written or f"//{written}" in text or f"@{written}" in text):
-            raise ValueError(f"unknown reference {written}: there is no service {name!r}; {_choices(name, containers)}")
+            raise ValueError(f"unknown reference {written}: there is no service {name!r}; {choices(name, containers)}")
         return name in containers
 
     def owner(self, reference: Reference) -> str:
         """The target that it refers to: `app` for `{app1.port}`."""
         return self._owners[reference.target]
 
+    def _is_meant(self, name: str, field: str) -> bool:
+        """Whether `{name.field}` in a program's text can only be a reference."""
+        if name not in self._fields:
+            return False
+        return field in (*self._fields[name], *_ADDRESS_FIELDS) or self._tables[self._owners[name]].has_inner_ports
+
     def _why_unknown(self, name: str, field: str) -> str:
         if name not in self._fields:
-            return f"there is no target {name!r}; {_choices(name, self._fields)}"
+            return f"there is no target {name!r}; {choices(name, self._fields)}"
         if field in self._fields[name]:
             return ""
         if self._tables[self._owners[name]].has_inner_ports:
@@ -90,9 +112,9 @@ class Graph:
             return f"{name} has no field {field!r}, because it has no port; pass it {{port}}, or set its `port`"
         instances = [one for one, owner in self._owners.items() if owner == name and field in self._fields[one]]
         if instances:
-            choices = f"{{{instances[0]}.{field}}} for one, or {{{name}.urls}} or {{{name}.nodes}} for all"
-            return f"{name} has {len(instances)} instances; use {choices}"
-        return f"{name} has no field {field!r}; {_choices(field, self._fields[name])}"
+            forms = f"{{{instances[0]}.{field}}} for one, or {{{name}.urls}} or {{{name}.nodes}} for all"
+            return f"{name} has {len(instances)} instances; use {forms}"
+        return f"{name} has no field {field!r}; {choices(field, self._fields[name])}"
 
     def _edges_of(self, name: str, number: int) -> Iterator[tuple[str, tuple[Place, str]]]:
         """Each target that it needs, with the key and the text that say so."""
@@ -100,7 +122,7 @@ class Graph:
         for other in table.depends_on or ():
             place = ("target", number, "depends_on")
             if other not in self._owners:
-                message = f"depends_on: there is no target {other!r}; {_choices(other, self._tables)}"
+                message = f"depends_on: there is no target {other!r}; {choices(other, self._tables)}"
                 raise PlacedError(message, place, other)
             yield self._owners[other], (place, other)
         texts = [(key, text, "") for key, text in table.templates()]
@@ -109,8 +131,3 @@ class Graph:
             for reference in self.references(text, place, file):
                 if self.owner(reference) != name:
                     yield self.owner(reference), (place, file or str(reference))
-
-
-def _choices(word: str, known: Collection[str]) -> str:
-    guess = "".join(f"did you mean {one!r}? " for one in difflib.get_close_matches(word, known, n=1))
-    return f"{guess}available: {', '.join(sorted(known)) or 'none'}"

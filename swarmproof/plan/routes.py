@@ -15,12 +15,14 @@ _NO_ADDRESS: Final = ("host", "user", "database", "sentinels", "master_name")
 def routes_of(tables: Sequence[TargetTable]) -> dict[str, set[str]]:
     """For each process with references, the targets and instances to whose address it refers."""
     names = [{table.name or table.kind, *table.instance_fields} for table in tables]
-    known = {name for own in names for name in own}
+    fields = {table.name or table.kind: table.reference_fields for table in tables}
+    fields |= {name: own for table in tables for name, own in table.instance_fields.items()}
     routes: dict[str, set[str]] = {}
     for table, own in zip(tables, names, strict=True):
         texts = [text for key, text in table.templates() if key not in _NOT_PASSED]
         texts += [text for _, text in table.file_templates()]
-        found = {one.target for text in texts for one in references_in(text, known) if one.field not in _NO_ADDRESS}
+        used = [one for text in texts for one in references_in(text, fields) if one.field in fields.get(one.target, ())]
+        found = {one.target for one in used if one.field not in _NO_ADDRESS}
         if found - own:
             routes |= dict.fromkeys(table.names_among(tables), found - own)
     return routes

@@ -12,6 +12,7 @@ from pydantic import (
     BaseModel,
     BeforeValidator,
     Field,
+    PrivateAttr,
     ValidationError,
     ValidationInfo,
     field_validator,
@@ -24,13 +25,13 @@ from swarmproof.judge.checks.limits import read_limit
 from swarmproof.judge.claims import ESTABLISHED_BY, KEYS, LINEARIZABLE, AnyClaim, known_claims, why_uncheckable
 from swarmproof.plan._redacted import read_values
 from swarmproof.plan.aims import Aims
-from swarmproof.plan.errors import PlacedError, PlanError, sentence_for
+from swarmproof.plan.errors import PlacedError, PlanError, _refuse_booleans_as_numbers, sentence_for
 from swarmproof.plan.fault_table import FaultTable
 from swarmproof.plan.for_locustfile import LOCUSTFILE_SUFFIX, text_for_locustfile
 from swarmproof.plan.graph import Graph
 from swarmproof.plan.load_tables import LoadTable, StageTable
 from swarmproof.plan.text import read_plan_text
-from swarmproof.plan.variables import with_variables
+from swarmproof.plan.variables import _Expansion
 from swarmproof.records.workloads import installed
 from swarmproof.redaction import remember
 from swarmproof.stores.systems import SYSTEMS
@@ -83,6 +84,9 @@ class Plan(BaseModel):
     """Thresholds that a run must pass."""
     evidence: dict[str, int | float | str | bool] = {}
     """Minimum evidence for a VALID verdict."""
+
+    #: About braces in its text that may be a mistake, each with its line.
+    _warnings: tuple[str, ...] = PrivateAttr(())
 
     @field_validator("claims")
     @classmethod
@@ -258,16 +262,21 @@ def load_plan(name_or_path: str) -> tuple[str, Plan, str]:
 
 def parse_plan(text: str, where: str, folder: Path | None = None) -> Plan:
     """A checked plan, whose files are in `folder`. Errors: PlanError with one sentence for the first mistake."""
-    values = with_variables(read_values(text, where, folder), text, where)
-    remember(values)
-    return check_plan(values, text, where, folder)
+    expansion = _Expansion(read_values(text, where, folder), text, where)
+    remember(expansion.result)
+    plan = check_plan(expansion.result, text, where, folder)
+    doubts = [doubt.located(text, where) for doubt in Graph(plan.target)._doubts()]
+    plan._warnings = tuple(dict.fromkeys([*expansion.warnings, *doubts]))
+    return plan
 
 
 def check_plan(values: Mapping[str, Any], text: str, where: str, folder: Path | None = None) -> Plan:
     try:
-        return Plan.model_validate(values, context={"folder": folder})
+        plan = Plan.model_validate(values, context={"folder": folder})
     except ValidationError as error:
         raise PlanError(sentence_for(error, _MODELS, TARGET_KINDS, text, where)) from error
+    _refuse_booleans_as_numbers(values, plan, (), text, where)
+    return plan
 
 
 keep_released_names(__name__)

@@ -34,7 +34,8 @@ def parse_toml(text: str, where: str) -> dict[str, Any]:
     try:
         values = tomllib.loads(text)
     except tomllib.TOMLDecodeError as error:
-        raise PlanError(f"{where} is not TOML: {str(error)[:1].lower()}{str(error)[1:]}") from error
+        reason = f"{str(error)[:1].lower()}{str(error)[1:]}{_advice_on_quotes(text, error)}"
+        raise PlanError(f"{where} is not TOML: {reason}") from error
     for name, most in MAX_TABLES.items():
         if isinstance(tables := values.get(name), list) and len(tables) > most:
             raise PlanError(f"{where} has {len(tables)} [[{name}]] tables; a plan may have {most}")
@@ -42,6 +43,14 @@ def parse_toml(text: str, where: str) -> dict[str, Any]:
         line = line_of(text, place) or 1
         raise PlanError(f"{where}, line {line}: a string is longer than {MAX_TEXT_CHARS} characters")
     return values
+
+
+def _advice_on_quotes(text: str, error: tomllib.TOMLDecodeError) -> str:
+    """For the line of a threshold such as `p99.9` or `p99{GET /}` whose key lacks its quotes."""
+    lines, number = text.rstrip().split("\n"), re.search(r"at line (\d+)", str(error))
+    line = lines[min(int(number[1]), len(lines)) - 1] if number else lines[-1]
+    key = re.match(r"\s*(p\d+\.\d+(?:\{.*\})?|\w+\{.*\})\s*=", line)
+    return f'; this key needs quotes: write "{key[1]}" = ...' if key else ""
 
 
 def _long_texts(value: Any, place: tuple[int | str, ...]) -> Iterator[tuple[int | str, ...]]:

@@ -1,6 +1,7 @@
 """Commands as a plan writes them: a command line, or a list of words. No shell runs them."""
 
 import os
+import re
 import shlex
 from collections.abc import Sequence
 from typing import Final
@@ -29,12 +30,24 @@ def _is_one_command(items: list[object]) -> bool:
     return True
 
 
+def _check_program(words: Sequence[str]) -> None:
+    """Errors: ValueError if the command begins with something that only a shell understands."""
+    program = words[0] if words else ""
+    if program == "cd":
+        raise ValueError("no shell runs it, so `cd` does not work; set the folder with the key `cwd`")
+    if variable := re.match(r"(?:export )?([A-Za-z_]\w*)=", " ".join(words[:2])):
+        raise ValueError(f'no shell runs it, so it cannot set {variable[1]}; use env = {{ {variable[1]} = "..." }}')
+    if program in ("source", ".", "exec", "export"):
+        raise ValueError(f"`{program}` needs a shell; use sh -c '...'")
+
+
 def _words(command: object) -> list[str]:
     if not isinstance(command, str | list) or not all(isinstance(word, str) for word in command):
         raise ValueError("a command is a string, or a list of strings")
     words = split_words(command)
     if not words:
         raise ValueError("the command is empty")
+    _check_program(words)
     if isinstance(command, str) and (operators := _SHELL_OPERATORS.intersection(words, command.split())):
         raise ValueError(f"{min(operators)} needs a shell; use sh -c '...', or a list of commands")
     return words

@@ -10,6 +10,8 @@ from swarmproof.runtime.errors import TargetError
 _COMMON_FIELDS: Final = ("url", "host", "port", "user", "database", "nodes")
 #: Except with these names, as in the f-string of an inline script. `{env.NAME}` is replaced when the plan is parsed.
 _VARIABLES: Final = ("self", "args", "env")
+#: If a target lacks one of these, the plan asks for an address that does not exist. Other unknown fields stay text.
+_ADDRESS_FIELDS: Final = ("url", "host", "port", "nodes")
 #: In the pattern of `{NAME.nodes:PATTERN}`, these are each node's.
 _NODE_KEYS: Final = ("n", "name", "host", "port")
 _BRACES: Final = re.compile(
@@ -100,6 +102,8 @@ def expand(
             groups = (targets[group].references() for group in targets if name.removeprefix(group).isdecimal())
             return next((quote(fields[key]) for fields in groups if key in fields), found[0])
         if (value := targets[name].references().get(field)) is None:
+            if field not in _ADDRESS_FIELDS:
+                return found[0]
             raise TargetError(f"cannot resolve {found[0]}: {name} has no {field}")
         if pattern := found["pattern"]:
             separator = "" if pattern[-1] == ";" or pattern[-1].isspace() else ","

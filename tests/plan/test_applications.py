@@ -37,7 +37,7 @@ def plan(targets: str, folder: Path | None = None, load: str = "") -> Plan:
         ('before = "x {db.url}"', "line 6.*no target 'db'"),
         ('before = "x {app.nodes:a {host}}"', "line 6.*incomplete pattern"),
         ('env = { A = "{app.url}" }', "line 6.*{app1.url}"),
-        ('env = { A = "{app3.url}" }', "line 6.*no target 'app3'"),
+        ('before = "migrate {app3.url}"', "line 6.*no target 'app3'"),
         ('env = { "A=" = "" }', "line 6.*cannot be set"),
         ('[[target]]\nkind = "redis"\nname = "app2"', "line 5.*app2"),
     ],

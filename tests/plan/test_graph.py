@@ -39,8 +39,8 @@ def test_references_are_replaced_once_and_can_be_escaped() -> None:
 @pytest.mark.parametrize(
     ("parts", "line", "value"),
     [
-        (['env = { A = "{rafft.url}" }'], 5, "rafft"),
-        (["", '[target.env]\nA = "1"\nB = "{raft.prot}"'], 12, "prot"),
+        (['before = "migrate {rafft.url}"'], 5, "rafft"),
+        (["", "", '[load.env]\nA = "1"\nB = "{raft.prot}"'], 17, "prot"),
         (["", 'depends_on = [\n"a",\n"nobody"]'], 12, "nobody"),
         (["", "", 'host = "{c.url}"'], 15, "c.url"),
         (['ready = "log:up"', 'ready = "tcp:{a.port}"'], 10, "a.port"),

@@ -36,7 +36,7 @@ def test_a_variable_in_a_fault_is_not_shell_syntax(word, monkeypatch):
 @pytest.mark.parametrize("reference", ["{env.NEVER_SET}", "{env.a-b}", "{env.}"])
 def test_a_missing_or_malformed_variable_is_refused_with_its_line(reference):
     with pytest.raises(PlanError, match=r"^p, line 8: "):
-        parse_plan(TARGET + f'command = [\n"x",\n# {reference}\n"{reference}"]', "p")
+        parse_plan(TARGET + f'command = [\n"x",\n# {reference}\n"--password={reference}"]', "p")
 
 
 @pytest.mark.parametrize(

@@ -5,7 +5,7 @@ from functools import partial
 from pathlib import Path
 from typing import Annotated, Literal, Self
 
-from pydantic import BeforeValidator, Field, PrivateAttr, model_validator
+from pydantic import BeforeValidator, Field, PrivateAttr, field_validator, model_validator
 
 from swarmproof.stores.systems import DATA, LEADER, PEER_LINKS
 from swarmproof.systems.command.cluster import CommandCluster
@@ -16,7 +16,7 @@ from swarmproof.systems.command.readiness import RUNNING, is_own_probe
 from swarmproof.systems.command.steps import STEP_WITHIN_S
 from swarmproof.systems.command.target import CommandTarget
 from swarmproof.targets.base import Context, Target
-from swarmproof.targets.command_lines import split_commands, split_words
+from swarmproof.targets.command_lines import _check_program, split_commands, split_words
 from swarmproof.targets.own_cluster import ELECTED_WITHIN_S, LeaderKey
 from swarmproof.targets.references import keys_in
 from swarmproof.targets.tables import DataTable, Duration, Environment, PathText, Port
@@ -64,6 +64,12 @@ class CommandTable(DataTable):
     """How long to wait for the first leader."""
 
     _templates: list[Template] | None = PrivateAttr(None)
+
+    @field_validator("command")
+    @classmethod
+    def _needs_no_shell(cls, command: str | list[str]) -> str | list[str]:
+        _check_program(command.split() if isinstance(command, str) else command)
+        return command
 
     @model_validator(mode="after")
     def _cluster_keys_fit(self) -> Self:
