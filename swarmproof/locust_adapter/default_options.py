@@ -1,4 +1,4 @@
-"""Caches Locust's default options. A worker would build a parser per option, blocking 0.1 s per spawn message."""
+"""Caches Locust's default options. In 2.47 a worker builds a parser per option: 0.1 s per spawn message."""
 
 from collections.abc import Callable
 from functools import cache, wraps

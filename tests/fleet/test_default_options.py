@@ -1,6 +1,7 @@
 """A worker that is told to spawn users goes on with its load at once."""
 
 from collections.abc import Iterator
+from importlib.metadata import version
 from types import SimpleNamespace
 from typing import Any
 
@@ -61,6 +62,7 @@ def test_a_spawn_message_builds_no_command_line_parser(parsers: Parsers) -> None
     assert (options.keys, options.tags, options.loglevel) == (7, ["mine"], "DEBUG"), "and only custom ones are taken"
 
 
+@pytest.mark.skipif(not version("locust").startswith("2.47."), reason="later versions build one parser per message")
 def test_without_it_each_message_builds_dozens(parsers: Parsers) -> None:
     """When Locust does this no more, `default_options.py` can go."""
     messages = list(spawn_messages())

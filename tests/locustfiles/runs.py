@@ -8,11 +8,12 @@ from collections import Counter
 from pathlib import Path
 from typing import Any
 
+from swarmproof import locustfiles
 from swarmproof.records.progress import ProgressReader
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.violations import read_violations
 from swarmproof.runtime.ports import free_ports
-from tests.processes import CONDITION_DEADLINE_S, ROOT, Process
+from tests.processes import CONDITION_DEADLINE_S, Process
 
 RUN_DEADLINE_S = 90.0
 # For runs that wait for replies to time out: a healthy reply beats it even if the server is paused for a second.
@@ -67,7 +68,7 @@ def run_locust(
     """
     if requests:
         seconds, until = CONDITION_DEADLINE_S, until or (0, 0)
-    path = scenario if scenario.endswith(".py") else str(ROOT / "locustfiles" / f"{scenario}.py")
+    path = scenario if scenario.endswith(".py") else str(Path(locustfiles.__path__[0]) / f"{scenario}.py")
     command = [sys.executable, "-m", "locust", "-f", path, "--headless", "--only-summary"]
     command += ["-u", str(users), "-r", "100", "-t", f"{seconds:g}s", "--run-dir", str(directory / "run")]
     command += ["--json-file", str(directory / "stats"), *options]
