@@ -66,7 +66,13 @@ class Commands:
 
     def _started(self, name: str, command: Sequence[str], *, leaves: bool = False) -> ChildProcess:
         process = ChildProcess(
-            name, command, directory=self._directory / name, guard=self.guard, cwd=self.folder, leaves=leaves
+            name,
+            command,
+            directory=self._directory / name,
+            guard=self.guard,
+            cwd=self.folder,
+            leaves=leaves,
+            within=self.guard._without_redirects,  # it may need sudo, and what `heal` starts outlives its keeper
         )
         process.start()
         return process

@@ -86,6 +86,13 @@ def _choose(user_class: type, own: _Address, addresses: Sequence[str], links: Ma
         return _Address(through_links(str(own.host), links))
     if not addresses:
         return own
+    if not addresses[0]:  # the plan has no default target
+        if own.host and not _lacks_port(user_class, own):
+            raise UnknownPort(
+                f"the host of {user_class.__name__}, {own}, is not a port that the plan's services publish; in [load] "
+                'set a host with a service and its inner port, such as host = "http://{web:8080}"'
+            )
+        return own
     if form and (target := HostForm.parse(addresses[0])):
         first = _nodes(target)[0]
         if form.is_name_only and not own.port and _place(form.nodes[0])[0] == _place(first)[0]:
@@ -139,7 +146,7 @@ def _check_port_is_known(user_class: type, addresses: Sequence[str]) -> str:
             f"the host of {name} has no port, and its script does not mention the target's ({ports[0]}); give the "
             "class a `port` attribute and connect to self.port, or set host in [load] if it reaches the target anyway"
         )
-    return f"{name} has no `port` attribute; it must itself connect to the target at {addresses[0]}"
+    return f"{name} has no `port` attribute; it must itself connect to the target at {addresses[0] or addresses[-1]}"
 
 
 def _inputs_of(user_class: type) -> Iterator[str]:

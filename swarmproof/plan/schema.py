@@ -34,6 +34,7 @@ from swarmproof.plan.text import read_plan_text
 from swarmproof.plan.variables import _Expansion
 from swarmproof.records.workloads import installed
 from swarmproof.redaction import remember
+from swarmproof.runtime.guard import _needs_privileges
 from swarmproof.stores.systems import SYSTEMS
 from swarmproof.targets.references import Reference
 from swarmproof.targets.tables import STRICT, TABLES, PathText, Port, TargetTable
@@ -150,6 +151,8 @@ class Plan(BaseModel):
             try:
                 for table in self.target:
                     table.check_command(text, kind)
+                    if place[0] == "fault" or _needs_privileges(text):
+                        table._check_unrouted(text)
             except ValueError as error:
                 raise PlacedError(str(error), place) from error
 

@@ -54,7 +54,7 @@ def hosts_for_own(
     """As `hosts_for`, of a user's own locustfile: whatever it is called, it talks to the host or the first target.
 
     Its name only says which target comes first. A copy of a scenario with several targets still has its options.
-    {} where the plan names nothing: its classes may have hosts.
+    {} where the plan names nothing: its classes may have hosts. The host is empty if theirs must be routed ones.
     """
     table = MULTI_TARGET.get(locustfile.stem)
     if table is not None:
@@ -63,11 +63,17 @@ def hosts_for_own(
             return hosts_for(locustfile.stem, targets, given, options)
     if given is not None:
         return {"host": given}
+    is_routed = any(target._routed_addresses() for target in targets)
     targets = _with_address(targets)
     if not targets:
         return {}
     wanted = (*HOST_OF_SCENARIO.get(locustfile.stem, ()), "command")
-    return {"host": _default_host(_first(wanted, targets) or targets[0])}
+    try:
+        return {"host": _default_host(_first(wanted, targets) or targets[0])}
+    except TargetError:
+        if is_routed:
+            return {"host": ""}
+        raise
 
 
 def environment_for(env: Mapping[str, str], targets: Sequence[Target]) -> dict[str, str]:

@@ -38,7 +38,7 @@ from swarmproof.running.own_clusters import prepare_own_clusters
 from swarmproof.running.private_network import enter_if_chosen
 from swarmproof.running.read_back import print_cleanup, print_preflight, read_back
 from swarmproof.running.recovery_wait import finish_failover
-from swarmproof.running.run_facts import facts_at_start, origin_of
+from swarmproof.running.run_facts import _limits, facts_at_start, origin_of
 from swarmproof.running.supervisor import Supervisor
 from swarmproof.runtime.ending import undisturbed
 from swarmproof.runtime.errors import TargetError
@@ -128,7 +128,7 @@ def supervise(request: RunRequest) -> tuple[int, Contents | None]:
         prepare_own_clusters(supervisor, plan, files, request.launch, hosts.get("host", ""))
         if request.on_start:
             request.on_start(directory)
-        supervisor.start(needs_control=request.web)
+        supervisor.start(needs_control=request.web, launch=request.launch)
         printer.say("")
         if supervisor.targets and not request.quiet:
             printer.table(targets_table(supervisor.rows()))
@@ -167,8 +167,8 @@ class Session:
             hosts["host"] = through_links(hosts["host"], links)
         addresses: list[str] = []
         if not is_built_in(scenario) and load.host is None and "host" in hosts:
-            addresses = [hosts.pop("host"), *(target.address for target in supervisor.targets)]
-            addresses = [address for address in addresses if address]  # a command may have no port
+            known = (one for target in supervisor.targets for one in (target.address, *target._routed_addresses()))
+            addresses = [hosts.pop("host"), *filter(None, known)]  # a command may have no port
         self._fleet = LocustFleet(
             self._run,
             Load(
@@ -300,6 +300,7 @@ class Session:
                 "end_ns": time.monotonic_ns(),
                 "end_time": time.time(),
                 "interrupted": self._interrupted,
+                "limits": _limits(self._schedule, self._supervisor.targets),
                 "final_reads": self._reads,
                 "unexpected_deaths": [*(sentence for _, sentence in self._supervisor.deaths), *self._lost_disks],
                 "actions": [{"at_ns": at_ns, "what": sentence} for at_ns, sentence in self._supervisor.actions],

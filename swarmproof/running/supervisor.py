@@ -17,9 +17,11 @@ from swarmproof.faults.engine import FaultEngine
 from swarmproof.faults.probe import PROBE_KEY, Probe
 from swarmproof.faults.probe_history import SupervisorHistory
 from swarmproof.faults.schedule import parse_fault
+from swarmproof.fleet.launch import Launch
 from swarmproof.network.links import LinkControl, NetworkFactory, is_client_link
 from swarmproof.outages.affected import is_connection_attempt
 from swarmproof.plan.graph import Graph
+from swarmproof.plan.outside import assigned_ports
 from swarmproof.records.faults import FaultRecord, append_fault
 from swarmproof.records.run_directory import FAULTS_JSONL, RunDirectory
 from swarmproof.running.building import build_targets
@@ -62,7 +64,9 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         self.run = run
         self.say = say
         self.private = private
+        self._tables = tables
         self._graph = Graph(tables)
+        self._has_fault_record = False
         self.guard = Guard()
         self.deaths: list[tuple[Node, str]] = []
         # What targets did by themselves, such as to replace a leader: when (monotonic ns), and a sentence.
@@ -87,6 +91,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
             needs_links = any(table.link_kinds and not table.own_networks for table in tables)
             self.link_control = network(self.guard, run.nodes_dir, self._on_death) if needs_links else None
             around = Context(self.guard, run.nodes_dir, self._on_death, self.link_control, users, self._on_action)
+            around = around._replace(has_had_fault=self._has_had_fault)
             self._hub = private.create_hub(around) if private else None
             isolated = private.isolated if private else ()
             self.targets: list[Target] = build_targets(tables, around._replace(hub=self._hub), isolated)
@@ -142,11 +147,12 @@ class Supervisor(AbstractContextManager["Supervisor"]):
     def clusters(self) -> list[ClusterTarget]:
         return [target for target in self.targets if isinstance(target, ClusterTarget)]
 
-    def start(self, *, needs_control: bool = True) -> None:
+    def start(self, *, needs_control: bool = True, launch: Launch | None = None) -> None:
         """Listen for commands, start all targets, and wait until each answers. Errors: TargetError, ControlError.
 
         Unless it `needs_control`, it also starts on a machine that cannot have a control socket.
         """
+        self._route_ports(launch or Launch())
         try:
             self._control = ControlServer(self.run, self.handle, self.guard.protect)
         except ControlError as error:
@@ -159,6 +165,19 @@ class Supervisor(AbstractContextManager["Supervisor"]):
             self.private.publish(self.targets)
             self.say(ADDRESS_NOTE)
         self._start_sampler()
+
+    def _route_ports(self, launch: Launch) -> None:
+        taken = {member.endpoint[1] for target in self.targets for member in target.members if member.endpoint}
+        taken |= assigned_ports(
+            [table for table in self._tables if not table.parts()]
+        )  # not the ports inside containers
+        if launch.expect_workers or launch.master_bind_port:
+            taken.add(launch.master_port)
+        for target in self.targets:
+            target._route_ports(taken, has_outside_workers=bool(launch.expect_workers))
+
+    def _has_had_fault(self) -> bool:
+        return self._has_fault_record or bool(self.engine.active())
 
     def stop_targets(self) -> None:
         """Continue what is paused, stop everything. Idempotent."""
@@ -268,6 +287,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         self.say(sentence)
 
     def _write_fault(self, record: FaultRecord) -> None:
+        self._has_fault_record = True
         self.sampler.note_fault(record)
         with self._records_lock:
             try:

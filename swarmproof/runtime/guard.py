@@ -10,15 +10,17 @@ import contextlib
 import json
 import os
 import queue
+import re
 import socket
 import subprocess
 import sys
 import threading
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from pathlib import Path
 from typing import IO
 
+from swarmproof.runtime._redirects import Redirect
 from swarmproof.runtime.accounts import account_for
 from swarmproof.runtime.tree import ProcessTree
 from swarmproof.runtime.watchdog import remove_paths
@@ -35,6 +37,11 @@ HAS_KEEPERS = sys.platform.startswith("linux")
 _Job = tuple[Callable[[], ProcessTree], "Future[ProcessTree]"]
 
 
+def _needs_privileges(command: str) -> bool:
+    """Whether a command line uses sudo or the like, which a process with redirected ports cannot."""
+    return os.geteuid() != 0 and bool(re.search(r"(?<![\w.-])(sudo|doas|pkexec)\s", command))
+
+
 class Guard:
     """Starts processes that die with this one, however it dies. Use it as a context manager."""
 
@@ -46,6 +53,9 @@ class Guard:
         self._last_commands: list[tuple[str, str]] = []
         self._watchdog: subprocess.Popen[bytes] | None = None
         self._closed = False
+        #: Applied to every process that is started from now on. Linux only; see `_redirect_trial`.
+        self._redirects: list[Redirect] = []
+        self._is_redirecting = True
         self._spawner = threading.Thread(target=self._spawn_forever, name="spawner", daemon=True)
         self._spawner.start()
 
@@ -85,6 +95,7 @@ class Guard:
                 script = [str(LAUNCHER), f"{os.getpid()}:{whose}", *command]
             with ours:
                 with theirs, within():
+                    order = [os.getpid(), whose, command, leaves, self._redirection(command)]
                     root = subprocess.Popen(
                         [*SCRIPT_PYTHON, *script],
                         stdin=stdin,
@@ -95,7 +106,7 @@ class Guard:
                         start_new_session=True,
                         pass_fds=(theirs.fileno(),) if HAS_KEEPERS else (),
                     )
-                tree = ProcessTree(root, *(_ask(ours, [os.getpid(), whose, command, leaves]) if HAS_KEEPERS else ()))
+                tree = ProcessTree(root, *(_ask(ours, order) if HAS_KEEPERS else ()))
             # Here, not in the caller: a Ctrl-C while the caller waits must not lose the registration.
             with self._lock:
                 self._trees.add(tree)
@@ -172,6 +183,23 @@ class Guard:
         self._spawner.join()
 
     # Internals.
+
+    @contextlib.contextmanager
+    def _without_redirects(self) -> Iterator[None]:
+        """As `within` of `spawn`: the process reaches the machine's real ports."""
+        self._is_redirecting = False
+        try:
+            yield
+        finally:
+            self._is_redirecting = True
+
+    def _redirection(self, command: Sequence[str]) -> object:
+        if not (self._redirects and self._is_redirecting) or _needs_privileges(" ".join(command)):
+            return None
+        import psutil
+
+        found = [one for addresses in psutil.net_if_addrs().values() for one in addresses]
+        return [self._redirects, [one.address for one in found if one.family in (socket.AF_INET, socket.AF_INET6)]]
 
     def _tell(self, verb: str, subject: Sequence[int] | Sequence[str]) -> None:
         """Write one line to the watchdog; start it, or a new one when somebody killed it. Under the lock."""

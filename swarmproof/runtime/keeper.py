@@ -11,9 +11,10 @@ There are two keepers, one above the other, because anything may be killed: what
 upper one, and the lower one hears of the upper one's death, as the upper one does of the supervisor's. SIGTERM tells a
 keeper to kill everything below it. SIGUSR1 gives what the command leaves behind time to finish; SIGUSR2 revokes that.
 
-Over the socket come a line of JSON, [PARENT_PID, USER or "", COMMAND, LEAVES], and back the pids of the lower keeper
-and of the command. So who looks for the command in a list of processes finds it once. With LEAVES a command that ends
-by itself leaves behind what it has started.
+Over the socket come a line of JSON, [PARENT_PID, USER or "", COMMAND, LEAVES, REDIRECTS], and back the pids of the
+lower keeper and of the command. So who looks for the command in a list of processes finds it once. With LEAVES a
+command that ends by itself leaves behind what it has started. REDIRECTS is null, or the arguments of
+`_redirects.Redirector`. The lower keeper serves them: many systems let only an ancestor change a process's memory.
 """
 
 import contextlib
@@ -27,7 +28,7 @@ import sys
 import time
 from collections.abc import Iterator
 from pathlib import Path
-from typing import NamedTuple, NoReturn
+from typing import Any, NamedTuple, NoReturn
 
 LAUNCHER = Path(__file__).with_name("launcher.py")
 PR_SET_PDEATHSIG = 1  # <linux/prctl.h>
@@ -73,7 +74,7 @@ def all_processes() -> Iterator[Entry]:
 def main() -> None:
     asker = socket.socket(fileno=int(sys.argv[1]))
     asker.set_inheritable(False)
-    parent_pid, user, command, leaves = json.loads(asker.makefile("r").readline())
+    parent_pid, user, command, leaves, redirects = json.loads(asker.makefile("r").readline())
     before = signal.pthread_sigmask(signal.SIG_BLOCK, KEPT_BACK)
     become_keeper(parent_pid)
     upper = os.getpid()
@@ -85,15 +86,30 @@ def main() -> None:
     os.setsid()  # who kills the group of one keeper does not hit the other
     become_keeper(upper)
     lower = os.getpid()
+    redirector = _install_redirects(redirects, command) if redirects else None
     child = fork_for(command)
     if child:
         asker.close()
+        if redirector:
+            redirector.start()
         keep(child, began_s, leaves=leaves)
     os.setsid()
     asker.sendall(f"{lower} {os.getpid()}\n".encode())  # its group can be signalled from here on
     signal.pthread_sigmask(signal.SIG_SETMASK, before)
     python = [sys.executable, "-I", "-S", str(LAUNCHER)]
     os.execv(python[0], [*python, f"{lower}:{user}" if user else str(lower), *command])
+
+
+def _install_redirects(arguments: list[Any], command: list[str]) -> Any:
+    import importlib.machinery
+
+    loader = importlib.machinery.SourceFileLoader("_redirects", str(LAUNCHER.with_name("_redirects.py")))
+    loader.exec_module(module := type(sys)(loader.name))
+    try:
+        return module.Redirector(*arguments)
+    except OSError as error:
+        print(f"cannot start {command[0]}: {error}", file=sys.stderr, flush=True)
+        os._exit(EXIT_NOT_FOUND)
 
 
 def fork_for(command: list[str]) -> int:

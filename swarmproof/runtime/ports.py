@@ -7,6 +7,7 @@ own, and is then connected to itself, or holds the port when the node comes back
 import random
 import socket
 import threading
+from collections.abc import Iterable
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -53,6 +54,12 @@ def free_ports(count: int, host: str = "127.0.0.1") -> list[int]:
             if len(found) == count:
                 return found
     return found + _kernels_choice(count - len(found), host)
+
+
+def _withhold(ports: Iterable[int]) -> None:
+    """Keep `free_ports` from giving these out."""
+    with _lock:
+        _given.update(ports)
 
 
 def _ephemeral_start() -> int:

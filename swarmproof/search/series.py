@@ -36,7 +36,9 @@ from swarmproof.report.printer import Printer
 from swarmproof.report.result import headline_of
 from swarmproof.report.terminal import printable
 from swarmproof.runtime.ending import Terminated, undisturbed
+from swarmproof.runtime.errors import TargetError
 from swarmproof.search._harness_errors import HarnessError, is_sample
+from swarmproof.search._shared import shared_by_runs
 from swarmproof.search.disk_limit import DiskLimit
 from swarmproof.search.summary import Summary, print_summary, write_summary
 from swarmproof.search.trial import Trial, worst_of
@@ -85,6 +87,7 @@ class Series:
         self._began = time.monotonic()
         self._printer = Printer(quiet=settings.quiet)
         self._disk = DiskLimit(settings.max_disk_bytes)
+        self._variables: dict[str, str] = {}
         self._warnings: set[str] = set()
         self._overheads_s: list[float] = []
         self._summarize: Callable[[], Summary] | None = None
@@ -107,7 +110,8 @@ class Series:
         """Run `search` until it returns or is stopped, and report what it has found by then. Returns the exit code."""
         self._summarize = summarize
         try:
-            search()
+            with shared_by_runs(self.base.plan, self.folder, self.say) as self._variables:
+                search()
             self.ending = "finished"
         except OutOfTime:
             self.ending = "budget"
@@ -115,7 +119,7 @@ class Series:
             self.ending = "interrupted"
         except Terminated:
             self.ending = "terminated"
-        except HarnessError as error:
+        except (HarnessError, TargetError) as error:
             self.ending, self._error = "error", str(error)
         except OSError as error:
             self.ending, self._error = "error", f"{error.strerror or error} ({error.filename or self.folder})"
@@ -174,7 +178,7 @@ class Series:
         request["options"]["only_summary"] = True
         try:
             with self._showing(trial):
-                trial.result = run_in_child(request, {}, timeout=max(self.left_s, 0.001))
+                trial.result = run_in_child(request, self._variables, timeout=max(self.left_s, 0.001))
         except RunTimeout:
             self.say("     stopped at the end of the time budget; it does not count")
             raise OutOfTime from None

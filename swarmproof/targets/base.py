@@ -1,8 +1,7 @@
 """A target is one system under test. Its members are the processes that faults can select by name."""
 
-import socket
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Mapping, Sequence, Set
+from collections.abc import Callable, Collection, Mapping, Sequence, Set
 from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
@@ -13,6 +12,9 @@ from swarmproof.disks.disk import Disk
 from swarmproof.network.links import Network
 from swarmproof.network.packets import PacketNetwork
 from swarmproof.redaction import redact
+from swarmproof.runtime._loopback import CONNECT_TIMEOUT_S as CONNECT_TIMEOUT_S  # noqa: PLC0414  released here
+from swarmproof.runtime._loopback import LOOPBACK as LOOPBACK  # noqa: PLC0414
+from swarmproof.runtime._loopback import accepts as accepts  # noqa: PLC0414
 from swarmproof.runtime.errors import NoSuchTarget
 from swarmproof.runtime.guard import Guard
 from swarmproof.runtime.node import Node, NodeSpec, Runtime
@@ -28,10 +30,8 @@ if TYPE_CHECKING:
 
 # From start to answering: a loaded 2-core machine imports gevent in about 1 s; the rest is room.
 READY_WITHIN_S = 30.0
-CONNECT_TIMEOUT_S = 1.0
 # A free port can be taken by another program between the look and the bind.
 START_ATTEMPTS = 3
-LOOPBACK = "127.0.0.1"
 # Half of the lowest default limit of the reference servers; and the highest: no room is made smaller.
 FITS_ANYWHERE = 50
 LARGE_ROOM = 20_000
@@ -152,6 +152,16 @@ class Target(ABC):
     def start(self) -> None:
         """Start everything and wait until it answers. Errors: TargetError, with nothing left running."""
 
+    def _route_ports(self, taken: Collection[int], *, has_outside_workers: bool) -> None:  # noqa: B027  optional
+        """Before any target starts: make the ports that clients may know it by lead to it. Errors: TargetError.
+
+        `taken`: the ports on which other parts of the run listen.
+        """
+
+    def _routed_addresses(self) -> list[str]:
+        """The addresses besides `address` that lead to it from the run's processes."""
+        return []
+
     def cancel_start(self) -> None:  # noqa: B027  optional
         """Called from another thread: end what `start` waits for, other than its members."""
 
@@ -197,6 +207,7 @@ class Context(NamedTuple):
     #: The targets as the process with this name must address them.
     seen_by: Callable[[str, Mapping[str, Referable]], Mapping[str, Referable]] = lambda name, targets: targets
     hub: "Hub | None" = None  # set if each member gets a network namespace
+    has_had_fault: Callable[[], bool] = lambda: False  # whether a fault has begun in this run
 
     def host_of(self, name: str) -> str:
         """The address at which this member must listen."""
@@ -228,15 +239,6 @@ def room_for(users: int, arguments: Sequence[str], *options: str) -> list[str]:
         return []
     given = {argument.partition("=")[0] for argument in arguments}
     return [word for option in options if option not in given for word in (option, str(max(2 * users, LARGE_ROOM)))]
-
-
-def accepts(host: str, port: int, timeout_s: float = CONNECT_TIMEOUT_S) -> bool:
-    """Whether something accepts TCP connections there."""
-    try:
-        with socket.create_connection((host, port), timeout_s):
-            return True
-    except (OSError, UnicodeError):  # UnicodeError: a name that no resolver is even asked for
-        return False
 
 
 def member_named(targets: Sequence[Target], name: str) -> Member:

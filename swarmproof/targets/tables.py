@@ -3,6 +3,7 @@
 import os
 import re
 from collections.abc import Iterator, Mapping, Sequence, Set
+from contextlib import AbstractContextManager, nullcontext
 from pathlib import Path
 from typing import Annotated, Any, Final, Literal, Self
 
@@ -108,6 +109,13 @@ class TargetTableBase(BaseModel):
 
     def check_command(self, text: str, kind: str) -> None:
         """Errors: ValueError if this command, of a target or fault of that kind, would miss the target."""
+
+    def _check_unrouted(self, command: str) -> None:
+        """Errors: ValueError if this command, whose connections are not redirected, would miss the target."""
+
+    def _shared_by_runs(self, context: Context) -> AbstractContextManager[Mapping[str, str]]:
+        """Prepares what all runs of a search can share. Yields environment variables for them. Errors: TargetError."""
+        return nullcontext({})
 
     def file_templates(self) -> list[tuple[str, str]]:
         """(path, text) for each file that may contain references."""

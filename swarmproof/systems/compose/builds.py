@@ -29,12 +29,12 @@ def refusals(model: Model, tags: Mapping[str, set[str]]) -> Iterator[str]:
     """Such a build would silently use an outdated image, or pull somebody else's of that name."""
     for name, entry in model["services"].items():
         used = _images_used(entry["build"]) - tags[name] if "build" in entry else set()
-        for other, built in tags.items():
-            for image in sorted(used & built):
+        for image in sorted(used):
+            if other := next((other for other, built in tags.items() if image in built), None):
+                is_named = short_name(model["services"].get(other, {}).get("image", "")) == image
                 yield (
-                    f"services.{name}.build uses the image {image}, which the run cannot rebuild without replacing "
-                    f"yours (run `docker compose build {other}`, then give {other} `image: {image}` and "
-                    "`build: !reset null`)"
+                    f"services.{name}.build uses the image {image}, which the run cannot build without replacing yours "
+                    f"(run `docker compose build {other}`{'' if is_named else f', and give {other} `image: {image}`'})"
                 )
 
 

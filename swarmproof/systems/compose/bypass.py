@@ -1,4 +1,4 @@
-"""Addresses and commands that would reach the user's real stack instead of the run's project."""
+"""The user's real stack, and the containers and commands that would reach it although `_routing` is in place."""
 
 import json
 import re
@@ -26,6 +26,25 @@ class RealAddress(NamedTuple):
     inner_port: int
 
 
+class _Published(NamedTuple):
+    """An entry of `ports`. `host` is empty for all addresses."""
+
+    service: str
+    protocol: str
+    host: str
+    ports: range
+    inner: int
+
+
+def _published_by(service: str, port: Model) -> _Published:
+    span = re.fullmatch(r"([1-9]\d*)(?:-(\d+))?", str(port.get("published")))  # otherwise the engine chooses one
+    ports = range(int(span[1]), int(span[2] or span[1]) + 1) if span else range(0)
+    host = port.get("host_ip", "").strip("[]")
+    return _Published(
+        service, port.get("protocol", "tcp"), "" if host in ("0.0.0.0", "::") else host, ports, int(port["target"])
+    )
+
+
 def read_real_models(folder: Path, files: Sequence[str], env: Mapping[str, str]) -> list[Model]:
     """The ways in which the user may have started the stack: the plan's overrides and `env` may be for tests only."""
     ways = [(folder, files, env)]
@@ -46,8 +65,9 @@ class RealStack:
     def __init__(self, models: Sequence[Model]) -> None:
         self.projects = {model["name"] for model in models if "name" in model}
         services = [item for model in models for item in model.get("services", {}).items()]
-        self._ports = [(name, port) for name, entry in services for port in entry.get("ports", ())]
-        hosts = {port["host_ip"] for _, port in self._ports if port.get("host_ip")}
+        published = (_published_by(name, port) for name, entry in services for port in entry.get("ports", ()))
+        self._published = [one for one in dict.fromkeys(published) if one.ports and one.protocol in ("tcp", "udp")]
+        hosts = {one.host for one in self._published if one.host}
         spelled = [f"[{host}]" if ":" in host else host for host in hosts]
         self._hosts = [host for host in spelled if not re.fullmatch(_LOOPBACK, host)]
         self._numbered = {f"{project}-{name}" for project in self.projects for name, _ in services}
@@ -93,8 +113,5 @@ class RealStack:
         pattern = rf"(?:(\w+)://(?:[^\s/@]*@)?)?(?<![\w.])({'|'.join(hosts)})(?::(\d{{1,5}}))?(?![\w.:@-])"
         for scheme, host, given in re.findall(pattern, text.lower()):
             number = int(given or _DEFAULT_PORTS.get(scheme, 0))
-            for service, port in self._ports:
-                span = re.fullmatch(r"(\d+)(?:-(\d+))?", str(port.get("published")))
-                if span and 0 < int(span[1]) <= number <= int(span[2] or span[1]):
-                    yield RealAddress(f"{host}:{number}", service, int(port["target"]))
-                    break
+            if found := next((one for one in self._published if number in one.ports), None):
+                yield RealAddress(f"{host}:{number}", found.service, found.inner)

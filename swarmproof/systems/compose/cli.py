@@ -48,8 +48,13 @@ def read_model(
     services: Sequence[str] = (),
 ) -> Model:
     """With overrides, `include`, `extends` and variables resolved. It needs no engine. Errors: ValueError."""
-    options = ["--project-name=swarmproof", *(f"--profile={one}" for one in profiles)]
-    return _config(folder, files, env or {}, [*options, "config", "--format=json", "--", *services])
+    arguments = [*(f"--profile={one}" for one in profiles), "config", "--format=json", "--", *services]
+    try:
+        return _config(folder, files, env or {}, arguments)
+    except ValueError as error:
+        if "project name" not in str(error):
+            raise
+    return _config(folder, files, env or {}, ["--project-name=swarmproof", *arguments])  # its folder gives no name
 
 
 def read_whole_model(folder: Path, files: Sequence[str], env: Mapping[str, str]) -> Model:

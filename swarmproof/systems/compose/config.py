@@ -1,6 +1,7 @@
 """Its [[target]] table, and the tables that it adds to the plan: one for each service."""
 
-from collections.abc import Mapping, Sequence, Set
+from collections.abc import Iterator, Mapping, Sequence, Set
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Literal, Self
 from weakref import WeakValueDictionary
@@ -12,8 +13,9 @@ from swarmproof.stores.systems import LEADER, PEER_LINKS
 from swarmproof.systems.command.config import Commands
 from swarmproof.systems.command.node_lists import check_patterns
 from swarmproof.systems.command.steps import STEP_WITHIN_S
+from swarmproof.systems.compose import _selection
 from swarmproof.systems.compose.bypass import read_real_models
-from swarmproof.systems.compose.cli import read_model, read_variables
+from swarmproof.systems.compose.cli import Model, read_model, read_variables
 from swarmproof.systems.compose.cluster import ClusterSettings, ComposeCluster
 from swarmproof.systems.compose.definition import Definition, Service
 from swarmproof.systems.compose.isolation import differences
@@ -39,6 +41,10 @@ class ComposeTable(TargetTableBase):
     """The profiles to enable."""
     services: list[str] = Field([])
     """Start only these services and their dependencies."""
+    exclude: list[str] = Field([])
+    """Do not start these services, even if others depend on them."""
+    build_images: bool = False
+    """Build each service that has `build` even if its `image` exists, as `docker compose up --build` does."""
     jobs: list[str] = Field([])
     """One-shot services that must exit with code 0 before the load starts."""
     empty: list[PathText] = Field([])
@@ -63,6 +69,7 @@ class ComposeTable(TargetTableBase):
     """How long to wait for the first leader."""
 
     _knows_all_services: bool = PrivateAttr(True)
+    _outdated: list[str] = PrivateAttr([])
     _cluster: ClusterSettings | None = PrivateAttr(None)
     _definition: Definition | None = PrivateAttr(None)
 
@@ -99,9 +106,11 @@ class ComposeTable(TargetTableBase):
             if unknown := sorted(set(self.profiles) - known - {"*"}):
                 raise ValueError(f"profiles: no service has the profile {unknown[0]!r}")
             home = ((folder / files[0]).parent if files else folder).absolute()
-            variables = read_variables(home, self.env, model)
             real = read_real_models(folder, files, self.env)
             self._knows_all_services = bool(real)
+            real = [model, *real]
+            model = self._selected(model, {name for one in real for name in one.get("services", {})})
+            variables = read_variables(home, self.env, model)
             self._definition = Definition(
                 model, home, {**self.env, **variables}, self.jobs, empty=self.empty, real_models=real
             )
@@ -109,6 +118,23 @@ class ComposeTable(TargetTableBase):
             self._cluster = ClusterSettings(
                 ports, self.host, self.init, self.init_within, self.leader, self.leader_within, folder.absolute()
             )
+
+    def _selected(self, model: Model, known: Set[str]) -> Model:
+        """Without the excluded services, and without the builds that are not needed."""
+        if unknown := sorted(set(self.exclude) - known):
+            raise ValueError(
+                f"exclude: the compose file has no service {unknown[0]!r}; it has: {', '.join(sorted(known))}"
+            )
+        if both := sorted(set(self.exclude) & {*self.services, *self.jobs, *self.nodes}):
+            raise ValueError(f"exclude: {both[0]} is also in `services`, `jobs` or `nodes`")
+        model = _selection.without_services(model, self.exclude)
+        services = model.get("services", {})
+        if self.build_images:
+            forced = {name: entry | {"pull_policy": "build"} for name, entry in services.items() if "build" in entry}
+            model = model | {"services": services | forced}
+        images = _selection.existing_images(model, _selection.engine_has_image)
+        self._outdated = [name for name in images if _selection.has_source(services[name])]
+        return _selection.with_images(model, images)
 
     @property
     def cluster(self) -> ClusterSettings:
@@ -130,23 +156,45 @@ class ComposeTable(TargetTableBase):
         return ()
 
     def check_address(self, text: str) -> None:
+        """Routing keeps it from the real stack in any case. This awaits the port, or says early that it is closed."""
         for address, name, inner in self.definition.real.addresses_in(text):
-            if service := self.definition.services.get(name):
-                advice = f"the run's own is {{{next(iter(service.instances))}:{inner}}}"
-            else:
-                advice = (
-                    f"the plan does not start {name} (see `profiles`, `services`); add it and use {{{name}:{inner}}}"
+            if not (service := self.definition.services.get(name)):
+                raise ValueError(
+                    f"{address} is the address of {name} in your real stack, and the plan does not start {name}; "
+                    "see `profiles`, `services` and `exclude`"
                 )
-            raise ValueError(f"{address} is the address of your real stack; {advice}")
+            service.use_port(inner)
+
+    def _check_unrouted(self, command: str) -> None:
+        for address, name, inner in self.definition.real.addresses_in(command):
+            raise ValueError(
+                f"this command would reach {name} of your real stack at {address}, since the ports of command faults "
+                f"and of sudo do not lead to the run; use a built-in fault, or {{{name}:{inner}}} in a target"
+            )
+
+    @contextmanager
+    def _shared_by_runs(self, context: Context) -> Iterator[Mapping[str, str]]:
+        if not any("build" in entry for entry in self.definition.model["services"].values()):
+            yield {}
+            return
+        stack = self.build(context)
+        try:
+            yield stack._build_for_runs()
+        finally:
+            stack.stop()
 
     def check_command(self, text: str, kind: str) -> None:
-        self.check_address(text)
         self.definition.real.check_command(text, knows_project=kind == self.kind)
 
     def warnings(self, faults: Mapping[str, str]) -> list[str]:
         found = list(differences(self.definition))
+        if self._outdated:
+            found.append(
+                f"existing images are used for {', '.join(self._outdated)}, as by `docker compose up`; "
+                "to test the current source, set build_images = true"
+            )
         if not self._knows_all_services:
-            found.append("`docker compose --profile '*' config` fails, so only selected services' ports are guarded")
+            found.append("`docker compose --profile '*' config` fails, so only selected services' ports are routed")
         return found
 
     def build(self, context: Context) -> Stack:

@@ -1,8 +1,10 @@
 """The user's services, checked and summarized. The resolved file stays in memory."""
 
 import math
+import re
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
+from itertools import chain
 from pathlib import Path
 from typing import Final
 
@@ -15,6 +17,28 @@ from swarmproof.systems.compose.container import RestartPolicy
 STARTED: Final = "service_started"
 COMPLETED: Final = "service_completed_successfully"
 _MAX_SECRET_CHARS: Final = 8 * 1024
+_SHOWN_PROBLEMS: Final = 5
+_JOB_NAME: Final = re.compile(
+    r"(^|[-_.])(seed(er|s)?|migrat(e|ions?|or)|init(db)?|setup|bootstrap|prestart|fixtures?|configurator|create)($|[-_.])"
+)
+
+
+class _NotIsolatable(ValueError):
+    """`problems`: each begins with its path in the file. `services`: those that have one, each with its first."""
+
+    def __init__(self, problems: Sequence[str], names: Collection[str]) -> None:
+        self.problems = list(dict.fromkeys(problems))
+        self.services: dict[str, str] = {}
+        for problem in self.problems:
+            if owners := [name for name in names if problem.startswith(f"services.{name}.")]:
+                self.services.setdefault(max(owners, key=len), problem)
+        hidden = len(self.problems) - _SHOWN_PROBLEMS
+        text = "; ".join([*self.problems[:_SHOWN_PROBLEMS], *([f"and {hidden} more"] if hidden > 0 else [])])
+        advice = "Change that in an override file (`files`), where `!reset` removes a setting"
+        if 0 < len(self.services) < len(names):
+            listed = ", ".join(f'"{name}"' for name in self.services)
+            advice += f", or start without the services: exclude = [{listed}]"
+        super().__init__(f"the compose file cannot be isolated from your real stack: {text}. {advice}")
 
 
 class Service:
@@ -33,11 +57,20 @@ class Service:
             if other in model["services"]
         }
         self.policy = _restart_policy(entry)
+        #: Whether the file suggests a one-shot job.
+        self._looks_like_job = not self.policy.after_success and (
+            str(entry.get("restart")) == "no" or _has_job_name(name)
+        )
+        dependents = [other.get("depends_on", {}).get(name) for other in model["services"].values()]
+        #: Whether others depend on it, but all with `required: false`.
+        self._is_optional = {how.get("required", True) for how in dependents if how} == {False}
         self.networks: list[str] = list(entry.get("networks", ()))
         self.can_publish = any(not (model["networks"][one] or {}).get("internal") for one in entry.get("networks", ()))
         ports = entry.get("ports", ()) if self.can_publish else ()
         #: (inner port, protocol) of what the file publishes.
         self.declared = list(dict.fromkeys((int(one["target"]), one.get("protocol", "tcp")) for one in ports))
+        #: The same for the other ways of starting the file, such as without the plan's override files.
+        self._declared_elsewhere: list[tuple[int, str]] = []
         #: The inner ports that the plan refers to.
         self.used: list[int] = []
         self.is_job = False
@@ -46,7 +79,7 @@ class Service:
     def ports(self) -> list[tuple[int, str]]:
         """What the run publishes, those that the plan uses first."""
         used = [[one for one in self.declared if one[0] == port] or [(port, "tcp")] for port in self.used]
-        return list(dict.fromkeys([*(one for group in used for one in group), *self.declared]))
+        return list(dict.fromkeys([*chain(*used), *self.declared, *self._declared_elsewhere]))
 
     def use_port(self, port: int) -> None:
         """Errors: ValueError."""
@@ -82,10 +115,7 @@ class Definition:
             *builds.refusals(model, self.built_tags),
             *self.real.refusals(model),
         ]:
-            raise ValueError(
-                f"the compose file cannot be isolated from your real stack: {'; '.join(refused)}. Change that in an "
-                "override file (`files`), or select other `services`"
-            )
+            raise _NotIsolatable(refused, model["services"])
         _remember_secrets(model, env)
         self.copied = mounts.replaced_folders(model, self.empty)
         self.services = {name: Service(name, model) for name in model["services"]}
@@ -94,6 +124,11 @@ class Definition:
         awaited = [name for one in self.services.values() for name, how in one.needs.items() if how == COMPLETED]
         for name in (*jobs, *awaited):
             self.service(name, "jobs").is_job = True
+        for name in jobs:
+            self.services[name]._is_optional = False
+        for published in self.real._published:
+            if (service := self.services.get(published.service)) and service.can_publish:
+                service._declared_elsewhere.append((published.inner, published.protocol))
         names = [name for one in self.services.values() for name in {*one.instances, *one.instances.values()}]
         if twice := sorted(name for name in names if names.count(name) > 1):
             raise ValueError(f"{twice[0]} is the name of both a service and a replica; rename the service")
@@ -114,6 +149,10 @@ class Definition:
         if name not in self.services:
             raise ValueError(f"{key}: the compose file has no service {name!r}; it has: {', '.join(self.services)}")
         return self.services[name]
+
+
+def _has_job_name(service: str) -> bool:
+    return bool(_JOB_NAME.search(service.lower()))
 
 
 def _replicas(entry: Model) -> int:

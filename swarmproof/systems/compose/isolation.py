@@ -36,8 +36,8 @@ def isolate(definition: Definition, project: str, labels: Mapping[str, str], por
     volumes |= {copy_volume(number): own(copy_volume(number)) for number in range(len(definition.copied))}
     images, services = _built_images(definition, project), {}
     for service in definition.services.values():
-        for instance, key in service.instances.items():
-            entry = services[key] = _service(definition, service, ports[instance]) | {"labels": dict(labels)}
+        for number, (instance, key) in enumerate(service.instances.items(), 1):
+            entry = services[key] = _service(definition, service, number, ports[instance]) | {"labels": dict(labels)}
             entry["image"] = images.get(service.name) or entry["image"]
             if (build := entry.pop("build", None)) and key == service.name:
                 entry["build"] = _without(build, policy.BUILD_DROPPED) | {"labels": dict(labels)}
@@ -79,7 +79,7 @@ def _built_images(definition: Definition, project: str) -> dict[str, str]:
     return used | built
 
 
-def _service(definition: Definition, service: Service, ports: Mapping[int, int]) -> Model:
+def _service(definition: Definition, service: Service, number: int, ports: Mapping[int, int]) -> Model:
     given = deepcopy(definition.model["services"][service.name])
     entry = _without(given, policy.DROPPED) | {"logging": _LOGGING, "pull_policy": "never"}
     entry["deploy"] = {"resources": (given.get("deploy") or {}).get("resources", {})}
@@ -89,9 +89,12 @@ def _service(definition: Definition, service: Service, ports: Mapping[int, int])
         {"host_ip": LOOPBACK, "published": str(ports[port]), "target": port, "protocol": protocol}
         for port, protocol in service.ports
     ]
+    container = given.get("container_name") or f"{definition.model.get('name')}-{service.name}-{number}"
     for name, endpoint in entry.get("networks", {}).items():
-        aliases = [service.name, given.get("container_name"), *(endpoint or {}).get("aliases", ())]
-        entry["networks"][name] = {**(endpoint or {}), "aliases": list(dict.fromkeys(filter(None, aliases)))}
+        aliases = [service.name, container, *(endpoint or {}).get("aliases", ())]
+        if network := (definition.model["networks"][name] or {}).get("name"):  # the engine resolves NAME.NETWORK too
+            aliases += [f"{alias}.{network}" for alias in aliases]
+        entry["networks"][name] = {**(endpoint or {}), "aliases": list(dict.fromkeys(aliases))}
     return entry
 
 

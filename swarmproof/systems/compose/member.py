@@ -16,6 +16,12 @@ from swarmproof.targets.base import LOOPBACK, Member
 #: Without a health check or a port, a container is ready when it has run this long.
 RUNNING_FOR_S = 1.0
 _CHECK_OUTPUT_CHARS = 200
+#: Those of Delve, Python, Java, Xdebug and Node. They say nothing about whether the service is ready.
+_DEBUGGER_PORTS = frozenset({2345, 40000, 5678, 5005, 9003, 9229})
+
+
+class _Silent(str):
+    """Why a container seems not to be ready, when neither the file nor the plan says that it must listen."""
 
 
 class ContainerMember(Member):
@@ -28,6 +34,10 @@ class ContainerMember(Member):
     def __init__(self, container: Container, service: Service, ports: Mapping[int, int], ready_within_s: float) -> None:
         self.name, self.process, self.service, self.ports = container.name, container, service, ports
         self.ready_within_s = ready_within_s
+        #: Whether it has been seen listening, so that it is no one-shot job.
+        self._is_server = False
+        #: Whether it is ready without listening on a port that only the file names.
+        self._may_stay_silent = False
 
     @property
     def stop_grace_s(self) -> float:
@@ -39,8 +49,8 @@ class ContainerMember(Member):
 
     @property
     def has_completed(self) -> bool:
-        """Whether it has finished as a one-shot job. Any service without ports or a health check may be one."""
-        may_be_job = self.service.is_job or not (self.ports or self.process.has_health_check)
+        """Whether it has finished as a one-shot job. Any service may be one, unless it listens or the plan calls it."""
+        may_be_job = self.service.is_job or not (self.service.used or self._is_server)
         return may_be_job and self.process.has_ended and self.process.exit_code == 0
 
     def can_pause_now(self) -> bool:
@@ -77,11 +87,28 @@ class ContainerMember(Member):
             verb = "failed" if self.service.is_job else "did not start"
             raise TargetNotStarted(container.with_log(f"{self.name} {verb}: it {container.describe_end()}"))
         unmet = "it has not finished" if self.service.is_job else self._unmet()
+        if isinstance(unmet, _Silent) and not self._is_server and waited_s > self.ready_within_s:
+            self._may_stay_silent, unmet = True, ""
         if unmet and waited_s > self.ready_within_s:
             again = f", and was started {container.starts} times" if container.recovers else ""
             message = f"{self.name} was not ready within {self.ready_within_s:g} s (ready_within): {unmet}{again}"
             raise TargetNotReady(container.with_log(message))
+        if not (unmet or self._is_server) and (pid := container.pid):
+            found = listeners(container.id, pid)
+            self._is_server = bool(self._ports_to_await()) if found is None else any(found.values())
         return not unmet
+
+    def _silence(self) -> str:
+        """If it only fails to listen on ports that the plan does not name, the description of that."""
+        unmet = "" if self.service.is_job else self._unmet()
+        return unmet if isinstance(unmet, _Silent) else ""
+
+    def _is_unhealthy(self) -> bool:
+        return bool((self.process.inspect()["State"].get("Health") or {}).get("Status") == "unhealthy")
+
+    def _ports_to_await(self) -> list[int]:
+        tcp = [port for port, protocol in self.service.declared if protocol == "tcp"]
+        return [] if self._may_stay_silent else [port for port in tcp if port not in _DEBUGGER_PORTS]
 
     def _unmet(self) -> str:
         """Why it is not ready; empty if it is."""
@@ -100,9 +127,8 @@ class ContainerMember(Member):
             return next(filter(None, (self._closed(port, state["Pid"]) for port in used)), "")
         if health:
             return ""
-        if tcp:  # one is enough: the others may be for a debugger
-            closed = [self._closed(port, state["Pid"]) for port in tcp]
-            return closed[0] if all(closed) else ""
+        if closed := [self._closed(port, state["Pid"]) for port in self._ports_to_await()]:
+            return _Silent(closed[0]) if all(closed) else ""
         return "" if time.monotonic_ns() - container.started_ns > RUNNING_FOR_S * 1e9 else "it has only just started"
 
     def _closed(self, port: int, pid: int) -> str:

@@ -18,6 +18,7 @@ from swarmproof.systems.compose.definition import Definition
 from swarmproof.systems.compose.engine import Engine
 from swarmproof.systems.compose.isolation import copy_volume
 from swarmproof.systems.compose.mounts import archive
+from swarmproof.targets.base import LOOPBACK
 
 _SERVICE_LABEL = "com.docker.compose.service"
 
@@ -35,18 +36,50 @@ class Project:
 
     def provide_images(self) -> Iterator[str]:
         """Yields a line before each slow step. A present image is never pulled, since that could move its tag."""
-        services = self._model["services"]
+        services, tried = self._model["services"], set()
+        for name, image in self._pullable().items():
+            if "build" in services[name] and image not in tried and not self._engine.has_image(image):
+                tried.add(image)
+                yield f"pulling {image}"
+                with suppress(TargetNotStarted):  # as `docker compose up` does, build what no registry has
+                    self._pull(name, image, "")
+            if "build" in services[name] and self._engine.has_image(image):
+                self._use_image(name, image)
         for name, entry in services.items():
             if not (image := entry["image"]).startswith(self.name) and not self._engine.has_image(image):
                 problem = f"the image {image} of {name} is missing"
                 if self._definition.model["services"][name].get("pull_policy") == "never":
                     raise TargetNotStarted(f"{problem}, and its pull_policy is `never`; build or pull it first")
                 yield f"pulling {image}"
-                only = {key: entry[key] for key in ("image", "platform") if key in entry}
-                self._run(f"{problem} and cannot be pulled", {"services": {name: only}}, "pull", "--quiet")
+                self._pull(name, image, f"{problem} and cannot be pulled")
         if built := ", ".join(name for name, entry in services.items() if "build" in entry):
             yield f"building {built}"
             self._run(f"cannot build {built}", self._model, "build")
+
+    def _pullable(self) -> dict[str, str]:
+        """The `image` of each service that also has `build`, unless it must be built."""
+        return {
+            name: entry["image"]
+            for name, entry in self._definition.model["services"].items()
+            if "build" in entry and entry.get("image") and entry.get("pull_policy") not in ("build", "never")
+        }
+
+    def _pull(self, service: str, image: str, failure: str) -> None:
+        only = {key: value for key, value in self._model["services"][service].items() if key == "platform"}
+        self._run(failure, {"services": {service: only | {"image": image}}}, "pull", "--quiet")
+
+    def _use_image(self, service: str, image: str) -> None:
+        """Use this image wherever the one that the service builds was meant."""
+        built = self._model["services"][service]["image"]
+        for entry in self._model["services"].values():
+            if entry["image"] == built:
+                entry["image"] = image
+                entry.pop("build", None)
+
+    def _publish(self, service: str, inner: int, protocol: str, port: int) -> None:
+        """Publish an inner port on a further port of 127.0.0.1."""
+        entry = {"host_ip": LOOPBACK, "published": str(port), "target": inner, "protocol": protocol}
+        self._model["services"][service]["ports"].append(entry)
 
     def create(self) -> dict[str, str]:
         """Returns the id of each service's container."""
@@ -97,7 +130,9 @@ class Project:
         copier.start()
         try:
             command = [*find_compose(), *options, *arguments]
-            tree = self._guard.spawn(command, stdin=its_input, output=its_output, env=env, cwd=folder)
+            tree = self._guard.spawn(
+                command, stdin=its_input, output=its_output, env=env, cwd=folder, within=self._guard._without_redirects
+            )
         finally:
             os.close(its_input)
             os.close(its_output)

@@ -1,27 +1,34 @@
 """The target that owns a run's project, from its creation to its removal. Its containers are its services' members."""
 
+import json
+import os
 import secrets
 import shlex
 import sys
 import threading
 import time
+from collections.abc import Collection
 from contextlib import ExitStack
 from pathlib import Path
 
+from swarmproof.runtime._redirect_trial import why_unavailable
 from swarmproof.runtime.node import Node
-from swarmproof.runtime.ports import free_ports
+from swarmproof.runtime.ports import _withhold, free_ports
 from swarmproof.runtime.process import KILL_WITHIN_S, LOG_NAME
-from swarmproof.systems.compose import cleanup
-from swarmproof.systems.compose.container import POLL_S, Container
-from swarmproof.systems.compose.definition import STARTED, Definition, Service
+from swarmproof.systems.compose import _routing, cleanup
+from swarmproof.systems.compose._startup import Startup
+from swarmproof.systems.compose.container import Container
+from swarmproof.systems.compose.definition import Definition, Service
 from swarmproof.systems.compose.engine import find_engine
 from swarmproof.systems.compose.isolation import isolate
 from swarmproof.systems.compose.member import ContainerMember
 from swarmproof.systems.compose.network.control import ContainerNetwork
 from swarmproof.systems.compose.project import Project
-from swarmproof.targets.base import Context, Target
+from swarmproof.targets.base import LOOPBACK, Context, Target
 
 _IMPORT_ROOT = Path(__file__).parents[3]
+#: They go on a command line, and a file may publish ranges of thousands.
+_MAX_ADDRESSES = 1000
 
 
 class Stack(Target):
@@ -37,6 +44,12 @@ class Stack(Target):
         #: Whether the plan has any, so that the sidecars must work before the load starts.
         self.has_network_faults = False
         self._definition, self._around = definition, around
+        self._routes = _routing.routes_of(definition)
+        _withhold(route.port for route in self._routes)
+        self._held_ports = ExitStack()
+        #: Set by a search for its runs: a JSON object of the images that it has built, by service.
+        self._images_variable = f"SWARMPROOF_IMAGES_{name.encode().hex()}"
+        self._limits: list[str] = []
         self.instances = {
             instance: self._member(instance, service, ready_within_s)
             for service in definition.services.values()
@@ -53,15 +66,50 @@ class Stack(Target):
         self._lock = threading.RLock()  # `stop` must not overtake a start that is still creating things
         self._exists = False
 
+    def _route_ports(self, taken: Collection[int], *, has_outside_workers: bool) -> None:
+        if not (routes := [route for route in self._routes if route.port not in taken]):
+            return
+        if not (obstacle := why_unavailable()):
+            ports = {instance: member.ports for instance, member in self.instances.items()}
+            self.guard._redirects += _routing.redirects_for(routes, ports)
+        if obstacle or has_outside_workers:
+            why = obstacle or "it does not start the workers of --expect-workers"
+            for route in _routing.take_ports(routes, why, self._held_ports):
+                service = self._definition.services[route.service].instances[route.instance]
+                self._compose._publish(service, route.inner, route.protocol, route.port)
+        _routing.bypass_http_proxies()
+        for line in _routing.describe(routes):
+            self._around.say(line)
+
+    def _routed_addresses(self) -> list[str]:
+        return [f"tcp://{one.host or LOOPBACK}:{one.port}" for one in self._routes[:_MAX_ADDRESSES] if one.instance]
+
+    def _build_for_runs(self) -> dict[str, str]:
+        """Only provide the images, until `stop`. Returns the environment with which runs use them."""
+        self._claim()
+        for line in self._compose.provide_images():
+            self._around.say(line)
+        services = self._definition.model["services"]
+        built = [name for name, entry in services.items() if "build" in entry]
+        images = {name: self._compose._model["services"][name]["image"] for name in built}
+        return {self._images_variable: json.dumps(images)}
+
+    def limits(self) -> list[str]:
+        return list(self._limits)
+
+    def _claim(self) -> None:
+        """From here on, whatever has the project's labels is removed, however the process ends."""
+        self.engine.ping()
+        cleanup.remove_abandoned(self.engine)
+        self.guard.run_when_killed(self._cleanup, _IMPORT_ROOT)
+        self._exists = True
+
     def start(self) -> None:
         with self._lock:
-            self.engine.ping()
-            cleanup.remove_abandoned(self.engine)
-            self.guard.run_when_killed(self._cleanup, _IMPORT_ROOT)
-            self._exists = True
+            self._claim()
             try:
                 self._create()
-                self._start_in_order()
+                self._start_containers()
                 if self.has_network_faults:
                     self.network.prepare()
             except BaseException:
@@ -73,7 +121,7 @@ class Stack(Target):
 
     def stop(self) -> None:
         self.cancel_start()
-        with self._lock, ExitStack() as steps:
+        with self._lock, self._held_ports, ExitStack() as steps:
             if self._exists:
                 for container in self.containers.values():
                     container.close()
@@ -94,6 +142,8 @@ class Stack(Target):
         return ContainerMember(container, service, ports, ready_within_s)
 
     def _create(self) -> None:
+        for service, image in json.loads(os.environ.get(self._images_variable, "{}")).items():
+            self._compose._use_image(service, image)
         for line in self._compose.provide_images():
             self._around.say(line)
         ids = self._compose.create()
@@ -101,41 +151,29 @@ class Stack(Target):
             member.process.adopt(ids[member.service.instances[name]])
         self._compose.copy_folders(self.labels)
 
-    def _start_in_order(self) -> None:
-        """Until all are ready at once. `up --wait` would fail on one-shot jobs, and does not probe ports."""
-        began: dict[str, float] = {}
-        while True:
-            self._compose.check_cancelled()
-            ready = {name for name, at in began.items() if self.instances[name].is_ready(time.monotonic() - at)}
-            if len(ready) == len(self.instances):
-                break
-            due = [
-                member
-                for name, member in self.instances.items()
-                if name not in began and self._may_start(member.service, set(began), ready)
-            ]
-            if due:
-                confirmations = [member.process.prepare_start() for member in due]
-                self._compose.start([member.service.instances[member.name] for member in due])
-                for confirm in confirmations:
-                    confirm()
-                began |= {member.name: time.monotonic() for member in due}
-            time.sleep(POLL_S)
-        for member in self.instances.values():
+    def _start_containers(self) -> None:
+        startup = Startup(self.instances, self._definition.services, self._compose, self._around.say)
+        startup.run()
+        for name, member in self.instances.items():
+            if name in startup.failed:
+                self._limits.append(f"the stack with {name}, an optional dependency that failed at the start")
+                continue
             member.process.on_death = self._on_death
             member.is_ready(0.0)  # an exit since the last probe was not reported
             if member.has_completed and not member.service.is_job:
-                self._around.say(f"{member.name} exited with code 0, and counts as a one-shot job")
-
-    def _may_start(self, service: Service, started: set[str], ready: set[str]) -> bool:
-        return all(
-            (started if condition == STARTED else ready).issuperset(self._definition.services[other].instances)
-            for other, condition in service.needs.items()
-        )
+                self._note_job(member)
 
     def _on_death(self, container: Node, message: str) -> None:
         member = self.instances[container.name]
         if member.has_completed and not member.process.was_signalled:
+            # A worker may also exit with 0 when a fault takes its database away.
+            if member.service._looks_like_job or not self._around.has_had_fault():
+                self._note_job(member)
+                return
             message += "; if it is a one-shot job, list it in `jobs`"
         if self._around.on_death:
             self._around.on_death(container, message)
+
+    def _note_job(self, member: ContainerMember) -> None:
+        self._around.say(f"{member.name} exited with code 0, and counts as a one-shot job")
+        self._limits.append(f"whether {member.name}, which exited with code 0, should have kept running")
