@@ -34,6 +34,7 @@ class RunOptions(TypedDict, total=False):
     claims: str | None
     options: Mapping[str, _Value | Sequence[_Value]] | Sequence[str] | None
     keep_data: bool | None
+    private_logs: bool | None
     only_summary: bool | None
     out: str | os.PathLike[str] | None
     markdown: str | os.PathLike[str] | None

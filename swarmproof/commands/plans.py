@@ -15,6 +15,7 @@ from swarmproof.commands.options import (
     MaxDisk,
     Options,
     Out,
+    PrivateLogs,
     Quiet,
     Seed,
     Thresholds,
@@ -94,6 +95,7 @@ def run(
     only_summary: Annotated[bool, typer.Option("--only-summary", help="Do not print progress.")] = False,
     out: Out = RUNS,
     markdown: Markdown = None,
+    private_logs: PrivateLogs = False,
     quiet: Quiet = False,
     context: typer.Context = None,  # type: ignore[assignment]  # typer recognises no optional context
 ) -> None:

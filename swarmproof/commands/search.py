@@ -16,6 +16,7 @@ from swarmproof.commands.options import (
     MaxDisk,
     Options,
     Out,
+    PrivateLogs,
     Quiet,
     Seed,
     Thresholds,
@@ -64,6 +65,7 @@ def capacity(
     max_disk: MaxDisk = DEFAULT_MAX_DISK,
     out: Out = RUNS,
     markdown: Markdown = None,
+    private_logs: PrivateLogs = False,
     as_json: AsJson = False,
     quiet: Quiet = False,
 ) -> None:
@@ -80,7 +82,9 @@ def capacity(
     from swarmproof.search.variants import BasePlan
 
     settings = _settings(out, budget, max_disk, markdown, as_json=as_json, quiet=quiet)
-    base = BasePlan.open(plan, Overrides(workers=workers, seed=seed, options=options, host=host))
+    base = BasePlan.open(
+        plan, Overrides(workers=workers, seed=seed, options=options, host=host, private_logs=private_logs)
+    )
     wishes = Wishes(thresholds or [], faults or [], by, arrivals, max_rate, max_users, warm_up, hold)
     raise typer.Exit(find_capacity(base, wishes, settings))
 
@@ -110,6 +114,7 @@ def explore(
     max_disk: MaxDisk = DEFAULT_MAX_DISK,
     out: Out = RUNS,
     markdown: Markdown = None,
+    private_logs: PrivateLogs = False,
     as_json: AsJson = False,
     quiet: Quiet = False,
 ) -> None:
@@ -128,7 +133,14 @@ def explore(
 
     settings = _settings(out, budget, max_disk, markdown, as_json=as_json, quiet=quiet)
     given = Overrides(
-        users, rate=rate, workers=workers, seed=seed, thresholds=thresholds, options=options, claims=claims
+        users,
+        rate=rate,
+        workers=workers,
+        seed=seed,
+        thresholds=thresholds,
+        options=options,
+        claims=claims,
+        private_logs=private_logs,
     )
     base = BasePlan.open(plan, given)
     scope = Scope(all_faults, services or (), kinds or (), max_runs, fail_fast)
@@ -152,6 +164,7 @@ def shrink(
     max_disk: MaxDisk = DEFAULT_MAX_DISK,
     out: Out = RUNS,
     markdown: Markdown = None,
+    private_logs: PrivateLogs = False,
     as_json: AsJson = False,
     quiet: Quiet = False,
 ) -> None:
@@ -164,7 +177,7 @@ def shrink(
     from swarmproof.search.shrink.results import shrink_run
 
     settings = _settings(out, budget, max_disk, markdown, as_json=as_json, quiet=quiet)
-    raise typer.Exit(shrink_run(run, plan, write, settings))
+    raise typer.Exit(shrink_run(run, plan, write, settings, private_logs=private_logs))
 
 
 def repeat_run(plan: str, given: Mapping[str, Any], launch: Mapping[str, Any]) -> int:

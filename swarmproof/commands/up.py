@@ -10,6 +10,7 @@ from swarmproof.plan.errors import PlanError
 from swarmproof.plan.networks import choose_network
 from swarmproof.plan.schema import SUFFIX, load_plan
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.redaction._logs import set_logs_private
 from swarmproof.report.printer import Printer, targets_table
 from swarmproof.running.building import EVERYTHING, table_for
 from swarmproof.running.private_network import enter_if_chosen
@@ -71,6 +72,7 @@ def _for_plan(words: Sequence[str], equip: _Equip, root: Path, printer: Printer)
     if len(words) > 1:
         raise PlanError("give `swarmproof up` either one plan file or kinds of target")
     _, plan, _ = load_plan(words[0])
+    set_logs_private(plan.private_logs)
     if not plan.target:
         raise PlanError(f"{words[0]} has no [[target]] to start")
     plan = plan.model_copy(update={"target": [equip(table) for table in plan.target]})

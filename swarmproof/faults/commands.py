@@ -14,6 +14,7 @@ from typing import ClassVar, Final
 from swarmproof.faults.fault import Fault, Injection, NoEffect
 from swarmproof.faults.options import Option
 from swarmproof.records.periods import show_s
+from swarmproof.redaction._logs import quote_output
 from swarmproof.runtime.errors import TargetError
 from swarmproof.runtime.guard import Guard
 from swarmproof.runtime.process import ChildProcess
@@ -170,4 +171,4 @@ def _check(text: str, process: ChildProcess, code: int | None) -> None:
 
 def _said(process: ChildProcess) -> str:
     lines = process.last_lines()
-    return f"; its output: {' | '.join(lines)}" if lines else "; no output"
+    return f"; its output: {quote_output(' | '.join(lines))}" if lines else "; no output"

@@ -32,6 +32,7 @@ class Overrides(NamedTuple):
     arrivals: str | None = None
     host: str | None = None
     claims: str | None = None
+    private_logs: bool | None = None
 
 
 def override(plan: Plan, given: Overrides) -> Plan:
@@ -53,6 +54,8 @@ def override(plan: Plan, given: Overrides) -> Plan:
     changes: dict[str, Any] = {"load": plan.load.model_copy(update=load)}
     if given.seed is not None:
         changes["seed"] = given.seed
+    if given.private_logs:
+        changes["private_logs"] = True
     if given.claims is not None:
         if (claims := given.claims.replace("-", " ")) not in known_claims():
             raise PlanError(f"--claims {given.claims!r} must be one of: {', '.join(known_claims())}")

@@ -75,6 +75,8 @@ class Plan(BaseModel):
     """[How network faults are injected](networks.md). `"auto"` uses namespaces only where a fault needs them."""
     forward_ports: list[Port] = Field([], max_length=256)
     """TCP ports on this machine's 127.0.0.1 that a run in namespaces must reach, besides those in the plan's URLs."""
+    private_logs: bool = False
+    """[Keep service logs](secrets.md#private-logs) out of all output but `nodes/`."""
     target: list[TargetTable] = []
     """The services to start, as `[[target]]` tables."""
     load: LoadTable

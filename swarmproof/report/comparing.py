@@ -133,7 +133,7 @@ def differences(a: Contents, b: Contents) -> Iterator[Difference]:
     for what in ("name", "seed", "plan", "versions", "host"):
         ours, theirs = _flat(a.facts.get(what)), _flat(b.facts.get(what))
         for key in sorted({*ours, *theirs}):
-            if ours.get(key) != theirs.get(key) and (what, key) != ("plan", "seed"):
+            if ours.get(key) != theirs.get(key) and (what, key) not in (("plan", "seed"), ("plan", "private_logs")):
                 found += 1
                 if found <= _MOST_DIFFERENCES:
                     label = f"{what} {key}".strip()

@@ -25,6 +25,7 @@ from swarmproof.plan.warnings import warnings
 from swarmproof.records.operations import HistoryError
 from swarmproof.records.progress import ProgressReader
 from swarmproof.records.run_directory import OUTAGES_CSV, RUN_JSON, RunDirectory, RunDirectoryError
+from swarmproof.redaction._logs import set_logs_private
 from swarmproof.report.contents import Contents
 from swarmproof.report.outcome import report_run
 from swarmproof.report.printer import Printer, targets_table
@@ -99,6 +100,7 @@ def supervise(request: RunRequest) -> tuple[int, Contents | None]:
     from swarmproof.running.web_session import WebSession  # it builds on this module
 
     plan = request.plan
+    set_logs_private(plan.private_logs)
     scenario = find_scenario(plan.load.locustfile, request.beside)
     schedule = build_schedule(plan.faults(), plan.seed, plan.load.run_time)
     printer = Printer(quiet=request.quiet)

@@ -10,6 +10,7 @@ from typing import Any, ClassVar, TypeVar
 from urllib.parse import urlsplit
 
 from swarmproof.network.links import CLIENTS, OTHERS, PEERS, LinkPlan, link_name
+from swarmproof.redaction._logs import are_logs_private
 from swarmproof.runtime.errors import TargetNotReady, TargetNotStarted
 from swarmproof.runtime.ports import free_ports, is_free, require_free
 from swarmproof.runtime.process import State
@@ -82,7 +83,7 @@ class ClusterMember(Member):
         try:
             self.process.wait_until(self.answers, timeout_s, f"answer `status` on port {self.port}")
         except TargetNotStarted as error:
-            if message := self._configuration_error():
+            if not are_logs_private() and (message := self._configuration_error()):  # it quotes the log
                 raise TargetNotStarted(message) from error
             raise
 

@@ -14,6 +14,7 @@ from typing import Annotated, Any, Final, NoReturn
 from pydantic import BeforeValidator
 
 from swarmproof.redaction import redact
+from swarmproof.redaction._logs import quote_output
 from swarmproof.runtime.errors import TargetError, TargetNotReady, TargetNotStarted
 from swarmproof.runtime.node import Node, NodeSpec, State
 from swarmproof.runtime.own_python import own_environment, own_program
@@ -23,6 +24,7 @@ from swarmproof.targets import role_server
 from swarmproof.targets.cluster import ClusterMember, ClusterTarget
 from swarmproof.targets.kv_client import CALL_TIMEOUT_S, KvConnection, KvUnavailable, NodeConnection, NodeStatus
 from swarmproof.targets.leader_watch import ANSWER_WITHIN_S, ClusterWatch
+from swarmproof.targets.role_server import DETAIL_CHARS
 from swarmproof.targets.role_sources import (
     LOG,
     HelperSource,
@@ -53,6 +55,11 @@ def _leader_key(value: object) -> object:
 
 
 LeaderKey = Annotated[str | list[str] | bool | None, BeforeValidator(_leader_key)]
+
+
+def _shown(detail: str) -> str:
+    """The detail of a source may be the output of the `leader` command."""
+    return quote_output(detail)[:DETAIL_CHARS]
 
 
 class OwnMember(ClusterMember):
@@ -244,7 +251,9 @@ class OwnCluster(ClusterTarget):
             for member in self._members:
                 member.process.wait_until(lambda: True, 0, "keep running")  # raises if it has exited
             if broken := next((source for source in self._sources if source.is_broken), None):
-                raise TargetNotStarted(redact(f"cannot start {self.name}: {self._method} failed: {broken.detail}"))
+                raise TargetNotStarted(
+                    redact(f"cannot start {self.name}: {self._method} failed: {_shown(broken.detail)}")
+                )
             is_late = time.monotonic() > deadline
             leader, seen = self.leader(), [watch.status(member.node_id) for member in self._members]
             all_answer = leader and all(one and one.leader_known and one.term >= leader.term for one in seen)
@@ -265,6 +274,6 @@ class OwnCluster(ClusterTarget):
             )
         lines = []
         for member, source in zip(self._members[:_SHOWN_NODES], self._sources, strict=False):
-            parts = [source.detail, describe_log(member.process.log_path, member.process.last_lines(1))]
+            parts = [_shown(source.detail), describe_log(member.process.log_path, member.process.last_lines(1))]
             lines.append(f"{member.name}: {', '.join(filter(None, parts))}")
         return f"{self.name} has no leader {when}; {' | '.join(lines)}"

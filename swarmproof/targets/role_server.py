@@ -23,6 +23,8 @@ TASK: Final = "SWARMPROOF_ROLES"
 READY_LINE: Final = re.compile(r"serving roles on port (\d+)\.")
 COMMAND_WITHIN_S: Final = 5.0
 DETAIL_CHARS: Final = 300
+#: More than is shown: only the supervisor knows the secrets, and it shortens the line after it has hidden them.
+_OUTPUT_BYTES: Final = 4096
 _MAX_REST_S: Final = 1.0
 _CANNOT_RUN: Final = (126, 127)
 
@@ -64,8 +66,8 @@ def _run(command: Sequence[str], env: Mapping[str, str], nodes: int) -> Answer:
             os.killpg(process.pid, signal.SIGKILL)
             process.wait()
             return Answer(None, f"the command did not finish within {COMMAND_WITHIN_S:g} s")
-        output.seek(max(0, output.seek(0, os.SEEK_END) - DETAIL_CHARS))
-        last = output.read(DETAIL_CHARS).decode("utf-8", "replace").strip().splitlines()[-1:]
+        output.seek(max(0, output.seek(0, os.SEEK_END) - _OUTPUT_BYTES))
+        last = output.read(_OUTPUT_BYTES).decode("utf-8", "replace").strip().splitlines()[-1:]
     rest_s = min((time.monotonic() - began) * nodes, _MAX_REST_S)  # leaves the processor to the system under test
     return Answer((code == 0, 0, 0, True), ": ".join([f"exit code {code}", *last]), code in _CANNOT_RUN, rest_s)
 

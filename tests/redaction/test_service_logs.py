@@ -4,6 +4,8 @@ import sys
 
 import pytest
 
+from swarmproof import run_plan
+from swarmproof.api.errors import RunError
 from tests.leftovers import swarmproof
 from tests.redaction.test_canaries import files_in, output_of
 
@@ -66,6 +68,7 @@ def shared_output(folder, code, *arguments):
     outputs = {"console": done.stdout + done.stderr}
     if (folder / "summary.md").exists():
         outputs["summary.md"] = (folder / "summary.md").read_text()
+    if (folder / "runs/latest/verdict.json").exists():
         outputs |= output_of("report", folder / "runs/latest") | output_of("check", folder / "runs/latest")
     return outputs | {path: text for path, text in files_in(folder / "runs").items() if "/nodes/" not in path}
 
@@ -80,3 +83,32 @@ def test_logs_are_shown_without_the_secrets_of_the_configuration(folder, plan, c
     outputs = shared_output(folder, code, "run", plan)
     assert place in showing(outputs, "an ordinary line")
     assert not showing(outputs, "Canary7")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("arguments", "code"),
+    [
+        ("run plan.toml --private-logs", 1),
+        ("run private.toml", 3),
+        pytest.param("run dies.toml --private-logs", 1, marks=pytest.mark.extended),
+        pytest.param("run before.toml --repeat 2 --private-logs", 3, marks=pytest.mark.extended),
+        pytest.param("explore plan.toml --max-runs 1 --private-logs", 1, marks=pytest.mark.extended),
+    ],
+)
+def test_private_logs_stay_in_nodes(folder, arguments, code):
+    (folder / "private.toml").write_text("private_logs = true" + (folder / "before.toml").read_text())
+    command = "echo an ordinary $(echo line); kill $(cat pid); false"
+    dies = PLAN.replace('kind = "kill"', f'kind = "command"\ncommand = "{command}"').replace("restart_after", "for")
+    (folder / "dies.toml").write_text(dies)
+    (folder / "server.py").write_text('import os; open("pid", "w").write(str(os.getpid()))' + SERVER)
+    assert not showing(shared_output(folder, code, *arguments.split()), "an ordinary line")
+    assert showing(files_in(folder / "runs"), "an ordinary line") == {"log"}
+
+
+@pytest.mark.slow
+def test_run_plan_keeps_logs_private(folder):
+    with pytest.raises(RunError) as raised:
+        run_plan(folder / "before.toml", out=folder / "runs", private_logs=True)
+    assert "an ordinary line" not in str(raised.value)
+    assert showing(files_in(folder / "runs"), "an ordinary line") == {"log"}

@@ -6,6 +6,7 @@ import shlex
 import statistics
 from collections import defaultdict
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
@@ -33,13 +34,18 @@ _SEARCH_RUNS: Final = 14
 _NOT_MEASURED: Final = "hit rate not measured"
 
 
-def shrink_run(run: Path, plan_file: Path | None, write: Path | None, settings: Settings) -> int:
+def shrink_run(
+    run: Path, plan_file: Path | None, write: Path | None, settings: Settings, *, private_logs: bool = False
+) -> int:
     """Returns the exit code. Errors: PlanError, RunDirectoryError, TargetError."""
     if write is not None and os.path.lexists(write):
         raise PlanError(f"--write {write} exists already; name a new file")
     if write is not None and not os.access(write.parent, os.W_OK):
         raise PlanError(f"--write {write} cannot be written; name a file in an existing folder")
     finding = read_finding(run, plan_file)
+    if private_logs:
+        base = finding.base
+        finding = replace(finding, base=replace(base, values=base.values | {"private_logs": True}))
     shrinking = _Shrinking(finding, Series("shrink", finding.base, settings), write)
     return shrinking.conduct()
 

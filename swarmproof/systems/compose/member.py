@@ -3,7 +3,7 @@
 import time
 from collections.abc import Mapping
 
-from swarmproof.redaction import redact
+from swarmproof.redaction._logs import quote_output
 from swarmproof.runtime.errors import TargetNotReady, TargetNotStarted
 from swarmproof.runtime.node import State
 from swarmproof.systems.compose.container import EXIT_REPORTED_WITHIN_S, POLL_S, Container
@@ -120,7 +120,7 @@ class ContainerMember(Member):
             if not health.get("Log"):
                 return "its health check has not run yet"
             last = health["Log"][-1]
-            output = " ".join(redact(last["Output"]).split())[-_CHECK_OUTPUT_CHARS:]
+            output = " ".join(quote_output(last["Output"]).split())[-_CHECK_OUTPUT_CHARS:]
             return f"its health check exits with code {last['ExitCode']}" + (f" ({output})" if output else "")
         tcp = [port for port, protocol in self.service.ports if protocol == "tcp"]
         if used := [port for port in tcp if port in self.service.used]:
