@@ -7,7 +7,7 @@ The first Ctrl-C ends the load early and still gives a verdict; a second one, SI
 
 import time
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, NoReturn
@@ -22,6 +22,7 @@ from swarmproof.outages.costs import write_outages
 from swarmproof.plan.networks import choose_network
 from swarmproof.plan.schema import Plan
 from swarmproof.plan.warnings import warnings
+from swarmproof.records._traffic import TRAFFIC_JSON
 from swarmproof.records.operations import HistoryError
 from swarmproof.records.progress import ProgressReader
 from swarmproof.records.run_directory import OUTAGES_CSV, RUN_JSON, RunDirectory, RunDirectoryError
@@ -30,6 +31,7 @@ from swarmproof.report.contents import Contents
 from swarmproof.report.outcome import report_run
 from swarmproof.report.printer import Printer, targets_table
 from swarmproof.report.progress_bar import progress_bar
+from swarmproof.running._traffic_watch import watch_if_needed
 from swarmproof.running.audit import AuditWatch
 from swarmproof.running.dry_run import print_schedule
 from swarmproof.running.leadership import LeadershipLog
@@ -195,6 +197,8 @@ class Session:
             supervisor.guard,
             printer.say,
         )
+        may_stray = not is_built_in(scenario) or load.host is not None
+        self._traffic = watch_if_needed(supervisor, self._fleet.processes, may_stray=may_stray)
 
     def _open(self, run: RunDirectory) -> None:
         """Set up the state of one test."""
@@ -208,6 +212,16 @@ class Session:
 
     def load(self) -> None:
         """Run Locust to its end, with the faults on schedule."""
+        with self._traffic or nullcontext():
+            self._run_locust()
+            self._save_traffic()
+
+    def _save_traffic(self) -> None:
+        if self._traffic:
+            with self._writing(TRAFFIC_JSON):
+                self._traffic.save(self._run)
+
+    def _run_locust(self) -> None:
         fleet = self._fleet
         try:
             fleet.start()
@@ -363,6 +377,8 @@ class Session:
 
     def _begin(self, start_ns: int) -> None:
         self.tell_settings()
+        if self._traffic:
+            self._traffic.note_load()
         self._supervisor.engine.hold = self._audit.why_faults_wait
         self._supervisor.engine.begin(self._schedule, start_ns)
 

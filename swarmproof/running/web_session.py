@@ -85,6 +85,10 @@ class WebSession(Session):
         if not self._supervisor.progress and not self._codes:
             self._fail_without_load()
 
+    def _save_traffic(self) -> None:
+        if not self._judged.is_set():
+            super()._save_traffic()
+
     def _begin(self, start_ns: int) -> None:
         self._supervisor.stage = "loading"
         if self._request.launch.is_main_job and self._supervisor.clusters:
@@ -110,6 +114,7 @@ class WebSession(Session):
         if unreachable := facts.get("load", {}).get("unreachable"):
             self._add_problem(unreachable)
         self._audit.read(self._fleet, WRITTEN_WITHIN_S)
+        self._save_traffic()
         self.read_back()
         self.note_end()
         self._supervisor.history.flush()
