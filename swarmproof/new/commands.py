@@ -108,7 +108,7 @@ def _write_compose_plan(given: Path | None, command: str | None, host: str | Non
     if file is None or command or (locustfile and not (locustfile.suffix == ".py" and locustfile.is_file())):
         return False
     try:
-        texts = compose.texts_for(file, locustfile, host, output)
+        texts, notes = compose._draft(file, locustfile, host, output)
     except NewFilesError as error:
         if locustfile is None:
             raise
@@ -118,4 +118,6 @@ def _write_compose_plan(given: Path | None, command: str | None, host: str | Non
         write_new(path, text)
         what = f"starts a copy of {file}, kills a service under load, and checks the result"
         typer.echo(f"{path}: {what if path == output else 'requests /; add your own requests'}")
+    for note in notes:
+        typer.echo(f"warning: {note}", err=True)
     return True

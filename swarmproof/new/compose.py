@@ -111,7 +111,7 @@ def _draft(file: Path, locustfile: Path | None, host: str | None, output: Path) 
     peers = [name for name, how in needs.items() if how.get("condition") != COMPLETED and name not in jobs]
     paths = ", ".join(toml_text(os.path.relpath(one.parent.resolve() / one.name, folder.resolve())) for one in files)
     keys = "" if found and found.samefile(file) else f"files = [{paths}]\n"
-    keys += _key("exclude", fitted.excluded, "they cannot be isolated from your machine")
+    keys += _key("exclude", sorted(fitted.excluded), "they cannot be isolated from your machine")
     keys += _key("empty", fitted.empty, "they cannot be copied")
     keys += _key("jobs", jobs, "the load starts when they have exited; remove any that keeps running")
     text = _PLAN.format(

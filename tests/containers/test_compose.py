@@ -97,7 +97,9 @@ def real_stack(tmp_path_factory, busybox_image):
     folder = tmp_path_factory.mktemp("real")
     variables = f"COMPOSE_PROJECT_NAME=real\nDB_PASSWORD='{SECRETS[0]}'\nTOKEN={SECRETS[1]}\nBOUND={folder}/bound\n"
     write(folder, {"compose.yml": COMPOSE, "store.yml": STORE, ".env": variables, "locustfile.py": LOCUSTFILE})
-    write(folder, {"www/index.html": "hello", "bound/visits": "", "single": "", "plan.toml": PLAN % ""})
+    write(
+        folder, {"www/index.html": "hello", "bound/visits": "", "single": "", "plan.toml": PLAN % "build_images = true"}
+    )
     write(folder, {"image/Dockerfile": f"FROM {busybox_image}\nRUN echo old > /built\n"})
     docker("compose", "build", cwd=folder)
     docker("compose", "up", "-d", cwd=folder)

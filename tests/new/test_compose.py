@@ -72,3 +72,33 @@ def test_nothing_is_written_without_a_service_to_load(model, services):
     with pytest.raises(NewFilesError):
         commands.plan()
     assert list(Path().iterdir()) == [Path("compose.yaml")]
+
+
+def test_the_plan_leaves_out_what_cannot_be_isolated_and_awaits_jobs(model):
+    engine = {"type": "bind", "source": "/var/run/docker.sock", "target": "/s"}
+    model["services"] = SERVICES | {
+        "proxy": SERVICES["proxy"] | {"volumes": [engine]},
+        "browser": {"ipc": "host"},
+        "db-seed": {},
+        "seed-loop": {"restart": "always"},
+    }
+    commands.plan()
+    assert written()["target"] == [{"kind": "compose", "exclude": ["browser", "proxy"], "jobs": ["db-seed"]}]
+    assert written()["load"]["host"] == "http://{api:8000}"
+
+
+def test_a_problem_of_a_needed_service_is_left_to_the_user(model, capsys):
+    model["services"] = SERVICES | {"db": SERVICES["db"] | {"privileged": True}}
+    commands.plan()
+    assert "exclude" not in written()["target"][0]
+    assert "services.db.privileged" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("other", "host"),
+    [({"search": {"ports": [{"target": 9200, "published": "9200"}]}}, "http://{search:9200}"), ({}, "tcp://{a:5000}")],
+)
+@pytest.mark.parametrize("image", ["logstash:7.16.1", "apache/kafka", "confluentinc/cp-kafka:7"])
+def test_http_is_not_aimed_at_a_broker(image, other, host):
+    services = {"a": {"image": image, "ports": [{"target": 5000, "published": "5000"}]}, **other}
+    assert compose.choose_host(services, "", must_match=False)[1] == host

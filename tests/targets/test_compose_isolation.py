@@ -15,6 +15,7 @@ from swarmproof.plan.errors import PlanError
 from swarmproof.plan.schema import load_plan, parse_plan
 from swarmproof.redaction.known import forget, redact
 from swarmproof.systems.compose import config
+from swarmproof.systems.compose._routing import routes_of
 from swarmproof.systems.compose.definition import Definition
 from swarmproof.systems.compose.engine import EngineError, find_engine
 from swarmproof.systems.compose.isolation import isolate
@@ -82,6 +83,9 @@ def test_no_name_of_the_real_stack_remains(tmp_path):
     shared = {"name": "REAL", "external": True, "driver_opts": {"device": "REAL"}}
     given = model(service, name="REAL", volumes={"data": shared}, networks={"default": {**shared, "ipam": "REAL"}})
     own = isolate(Definition(given, tmp_path, {}), "run", {"mark": "1"}, {"web1": {80: 1}, "web2": {80: 2}})
+    aliases = own["services"]["web"]["networks"]["default"].pop("aliases")  # they exist only in the run's networks
+    assert aliases == ["web", "REAL-web-1", "web.REAL", "REAL-web-1.REAL"]
+    assert "REAL-web-2" in own["services"]["web-replica-2"]["networks"]["default"].pop("aliases")
     assert not any(word in json.dumps(own) for word in ("REAL", "external", "always"))
     assert all(
         one["labels"] == {"mark": "1"} for key in ("services", "networks", "volumes") for one in own[key].values()
@@ -117,7 +121,6 @@ def test_a_remote_or_absent_engine_is_an_error(tmp_path):
 @pytest.mark.parametrize(
     ("host", "hint"),
     [
-        ("localhost:8080", "{web:80}"),
         ("{webb:80}", "'web'"),
         ("{web.host}", "{web:PORT}"),
         ("{web:70000}", "65535"),
@@ -148,7 +151,7 @@ def test_a_service_named_like_a_node_number_is_selected_by_name(is_cluster):
     assert resolve([Service("db", ["node0", "node1"], is_cluster)], "node1") == ([0], "node1")
 
 
-@pytest.mark.parametrize("command", ["docker compose run web x", "docker exec real-web x", "x http://localhost:8080"])
+@pytest.mark.parametrize("command", ["docker compose run web x", "docker exec real-web x"])
 def test_a_command_for_the_real_stack_is_refused(monkeypatch, tmp_path, command):
     web = {"container_name": "real-web", "ports": [{"target": 80, "published": "8080"}]}
     monkeypatch.setattr(config, "read_model", lambda *_: model(web))
@@ -157,6 +160,51 @@ def test_a_command_for_the_real_stack_is_refused(monkeypatch, tmp_path, command)
     for key in ("init", '[[fault]]\nkind = "command"\nat = "1s"\ncommand', '[[target]]\nkind = "command"\ncommand'):
         with pytest.raises(PlanError, match="real stack"):
             parse_plan(f'{plan}{key} = "{command}"', "plan", tmp_path)
+
+
+def test_a_published_address_is_refused_only_where_it_is_not_redirected(monkeypatch, tmp_path):
+    monkeypatch.setattr(config, "read_model", lambda *_: model({"ports": [{"target": 80, "published": "8080"}]}))
+    plan = '[load]\nlocustfile = "u.py"\nhost = "http://localhost:8080"\n[[target]]\nkind = "compose"\n'
+    command = 'kind = "command"\ncommand = "x http://localhost:8080"\n'
+    compose = parse_plan(f"{plan}[[target]]\n{command}", "plan", tmp_path).target[0]
+    assert compose.definition.services["web"].used == [80]
+    with pytest.raises(PlanError, match="real stack"):
+        parse_plan(f'{plan}[[fault]]\nat = "1s"\n{command}', "plan", tmp_path)
+
+
+def test_every_published_port_has_a_route(tmp_path):
+    ports = [{"target": 80, "published": "8080-8082"}, {"target": 53, "published": "53", "protocol": "udp"}]
+    real = model({"ports": [{"target": 81, "published": "81"}, {"target": 82}]})
+    real["services"]["admin"] = {"ports": [{"target": 80, "published": "8080"}, {"target": 80, "published": "9000"}]}
+    routes = routes_of(Definition(model({"ports": ports, "scale": 2}), tmp_path, {}, real_models=[real]))
+    assert {(one.protocol, one.port): (one.instance, one.inner) for one in routes} == {
+        ("tcp", 8080): ("web1", 80),
+        ("tcp", 8081): ("web2", 80),
+        ("tcp", 8082): ("web1", 80),
+        ("udp", 53): ("web1", 53),
+        ("tcp", 81): ("web1", 81),
+        ("tcp", 9000): ("", 80),
+    }
+
+
+def test_an_excluded_service_takes_its_problems_along(monkeypatch, tmp_path):
+    given = model({"depends_on": {"tool": {}}, "links": ["tool:x"]}, secrets={"key": {"external": True}})
+    given["services"]["tool"] = {"image": "tool", "privileged": True, "secrets": [{"source": "key"}]}
+    monkeypatch.setattr(config, "read_model", lambda *_: given)
+    plan = '[load]\nlocustfile = "u.py"\n[[target]]\nkind = "compose"\nexclude = [%s]'
+    assert [one.name for one in parse_plan(plan % '"tool"', "plan", tmp_path).target[1:]] == ["web"]
+    for excluded, hint in (("", 'exclude = ["tool"]'), ('"toll"', "'toll'")):
+        with pytest.raises(PlanError) as refused:
+            parse_plan(plan % excluded, "plan", tmp_path)
+        assert hint in str(refused.value)
+
+
+def test_an_image_that_many_services_build_is_one_problem(tmp_path):
+    given = model({"build": {"dockerfile_inline": "FROM base"}})
+    given["services"] |= {f"s{n}": {"image": "base", "build": {"dockerfile_inline": "FROM x"}} for n in range(19)}
+    with pytest.raises(ValueError, match=r"services\.web\.build") as refused:
+        Definition(given, tmp_path, {})
+    assert len(str(refused.value)) < 400
 
 
 ADMIN = {
