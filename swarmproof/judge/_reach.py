@@ -90,6 +90,23 @@ class Reach:
         host = host_and_port(address)[0]
         return address.startswith(UNIX) or is_loopback_host(host) or host in self._traffic.local_hosts
 
+    def was_only_greeted(self, name: str) -> bool:
+        """Whether the users, who also went elsewhere, sent it a few requests at their start and none afterwards."""
+        start_ns, end_ns, first_fault_ns, requests = self._period
+        if not (self.direct[name] and self.elsewhere) or self.members[name].hidden or self._traffic.unobserved:
+            return False
+        flows = self._incoming[name]
+        bursts = [burst for flow in flows for burst in (flow.sent or flow.received)]
+        # After a fault, the supervisor's probes are among the unidentified connections.
+        later = [burst for flow in flows if flow.caller != UNIDENTIFIED for burst in (flow.sent or flow.received)]
+        return (
+            first_fault_ns > start_ns + SETUP_NS + LATE_NS
+            and self._traffic.overflow_ns <= start_ns
+            and not self._segments(bursts, start_ns + SETUP_NS, first_fault_ns)
+            and not self._segments(later, first_fault_ns, self._traffic.to_ns)
+            and self._segments(bursts, start_ns, end_ns) < MIN_SHARE * requests
+        )
+
     def outside_calls(self) -> list[tuple[str, str]]:
         """Each reached member with an address outside the plan to which it sent data during the load."""
         return [

@@ -1,6 +1,6 @@
 """The targets check: the load reached the plan's targets, so that the other checks are about them."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from swarmproof.judge._reach import Period, Reach, Reached
@@ -57,7 +57,15 @@ def check(case: Case) -> Check | None:
         faults = "" if is_all_missed else f", so {'its' if len(accused) == 1 else 'their'} faults prove nothing"
         gaps.append(f"{_listed(accused)} received none of the load{faults}{_instead(reach, elsewhere)}")
     elif knows_addresses and not traffic.unobserved and listening:
+        greeted = [name for name in sorted(hit) if reach.was_only_greeted(name)]
+        if greeted:
+            gaps.append(f"{_listed(greeted)} received requests only at the users' start{_instead(reach, elsewhere)}")
         gaps += _writes_elsewhere(reach, recorded)
+        if not gaps and recorded.acknowledged_by and (apart := _unconnected(case, targets, missed)):
+            gaps.append(
+                f"{_listed(apart)} received none of the load, and no loaded target refers to it, so the checked writes "
+                f"may have gone to another server{_instead(reach, elsewhere)}"
+            )
 
     not_checked = [f"{name}: it received none of the load" for name in missed if name not in accused]
     for name, level in targets.items():
@@ -96,6 +104,18 @@ def _period(case: Case) -> Period | None:
         return None
     first_fault_ns = min([end_ns, *(fault.requested_ns for fault in case.faults)])
     return Period(start_ns, end_ns, first_fault_ns, requests or case.operations)
+
+
+def _unconnected(case: Case, targets: Mapping[str, Reached], missed: Sequence[str]) -> list[str]:
+    """The missed targets that no references join to a loaded one, as when a proxy names another server."""
+    described = [one for one in case.facts.get("targets") or () if isinstance(one, dict)]
+    connected = {name for name, level in targets.items() if level != Reached.NO}
+    connected |= {one.get("name", "") for one in described if one.get("in_load_env")}
+    for _ in described:
+        for one in described:
+            if connected & (group := {one.get("name", ""), *(one.get("depends_on") or ())}):
+                connected |= group
+    return [name for name in missed if name not in connected]
 
 
 def _instead(reach: Reach, elsewhere: Sequence[str]) -> str:

@@ -280,3 +280,20 @@ def test_a_system_without_socket_tables_accuses_nobody(tmp_path: Path, outside: 
     verdict = run(tmp_path, [target("app")], task=GET_REAL, real=outside(), environment=without)
     check = verdict.check("targets")
     assert (verdict.exit_code, check.evidence["undecided"], len(check.not_checked)) == (0, ["app"], 2)
+
+
+@extended
+def test_a_login_at_the_target_is_no_load_for_its_fault(tmp_path: Path, outside: Outside) -> None:
+    task = f'self.is_in = getattr(self, "is_in", None) or {GET}\n        {GET_REAL}'
+    fault = kill("app") | {"at": "2.5s"}
+    verdict = run(tmp_path, [target("app")], fault, task=task, real=outside(), run_time="6s")
+    assert len((tmp_path / "app.requests").read_text().splitlines()) == 2
+    assert (verdict.exit_code, verdict.check("targets").verdict) == (2, "unknown")
+
+
+@extended
+@pytest.mark.parametrize("is_aimed", [False, True])
+def test_writes_through_a_proxy_must_reach_the_target(tmp_path: Path, outside: Outside, is_aimed: bool) -> None:
+    front = target("front", "--reset", "--pass-to", "{app.port}" if is_aimed else str(outside()))
+    verdict = run(tmp_path, [front, target("app")], task=WRITE.format(""), before=LEDGER.format(""))
+    assert ("app" in served(tmp_path), verdict.exit_code) == (is_aimed, 0 if is_aimed else 2)
