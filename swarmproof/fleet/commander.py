@@ -61,7 +61,7 @@ class Commander(RunExtension):
         self.run: RunDirectory | None = None
         self.problem = ""  # why the last test could not begin
         #: When the load began and ended (monotonic); 0 while it has not.
-        self.start_ns = self.end_ns = 0
+        self.start_ns = self.end_ns = self._timer_start_ns = 0
         self._stopping_ns = 0
         self._stopped_by_script = False
         self._quitter: Any = None  # the greenlet that shuts Locust down
@@ -110,11 +110,16 @@ class Commander(RunExtension):
     def listen(self) -> None:
         super().listen()
         complete_csv_files()
+        prepend_listener(self.environment.events.test_start, self._note_timer_start)
         self.environment.events.worker_report.add_listener(self._on_worker_report)
         self.environment.events.quitting.add_listener(self._on_quitting)
         prepend_listener(self.environment.events.quitting, self._conclude)  # Locust calls them in reverse order
 
     # -- a test begins ----------------------------------------------------------------------------------------
+
+    def _note_timer_start(self, **_: Any) -> None:
+        """The script's `test_start` listeners may use up a part of the run time before the load starts."""
+        self._timer_start_ns = time.monotonic_ns()
 
     def _begin(self) -> bool:
         if self._judging is not None:  # new writes must not meet the final reads of the previous test
@@ -264,7 +269,7 @@ class Commander(RunExtension):
     def _on_test_stopping(self, **_: Any) -> None:
         self._stopping_ns = time.monotonic_ns()
         run_time_s = getattr(self.environment.parsed_options, "run_time", None) or 0
-        is_early = (self._stopping_ns - self.start_ns) / 1e9 < run_time_s - _EARLY_BY_S
+        is_early = (self._stopping_ns - self._timer_start_ns) / 1e9 < run_time_s - _EARLY_BY_S
         # After a signal, Locust announces that it quits before it stops the test.
         has_other_cause = self._quitter is not None or self._aborted or self._unreachable or self.stopped_by_hand
         self._stopped_by_script = is_early and not has_other_cause
