@@ -60,6 +60,9 @@ CASES: Final = {
 
 
 def main(names: list[str]) -> int:
+    if not CASES.keys() >= set(names):
+        print(f"{__doc__}\nNames: {', '.join(CASES)}")
+        return 0 if "--help" in names else 2
     print("| server | users | threshold | found, per second (range) | error | time |\n|---|---|---|---|---|---|")
     missed = 0
     for case in (CASES[name] for name in names or CASES):
