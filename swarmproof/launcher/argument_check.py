@@ -23,6 +23,7 @@ from swarmproof.launcher.locust_arguments import TRANSLATED, Answer, ArgumentMis
 from swarmproof.locust_adapter.startup import load_without_working_directory
 from swarmproof.redaction import remember_secret
 from swarmproof.redaction._logs import read_tail
+from swarmproof.runtime._redirects import close_listed_ports
 from swarmproof.runtime.errors import TargetError
 from swarmproof.runtime.own_python import own_environment, own_program
 
@@ -105,6 +106,8 @@ def _answer(question: Question) -> Answer:
 
 def main() -> None:
     signal.alarm(IMPORT_WITHIN_S)  # also ends this process if its parent was killed
+    close_listed_ports()
+    signal.alarm(signal.alarm(0) or IMPORT_WITHIN_S + 1)  # a child does not inherit it
     result, question = int(sys.argv[1]), Question(**json.load(sys.stdin))
     sys.argv = ["locust", *question.words]
     found: dict[str, Any] = {}

@@ -12,7 +12,7 @@ from swarmproof.new.protocol import NewFilesError
 from swarmproof.plan.for_locustfile import toml_text
 from swarmproof.systems.compose import _selection
 from swarmproof.systems.compose.cli import USUAL_NAMES, Model, read_model
-from swarmproof.systems.compose.definition import COMPLETED, Definition, _has_job_name, _NotIsolatable
+from swarmproof.systems.compose.definition import COMPLETED, Definition, _has_job_name, _NotIsolatable, _replicas
 from swarmproof.systems.compose.member import _DEBUGGER_PORTS
 
 SUFFIXES: Final = (".yml", ".yaml")
@@ -155,7 +155,7 @@ def _fit(model: Model, folder: Path, hint: str) -> _Fitted:
     empty: list[str] = []
     while True:
         rest = _selection.without_services(model, excluded)
-        services = rest.get("services") or {}
+        services = {name: entry for name, entry in (rest.get("services") or {}).items() if _replicas(entry)}
         try:
             images = _selection.existing_images(rest, _selection.engine_has_image)
             Definition(_selection.with_images(rest, images), folder, {}, empty=empty)

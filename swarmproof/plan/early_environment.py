@@ -7,7 +7,7 @@ from swarmproof.targets.references import Fields, expand
 
 
 def early_environment(plan: Plan) -> dict[str, str]:
-    """References get well-formed addresses with port 0, where nothing can listen."""
+    """References get well-formed addresses with port 0, where nothing can listen. Errors: TargetError."""
     node = f"{LOOPBACK}:0"
     targets: dict[str, Fields] = {}
     for table in plan.target:
@@ -16,4 +16,5 @@ def early_environment(plan: Plan) -> dict[str, str]:
         values |= {name: text.format_map(values) for name, text in SYSTEMS[table.kind].references.items()}
         fields = Fields(dict.fromkeys(table.reference_fields, node) | values)
         targets |= dict.fromkeys((table.name or table.kind, *table.instance_fields), fields)
-    return {name: expand(text, targets) for name, text in plan.load.env.items()}
+    guards = {name: value for table in plan.target for name, value in table._early_environment().items()}
+    return guards | {name: expand(text, targets) for name, text in plan.load.env.items()}

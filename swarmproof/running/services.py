@@ -47,7 +47,8 @@ def start_all(
         target.start()
         if started_ns := max((member.process.started_ns for member in target.members), default=0):
             _start_times_s[target] = round((time.monotonic_ns() - started_ns) / 1e9, 3)
-        say(f"{target.name} ready at {redact(target.address)}" if target.address else f"{target.name} ready")
+        if target._is_in_service():
+            say(f"{target.name} ready at {redact(target.address)}" if target.address else f"{target.name} ready")
 
     walk = _Walk(start)
     try:

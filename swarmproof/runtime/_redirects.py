@@ -4,19 +4,23 @@ A seccomp filter, which all descendants inherit, stops each system call that nam
 keeper (seccomp_unotify(2)). The keeper changes the address in the caller's memory and lets the call go on. Data never
 passes through it, and all other destinations stay reachable. If the keeper dies, those calls fail.
 
-The keeper loads this file by its path, so it imports only the standard library.
+The keeper loads this file by its path, so its top imports only the standard library.
 """
 
 import contextlib
 import ctypes
 import errno
 import fcntl
+import json
 import os
 import socket
 import struct
 import threading
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Final, NamedTuple
+
+#: JSON: a list of [protocol, first port, last port + 1].
+CLOSED_VARIABLE: Final = "SWARMPROOF_CLOSED_PORTS"
 
 
 class Redirect(NamedTuple):
@@ -141,6 +145,24 @@ class Redirector:
         address[2:4] = chosen.to.to_bytes(2)
         address[field] = (_MAPPED + _LOOPBACK)[field.start - field.stop :]
         return True
+
+
+def local_hosts() -> list[str]:
+    """The addresses of this machine's interfaces. Not for the keeper."""
+    import psutil
+
+    found = [one for addresses in psutil.net_if_addrs().values() for one in addresses]
+    return [one.address for one in found if one.family in (socket.AF_INET, socket.AF_INET6)]
+
+
+def close_listed_ports() -> None:
+    """Go on in a child process, to which the ports in CLOSED_VARIABLE are closed. Errors: OSError."""
+    if spans := json.loads(os.environ.pop(CLOSED_VARIABLE, "[]")):
+        closed = [Redirect(protocol, "", port, 0) for protocol, *span in spans for port in range(*span)]
+        redirector = Redirector(closed, local_hosts())
+        if child := os.fork():
+            redirector.start()
+            os._exit(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]) & 0xFF)
 
 
 def _packed(host: str) -> bytes:

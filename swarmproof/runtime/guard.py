@@ -20,7 +20,7 @@ from concurrent.futures import Future
 from pathlib import Path
 from typing import IO
 
-from swarmproof.runtime._redirects import Redirect
+from swarmproof.runtime._redirects import Redirect, local_hosts
 from swarmproof.runtime.accounts import account_for
 from swarmproof.runtime.tree import ProcessTree
 from swarmproof.runtime.watchdog import remove_paths
@@ -56,6 +56,8 @@ class Guard:
         #: Applied to every process that is started from now on. Linux only; see `_redirect_trial`.
         self._redirects: list[Redirect] = []
         self._is_redirecting = True
+        #: Added to the environment of every process.
+        self._environment: dict[str, str] = {}
         self._spawner = threading.Thread(target=self._spawn_forever, name="spawner", daemon=True)
         self._spawner.start()
 
@@ -85,7 +87,8 @@ class Guard:
         """
         account = account_for(user)
         own = {"HOME": account.pw_dir, "USER": account.pw_name, "LOGNAME": account.pw_name} if account else {}
-        environment = {**os.environ, **own, **(env or {})} if own or env else None
+        added = {**self._environment, **own, **(env or {})}
+        environment = {**os.environ, **added} if added else None
         whose = account.pw_name if account else ""
 
         def start() -> ProcessTree:
@@ -196,10 +199,7 @@ class Guard:
     def _redirection(self, command: Sequence[str]) -> object:
         if not (self._redirects and self._is_redirecting) or _needs_privileges(" ".join(command)):
             return None
-        import psutil
-
-        found = [one for addresses in psutil.net_if_addrs().values() for one in addresses]
-        return [self._redirects, [one.address for one in found if one.family in (socket.AF_INET, socket.AF_INET6)]]
+        return [self._redirects, local_hosts()]
 
     def _tell(self, verb: str, subject: Sequence[int] | Sequence[str]) -> None:
         """Write one line to the watchdog; start it, or a new one when somebody killed it. Under the lock."""

@@ -158,6 +158,10 @@ class Target(ABC):
         `taken`: the ports on which other parts of the run listen.
         """
 
+    def _is_in_service(self) -> bool:
+        """False if its start succeeded without it running, as for an optional service that failed."""
+        return True
+
     def _routed_addresses(self) -> list[str]:
         """The addresses besides `address` that lead to it from the run's processes."""
         return []

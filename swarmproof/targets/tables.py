@@ -113,6 +113,10 @@ class TargetTableBase(BaseModel):
     def _check_unrouted(self, command: str) -> None:
         """Errors: ValueError if this command, whose connections are not redirected, would miss the target."""
 
+    def _early_environment(self) -> dict[str, str]:
+        """Variables that keep a locustfile from the user's real system before the run exists. Errors: TargetError."""
+        return {}
+
     def _shared_by_runs(self, context: Context) -> AbstractContextManager[Mapping[str, str]]:
         """Prepares what all runs of a search can share. Yields environment variables for them. Errors: TargetError."""
         return nullcontext({})

@@ -136,6 +136,16 @@ def test_the_final_reads_follow_an_announced_port_to_the_run(shop):
         assert run(shop) == 0
 
 
+def test_the_import_of_the_locustfile_and_compose_in_it_miss_the_real_stack(shop):
+    early = """
+subprocess.run(["redis-cli", "-p", "6390", "set", "early", "1"])
+subprocess.run(["docker", "compose", "exec", "-T", "db", "redis-cli", "set", "exec", "1"])
+"""
+    write(shop, {"locustfile.py": LOCUSTFILE + early})
+    with real_stack(shop):
+        assert run(shop, "--stop-timeout", "1") == 0
+
+
 def test_a_class_with_another_host_is_refused(shop):
     write(shop, {"locustfile.py": LOCUSTFILE.replace("localhost:8000", "localhost:8001")})
     assert run(shop) == 3

@@ -10,8 +10,8 @@ from tests.containers.test_compose import LOCUSTFILE, PLAN, SWARMPROOF, everythi
 
 pytestmark = pytest.mark.containers
 
-SERVE = "httpd -f -p 8080 -h /tmp"
-WEB = {"command": f"sh -c 'echo hello > /tmp/index.html; exec {SERVE}'"}
+SERVE = "echo hello > /tmp/index.html; exec httpd -f -p 8080 -h /tmp"
+WEB = {"command": f"sh -c '{SERVE}'"}
 
 
 def stack(folder, services, keys="", **files):
@@ -81,7 +81,7 @@ def test_a_worker_that_exits_after_a_fault_is_no_job(busybox_image, nothing_left
     ],
 )
 def test_which_image_a_service_with_build_gets(busybox_image, tmp_path, request, *, keys, image, source, expected):
-    web = {"image": image, "build": "web", "command": f"sh -c 'cat /built; exec {SERVE}'"}
+    web = {"image": image, "build": "web", "command": f"sh -c 'cat /built; {SERVE}'"}
     stack(tmp_path, {"web": web}, keys, **{"web/Dockerfile": f"FROM {busybox_image}\nRUN echo old > /built\n"})
     docker("build", "-t", "shop/web", "-t", "shop-web", tmp_path / "web")
     request.addfinalizer(lambda: docker("rmi", "shop/web", "shop-web"))
@@ -94,7 +94,7 @@ def test_which_image_a_service_with_build_gets(busybox_image, tmp_path, request,
 
 
 def test_a_series_builds_once_and_removes_the_image(busybox_image, tmp_path):
-    web = {"image": None, "build": "web", "command": f"sh -c 'cat /built; exec {SERVE}'"}
+    web = {"image": None, "build": "web", "command": f"sh -c 'cat /built; {SERVE}'"}
     dockerfile = f"FROM {busybox_image}\nRUN cat /proc/sys/kernel/random/uuid > /built\n"
     stack(tmp_path, {"web": web}, **{"web/Dockerfile": dockerfile})
     before = everything()

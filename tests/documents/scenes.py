@@ -325,6 +325,7 @@ MEASURED = (
     "benchmarks.ledger",
     "benchmarks.capacity",
     "benchmarks.namespaces",
+    "benchmarks.redirects",
     "benchmarks.disks",
     "tests.judge.agreement --histories 28000",
     "tests.judge.transactions.agreement --histories 100000 --jobs 2",

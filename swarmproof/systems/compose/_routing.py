@@ -4,17 +4,23 @@ Where it can, the run redirects its own processes' connections. Otherwise it tak
 """
 
 import errno
+import json
 import os
 import socket
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from typing import Final, NamedTuple
 
-from swarmproof.runtime._redirects import Redirect
+from swarmproof.runtime._redirect_trial import why_unavailable
+from swarmproof.runtime._redirects import CLOSED_VARIABLE, Redirect
 from swarmproof.runtime.errors import TargetNotStarted
+from swarmproof.systems.compose.bypass import _published_by
 from swarmproof.systems.compose.definition import Definition
+from swarmproof.systems.compose.engine import Engine, EngineError
 from swarmproof.targets.base import LOOPBACK, accepts
 
+#: It makes `docker compose exec` in a script reach the run's project.
+PROJECT_VARIABLE: Final = "COMPOSE_PROJECT_NAME"
 _SHOWN: Final = 6
 
 
@@ -71,11 +77,7 @@ def take_ports(routes: Sequence[Route], why: str, held: ExitStack) -> list[Route
 
     `why`: why connections cannot be redirected. Errors: TargetNotStarted if a port is in use.
     """
-    if used := [f"{one.port} ({one.service})" for one in routes if _is_in_use(one)]:
-        raise TargetNotStarted(
-            f"the load could reach your real stack, since ports that the compose file publishes are in use: "
-            f"{_some(used)}. Stop what listens there. The run cannot redirect them: {why}"
-        )
+    _refuse_if_in_use(routes, why)
     chosen: dict[tuple[str, int], Route] = {}
     for route in sorted(routes, key=lambda one: not one.instance):
         chosen.setdefault((route.protocol, route.port), route)
@@ -84,6 +86,38 @@ def take_ports(routes: Sequence[Route], why: str, held: ExitStack) -> list[Route
             if not route.instance:
                 held.enter_context(_socket(route, LOOPBACK)).bind((LOOPBACK, route.port))
     return [route for route in chosen.values() if route.instance]
+
+
+def environment_before_the_run(definition: Definition) -> dict[str, str]:
+    """For a process that only imports the locustfile: all published ports are closed. Errors: TargetNotStarted."""
+    variables = {PROJECT_VARIABLE: "swarmproof-not-started"}
+    if spans := [[one.protocol, one.ports.start, one.ports.stop] for one in definition.real._published]:
+        if obstacle := why_unavailable():
+            _refuse_if_in_use(routes_of(definition), obstacle)
+        else:
+            variables[CLOSED_VARIABLE] = json.dumps(spans)
+    return variables
+
+
+def learn_ports_in_use(definition: Definition, engine: Engine) -> None:
+    """The running stack may have other ports than the file says: random ones, or from another shell's variables."""
+    for project in definition.real.projects:
+        with suppress(EngineError):  # the start reports that
+            wanted = {"label": [f"com.docker.compose.project={project}"]}
+            for container in engine.call("GET", "/containers/json", filters=wanted):
+                service = container["Labels"].get("com.docker.compose.service", "")
+                for port in container.get("Ports") or ():
+                    entry = {"published": port.get("PublicPort"), "target": port["PrivatePort"]}
+                    entry |= {"protocol": port["Type"], "host_ip": port.get("IP", "")}
+                    definition.real._published.append(_published_by(service, entry))
+
+
+def _refuse_if_in_use(routes: Sequence[Route], why: str) -> None:
+    if used := [f"{one.port} ({one.service})" for one in routes if _is_in_use(one)]:
+        raise TargetNotStarted(
+            f"the load could reach your real stack, since ports that the compose file publishes are in use: "
+            f"{_some(used)}. Stop what listens there. The run cannot redirect them: {why}"
+        )
 
 
 def _socket(route: Route, host: str) -> socket.socket:
@@ -106,9 +140,10 @@ def _is_in_use(route: Route) -> bool:
     return False
 
 
-def bypass_http_proxies() -> None:
-    """A proxy from `http_proxy` would connect to the machine's real ports on the load's behalf."""
+def proxy_exceptions() -> dict[str, str]:
+    """Variables for the load: a proxy from `http_proxy` would connect to the machine's real ports on its behalf."""
     if any(name.lower() in ("http_proxy", "https_proxy", "all_proxy") for name in os.environ):
         listed = os.environ.get("no_proxy") or os.environ.get("NO_PROXY") or ""
         if listed != "*":
-            os.environ["no_proxy"] = os.environ["NO_PROXY"] = f"{listed},localhost,{LOOPBACK}".lstrip(",")
+            return dict.fromkeys(("no_proxy", "NO_PROXY"), f"{listed},localhost,{LOOPBACK}".lstrip(","))
+    return {}

@@ -11,6 +11,7 @@ from swarmproof.runtime.node import NodeSpec
 from swarmproof.runtime.own_python import path_with_own_scripts
 from swarmproof.systems.command.node_lists import NODES, OTHERS, expand_lists
 from swarmproof.systems.command.steps import run_steps
+from swarmproof.systems.compose._routing import PROJECT_VARIABLE
 from swarmproof.systems.compose.member import ContainerMember
 from swarmproof.systems.compose.stack import Stack
 from swarmproof.targets.base import LOOPBACK, Context, MemberRow
@@ -112,7 +113,7 @@ class ComposeCluster(OwnCluster):
 
     def _leader_environment(self, node: int) -> Mapping[str, str]:
         """`docker compose exec` must reach the run's project, not the real one."""
-        own = {"PATH": path_with_own_scripts(), "COMPOSE_PROJECT_NAME": self.stack.project}
+        own = {"PATH": path_with_own_scripts(), PROJECT_VARIABLE: self.stack.project}
         return self.stack.engine.environment | own
 
 

@@ -13,7 +13,7 @@ from swarmproof.stores.systems import LEADER, PEER_LINKS
 from swarmproof.systems.command.config import Commands
 from swarmproof.systems.command.node_lists import check_patterns
 from swarmproof.systems.command.steps import STEP_WITHIN_S
-from swarmproof.systems.compose import _selection
+from swarmproof.systems.compose import _routing, _selection
 from swarmproof.systems.compose.bypass import read_real_models
 from swarmproof.systems.compose.cli import Model, read_model, read_variables
 from swarmproof.systems.compose.cluster import ClusterSettings, ComposeCluster
@@ -171,6 +171,9 @@ class ComposeTable(TargetTableBase):
                 f"this command would reach {name} of your real stack at {address}, since the ports of command faults "
                 f"and of sudo do not lead to the run; use a built-in fault, or {{{name}:{inner}}} in a target"
             )
+
+    def _early_environment(self) -> dict[str, str]:
+        return _routing.environment_before_the_run(self.definition)
 
     @contextmanager
     def _shared_by_runs(self, context: Context) -> Iterator[Mapping[str, str]]:

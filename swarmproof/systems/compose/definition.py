@@ -21,6 +21,7 @@ _SHOWN_PROBLEMS: Final = 5
 _JOB_NAME: Final = re.compile(
     r"(^|[-_.])(seed(er|s)?|migrat(e|ions?|or)|init(db)?|setup|bootstrap|prestart|fixtures?|configurator|create)($|[-_.])"
 )
+_LASTING_NAME: Final = re.compile(r"(^|[-_.])(worker|server|service|consumer|scheduler|daemon|api|web)s?\d*($|[-_.])")
 
 
 class _NotIsolatable(ValueError):
@@ -152,7 +153,7 @@ class Definition:
 
 
 def _has_job_name(service: str) -> bool:
-    return bool(_JOB_NAME.search(service.lower()))
+    return bool(_JOB_NAME.search(service.lower())) and not _LASTING_NAME.search(service.lower())
 
 
 def _replicas(entry: Model) -> int:

@@ -44,12 +44,14 @@ class Stack(Target):
         #: Whether the plan has any, so that the sidecars must work before the load starts.
         self.has_network_faults = False
         self._definition, self._around = definition, around
+        _routing.learn_ports_in_use(definition, self.engine)
         self._routes = _routing.routes_of(definition)
         _withhold(route.port for route in self._routes)
         self._held_ports = ExitStack()
         #: Set by a search for its runs: a JSON object of the images that it has built, by service.
         self._images_variable = f"SWARMPROOF_IMAGES_{name.encode().hex()}"
         self._limits: list[str] = []
+        self._failed: Collection[str] = ()
         self.instances = {
             instance: self._member(instance, service, ready_within_s)
             for service in definition.services.values()
@@ -67,6 +69,7 @@ class Stack(Target):
         self._exists = False
 
     def _route_ports(self, taken: Collection[int], *, has_outside_workers: bool) -> None:
+        self.guard._environment[_routing.PROJECT_VARIABLE] = self.project
         if not (routes := [route for route in self._routes if route.port not in taken]):
             return
         if not (obstacle := why_unavailable()):
@@ -77,7 +80,7 @@ class Stack(Target):
             for route in _routing.take_ports(routes, why, self._held_ports):
                 service = self._definition.services[route.service].instances[route.instance]
                 self._compose._publish(service, route.inner, route.protocol, route.port)
-        _routing.bypass_http_proxies()
+        self.guard._environment |= _routing.proxy_exceptions()
         for line in _routing.describe(routes):
             self._around.say(line)
 
@@ -154,6 +157,7 @@ class Stack(Target):
     def _start_containers(self) -> None:
         startup = Startup(self.instances, self._definition.services, self._compose, self._around.say)
         startup.run()
+        self._failed = startup.failed
         for name, member in self.instances.items():
             if name in startup.failed:
                 self._limits.append(f"the stack with {name}, an optional dependency that failed at the start")

@@ -24,6 +24,9 @@ class ServiceTarget(Target):
     def default_host(self) -> str:
         raise TargetError('[load] needs a host with a service and its inner port, such as host = "http://{web:8080}"')
 
+    def _is_in_service(self) -> bool:
+        return not all(member.process.has_ended or member.name in self.stack._failed for member in self._members)
+
     def start(self) -> None:
         pass
 
