@@ -120,7 +120,9 @@ def _origin_problem(request: Request, options: Any) -> str:
     source = request.headers.get("Origin", request.headers.get("Referer"))
     host = request.headers.get("Host", "")
     page = _Address.parse(source or "")
-    if site == "same-origin":  # the browser's own comparison, which holds even if a proxy has changed Host
+    if site != "same-origin" and "Sec-Purpose" in request.headers:  # another site's prefetch looks like a typed address
+        is_ours = False
+    elif site == "same-origin":  # the browser's own comparison, which holds even if a proxy has changed Host
         is_ours = source in (None, "null") or _is_known(page.name, options)
     elif site in (None, "none"):  # typed, a program, or plain HTTP to another machine, where browsers omit the header
         is_ours = source is None or (bool(page.name) and page in (_Address.parse(host), *_allowed(options)))

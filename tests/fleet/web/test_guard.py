@@ -91,6 +91,7 @@ def test_programs_links_and_proxies_are_let_in(line: str, headers: dict[str, str
         ("POST load.example /swarm", {"Origin": "http://load.example:3000"}),
         ("POST load.example /swarm", {"Origin": "http://load.example", "Sec-Fetch-Site": "cross-site"}),
         ("GET localhost:8089 /", LINK | {"Sec-Fetch-Dest": "iframe"}),
+        ("GET localhost:8089 /stats/report", {"Sec-Fetch-Site": "none", "Sec-Purpose": "prefetch"}),
         ("GET localhost:8089 /stats/reset", LINK),
         ("POST localhost:8089 /", LINK),
     ],
