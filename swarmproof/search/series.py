@@ -38,6 +38,7 @@ from swarmproof.report.terminal import printable
 from swarmproof.runtime.ending import Terminated, undisturbed
 from swarmproof.runtime.errors import TargetError
 from swarmproof.search._harness_errors import HarnessError, is_sample
+from swarmproof.search._locustfile import remember_secret_options
 from swarmproof.search._shared import shared_by_runs
 from swarmproof.search.disk_limit import DiskLimit
 from swarmproof.search.summary import Summary, print_summary, write_summary
@@ -110,6 +111,7 @@ class Series:
         """Run `search` until it returns or is stopped, and report what it has found by then. Returns the exit code."""
         self._summarize = summarize
         try:
+            remember_secret_options(self.base)
             with shared_by_runs(self.base.plan, self.folder, self.say) as self._variables:
                 search()
             self.ending = "finished"

@@ -1,5 +1,7 @@
 """A plan whose secrets were replaced by `***` gets them back or is refused. A plan's own `***` stays."""
 
+import subprocess
+import sys
 import tomllib
 
 import pytest
@@ -161,3 +163,19 @@ def test_any_shape_is_read_or_refused(values):
         assert "redacted" not in read_values(format_plan(values), "plan", None)
     except PlanError as error:
         assert str(error).startswith("plan: ")  # noqa: PT017
+
+
+@pytest.mark.extended
+def test_a_search_hides_an_option_that_only_the_locustfile_calls_secret(tmp_path):
+    (tmp_path / "locustfile.py").write_text(
+        "from locust import User, events\n"
+        "events.init_command_line_parser.add_listener(lambda parser: parser.add_argument('--plain', is_secret=True))\n"
+        "class Idle(User):\n"
+        "    tasks = [lambda user: user.environment.runner.quit()]\n"
+    )
+    plan = '[[target]]\nkind = "envelope"\n[load]\nlocustfile = "locustfile.py"\noptions = {plain = "only-here-77x"}\n'
+    (tmp_path / "plan.toml").write_text(plan)
+    subprocess.run([sys.executable, "-m", "swarmproof", "explore", "plan.toml"], cwd=tmp_path, check=False)
+    written = [path.read_text() for path in (tmp_path / "runs").glob("*explore*/0*/plan.toml")]
+    assert written
+    assert not any("only-here-77x" in text for text in written)

@@ -8,14 +8,11 @@ from typing import Final, NamedTuple
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.schedule import FaultSpec, parse_fault
 from swarmproof.judge.checks.limits import Limit, read_limit, split_limit
-from swarmproof.launcher.argument_check import check_arguments
-from swarmproof.launcher.locust_arguments import Answer, Question
-from swarmproof.launcher.scenarios import find_locustfiles, is_built_in
-from swarmproof.plan.early_environment import early_environment
 from swarmproof.plan.errors import PlanError
 from swarmproof.plan.overrides import Overrides, override, parsed
 from swarmproof.records.periods import parse_duration_s
 from swarmproof.records.rates import MAX_RATE_PER_S, parse_stages
+from swarmproof.search._locustfile import inspect_locustfile
 from swarmproof.search.variants import BasePlan
 
 #: A server that sheds load answers quickly, and would meet any limit on latency.
@@ -91,7 +88,7 @@ def read_goal(base: BasePlan, wishes: Wishes) -> Goal:
         hold_s=max(hold_s, *(one.window_s or 0 for one in limits)),
         notes=tuple(notes),
     )
-    script = _inspect(base)
+    script = inspect_locustfile(base)
     if script.shapes:
         raise PlanError(f"the load shape {script.shapes[0]} would override the search; set `abstract = True` in it")
     by_rate = script.follows_rate and wishes.by != "users"
@@ -141,11 +138,3 @@ def _one_rate(text: str) -> float:
     if others or first.duration_s is not None or not math.isclose(first.first_per_s, first.last_per_s):
         raise ValueError(f"{text!r} must be one rate, such as 500/s")
     return first.first_per_s
-
-
-def _inspect(base: BasePlan) -> Answer:
-    """Import the locustfile in a process of its own."""
-    load = base.plan.load
-    files = find_locustfiles(load.locustfile, base.folder)
-    question = Question([], {}, ",".join(map(str, files)), all(map(is_built_in, files)), True, load.locust_options)
-    return check_arguments(question, early_environment(base.plan))
