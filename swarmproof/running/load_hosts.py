@@ -6,7 +6,8 @@ Those in MULTI_TARGET ignore `--host` and need an option per target; its default
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from swarmproof.redaction import remember
+from swarmproof.plan.outside import addresses_in
+from swarmproof.redaction import redact, remember
 from swarmproof.runtime.errors import TargetError
 from swarmproof.stores.systems import SYSTEMS
 from swarmproof.targets.base import Target
@@ -74,6 +75,19 @@ def hosts_for_own(
         if is_routed:
             return {"host": ""}
         raise
+
+
+def _refuse_unrouted_host(host: str | None, env: Mapping[str, str], targets: Sequence[Target]) -> None:
+    """Containers are reached only by references and published ports. `host`: as written. Errors: TargetError."""
+    if not host or not targets or any(target.kind != "compose" for target in targets):
+        return
+    routed = {address.rpartition(":")[2] for target in targets for address in target._routed_addresses()}
+    ports = {str(address.port) for address in addresses_in(host) if address.port}
+    if ports and not ports & routed and not any("{" in text for text in (host, *env.values())):
+        raise TargetError(
+            f"the host {redact(host)} does not lead to the run, since its services publish no such port; use a service "
+            'and its inner port, such as host = "http://{web:8080}"'
+        )
 
 
 def environment_for(env: Mapping[str, str], targets: Sequence[Target]) -> dict[str, str]:

@@ -36,7 +36,7 @@ from swarmproof.running.audit import AuditWatch
 from swarmproof.running.dry_run import print_schedule
 from swarmproof.running.leadership import LeadershipLog
 from swarmproof.running.live import LiveProgress
-from swarmproof.running.load_hosts import environment_for, hosts_for, hosts_for_own
+from swarmproof.running.load_hosts import _refuse_unrouted_host, environment_for, hosts_for, hosts_for_own
 from swarmproof.running.own_clusters import prepare_own_clusters
 from swarmproof.running.private_network import enter_if_chosen
 from swarmproof.running.read_back import print_cleanup, print_preflight, read_back
@@ -408,6 +408,7 @@ def _may_have_shape(request: RunRequest) -> bool:
 
 def _hosts(request: RunRequest, scenario: Path, targets: Sequence[Target]) -> dict[str, str]:
     load = request.plan.load
+    _refuse_unrouted_host(load.host, load.env, targets)
     host = load.host and expand(load.host, {target.name: target for target in targets})
     if is_built_in(scenario):
         return hosts_for(scenario.stem, targets, host, load.options)

@@ -125,7 +125,20 @@ def lost_writes(folder):
 def test_the_host_of_a_class_redirects_and_c_clients_reach_the_run(shop):
     with real_stack(shop):
         assert run(shop) == 0
-        assert run(shop, "--workers", "2", "-t", "12s", "--fault", "kill db @3s restart 0.2s") == 1
+        assert (
+            run(
+                shop,
+                "--host",
+                "http://127.0.0.1:8000",
+                "--workers",
+                "2",
+                "-t",
+                "12s",
+                "--fault",
+                "kill db @3s restart 0.2s",
+            )
+            == 1
+        )
     assert lost_writes(shop) > 0
 
 
@@ -146,9 +159,10 @@ subprocess.run(["docker", "compose", "exec", "-T", "db", "redis-cli", "set", "ex
         assert run(shop, "--stop-timeout", "1") == 0
 
 
-def test_a_class_with_another_host_is_refused(shop):
+def test_another_host_is_refused(shop):
     write(shop, {"locustfile.py": LOCUSTFILE.replace("localhost:8000", "localhost:8001")})
     assert run(shop) == 3
+    assert run(shop, "--host", "http://localhost:8001") == 3
     assert not (shop / "runs/latest/verdict.json").exists()
 
 
