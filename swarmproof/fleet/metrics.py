@@ -16,6 +16,7 @@ from prometheus_client import CollectorRegistry
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily, Metric
 from prometheus_client.exposition import CONTENT_TYPE_LATEST, generate_latest
 from prometheus_client.registry import Collector
+from prometheus_client.samples import Sample
 
 from swarmproof._web_guard.origins import guarded, metrics_problem
 from swarmproof.aliases import keep_released_names
@@ -36,6 +37,7 @@ from swarmproof.records.run_directory import (
     RunDirectory,
 )
 from swarmproof.records.violations import read_violations
+from swarmproof.redaction import redact
 
 logger = logging.getLogger(__name__)
 
@@ -52,6 +54,9 @@ WORKER_STATES: Final = ("ready", "spawning", "running", "missing")
 
 #: Texts of errors are of low cardinality; a locustfile of somebody's own may not know that.
 MAX_ERRORS: Final = 100
+
+#: Labels with free text. The others hold fixed words, numbers, or the names of targets and nodes.
+_TEXT_LABELS: Final = frozenset({"operation", "error", "address"})
 
 #: Two Prometheus servers, somebody looking, and room; more wait their turn.
 SCRAPERS: Final = 8
@@ -87,8 +92,7 @@ class RunCollector(Collector):
 
     def collect(self) -> Iterator[Metric]:
         for family in self._families():
-            for sample in family.samples:
-                sample.labels.update({name: printable(str(value)) for name, value in sample.labels.items()})
+            family.samples = _publishable(family.samples)
             yield family
 
     def _families(self) -> Iterator[Metric]:
@@ -223,6 +227,21 @@ class RunCollector(Collector):
         refused = {(address,): found.refused[address] for address in found.addresses()}
         text = "Calls that circuit breakers refused: neither requests nor failures."
         yield _counters("swarmproof_circuit_breaker_refused", text, refused, "address")
+
+
+def _publishable(samples: Iterable[Sample]) -> list[Sample]:
+    """With redacted, printable labels. Series that become equal are merged: Prometheus refuses duplicates."""
+    merged: dict[tuple[str, ...], Sample] = {}
+    for sample in samples:
+        labels = {
+            name: printable(redact(str(text)) if name in _TEXT_LABELS else str(text))
+            for name, text in sample.labels.items()
+        }
+        series, value = (sample.name, *labels.values()), sample.value
+        if earlier := merged.get(series):
+            value = max(value, earlier.value) if "quantile" in labels else value + earlier.value
+        merged[series] = sample._replace(labels=labels, value=value)
+    return list(merged.values())
 
 
 def _counters(name: str, text: str, counts: Mapping[Any, int], *labels: str) -> Metric:

@@ -49,6 +49,7 @@ from swarmproof.protocols.websocket_events import (
     Pong,
     Text,
 )
+from swarmproof.redaction import redact
 
 try:
     from websockets.speedups import apply_mask
@@ -358,7 +359,7 @@ class Connection:
 
     def _fail(self, reason: str, code: int, detail: str) -> None:
         if self.error is None:
-            self.error = RemoteProtocolError(reason, detail[:MAX_DETAIL_CHARS])
+            self.error = RemoteProtocolError(reason, redact(detail)[:MAX_DETAIL_CHARS])
         if self._protocol.state is State.OPEN:
             self._protocol.fail(code, reason)
         self._close(code, reason)

@@ -58,8 +58,11 @@ _STATEMENT_START: Final = re.compile(
 )
 _IN_FLOW: Final = re.compile(r"[{,(\[][ \t]*+\\?[\"']?\Z")
 _IN_REQUEST_NAME: Final = re.compile(r"(?:/|\b(?:GET|POST|PUT|PATCH|DELETE) )\Z")
-_ASSIGNMENT: Final = re.compile(r"""(?:\\?["'])?\]?[ \t]*+(=>|[:?]=|=(?!=)|:(?!:|//))[ \t]*+""")
-_ARGUMENT: Final = re.compile(r"""["'], ?(?=["'])""")
+# As in `password: str | None = "x"`.
+_TYPE: Final = r""": ?[&\w.]++(?:\[[\w., |\[]{0,60}+\]{1,3})?(?: \| \w++){0,3}(?= = (?:b?["']|\[))"""
+_ASSIGNMENT: Final = re.compile(rf"""(?:{_TYPE}|\\?["'])?\]?[ \t]*+(=>|[:?]=|=(?!=)|:(?!:|//))[ \t]*+""")
+_FIRST_ARGUMENT: Final = ("('", '("', "(b'", '(b"')
+_ARGUMENT: Final = re.compile(r"""["'], ?(?=b?["'])""")
 _SPACE: Final = re.compile(r"[ \t]++(?=\S)")
 _ANCHOR: Final = re.compile(r"(?:(?:&[\w-]++|!!\w++)[ \t]++(?=[^\s#]))*+")
 _QUOTED: Final = re.compile(
@@ -166,7 +169,7 @@ class _Name:
             yield from self._value(assignment.end(), Form.LABELLED if assignment[1] == ":" else Form.ASSIGNED)
         elif _LABEL.search(before):
             yield from self._content(_NAMED_ELEMENT) or self._content(_NEXT_ELEMENT) or self._paired()
-        elif before.endswith(("('", '("')) and (argument := _ARGUMENT.match(text, end)):  # define('PASSWORD', 'x')
+        elif before.endswith(_FIRST_ARGUMENT) and (argument := _ARGUMENT.match(text, end)):  # define('PASSWORD', 'x')
             yield from self._value(argument.end(), Form.SPACED)
         elif space := _SPACE.match(text, end):
             yield from self._value(space.end(), Form.SPACED)

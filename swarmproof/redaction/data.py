@@ -20,7 +20,7 @@ from swarmproof.redaction.known import (
     remember_secret,
 )
 from swarmproof.redaction.names import HIDDEN, is_distinctive, is_secret, looks_random
-from swarmproof.redaction.patterns import SEPARATOR, Span, find_login, find_secrets, find_short_options, hide
+from swarmproof.redaction.patterns import SEPARATOR, Span, find_in_commands, find_login, find_secrets, hide
 
 #: Fields that programs compare. They stay even if a password has the same text.
 _IDENTIFIERS: Final = frozenset({"kind", "name", "target", "chosen", "verdict", "claims", "workload", "role", "rate"})
@@ -145,10 +145,10 @@ def _walk(value: Any, name: str, table: str, visit: _Visit) -> Any:
 
 
 def _words(words: Sequence[str], name: str, visit: _Visit) -> Iterator[str]:
-    short = list(find_short_options(SEPARATOR.join(words)))
+    unnamed = list(find_in_commands(SEPARATOR.join(words)))
     option, offset = "", 0
     for word in words:
-        spans = [(start - offset, end - offset) for start, end in short if offset <= start < offset + len(word)]
+        spans = [(start - offset, end - offset) for start, end in unnamed if offset <= start < offset + len(word)]
         if assignment := _ASSIGNMENT.match(word):
             spans += _by_name(assignment[1], word, assignment.end())
         if not re.fullmatch(r"--.*|-\w", word):

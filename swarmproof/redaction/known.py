@@ -22,10 +22,13 @@ _MAX_VARIABLE_CHARS: Final = 100_000
 _MAX_VALUES: Final = 10_000
 _MAX_PARTS: Final = 500
 _MAX_CACHED_CHARS: Final = 1_000
-# A server may repeat only the token of "Bearer TOKEN", or one cookie of several.
-_PART: Final = re.compile(r"(?:^(?i:bearer|basic|token) +|(?:^|; ?)[\w.-]+=|^\w+:)([^\s;]+)")
+# A server may repeat only the token of "Bearer TOKEN", one cookie of several, or the password of "user/password".
+_PART: Final = re.compile(r"(?:^(?i:bearer|basic|token) +|(?:^|; ?)[\w.-]+=|^[\w.@-]+[:/](?!/))([^\s;]+)")
+# One of several keys in a list, rather than a setting or a piece of JSON.
+_ITEM: Final = re.compile(r"""(?![\w.-]+=[^=])[^\s"'{}\[\]]+""")
+_DELIMITER: Final = re.compile(r"[\s,;:|]")
 # In a connection string or a form, other settings follow the password.
-_REST: Final = re.compile(r"[;&][\w ]+=.*")
+_REST: Final = re.compile(r"[;&,][\w ]+=.*")
 _ALPHANUMERIC: Final = re.compile(r"[^\W_]")
 
 #: A text to search for -> how many characters at its start and end are context. Replaced whole: threads read it.
@@ -82,9 +85,11 @@ def find_known(text: str) -> Iterator[Span]:
 def remember_secret(value: str) -> None:
     """Hide this value wherever it appears from now on, unless it is so ordinary that it may mean something else."""
     parts = {value, _REST.sub("", value.strip()), unquote(value), *value.split(SEPARATOR), *_PART.findall(value)}
-    # A service may log one line or one word of it.
+    # A service may log one item, one line or one word of it.
+    for item in filter(_ITEM.fullmatch, map(str.strip, value.split(","))):
+        parts.update((item, *_PART.findall(item)))
     parts.update(line for line in lines_of(value) if not line.startswith("-----") and _ALPHANUMERIC.search(line))
-    parts.update(filter(looks_random, value.split()))
+    parts.update(filter(looks_random, [*value.split(), *filter(_ITEM.fullmatch, _DELIMITER.split(value))]))
     distinctive = sorted(filter(is_distinctive, parts), key=len, reverse=True)[:_MAX_PARTS]
     _add({spelling: (0, 0) for one in distinctive for spelling in _spellings(one)})
 

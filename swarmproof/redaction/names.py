@@ -20,7 +20,7 @@ _HARMLESS: Final = re.compile(
     r"|^(?:proxy|fastcgi|uwsgi|scgi|grpc|memcached) pass$"
     r"|\b(?:routing|partition|primary|foreign|sort|shard|cache|idempotency|public|hot|first|last|start|end|by) key$"
 )
-_AMBIGUOUS: Final = re.compile(r"^(?:key|code|session|sid|ticket)$|\b(?:password|secret|token|api key) ")
+_AMBIGUOUS: Final = re.compile(r"^(?:key|code|session|sid|ticket)$|\b(?:password|secret|token|api key) |\btokens$")
 _PLACEHOLDER: Final = re.compile(r"""["']*(?:\*{3,}|\{env\.\w+\}|\$\{\w+\}|\$[A-Z_]+|)["']*""")
 _MODES: Final = frozenset(
     {"true", "false", "yes", "no", "on", "off", "none", "null", "basic", "bearer", "trust", "md5", "scram-sha-256"}
@@ -44,7 +44,7 @@ def is_secret(name: str, value: str) -> bool:
     certain, possible = _classify(name)
     if certain:
         return not is_placeholder(value) and value.lower() not in _MODES and _PATH.fullmatch(value) is None
-    return possible and looks_random(value)
+    return possible and all(looks_random(item.strip()) for item in value.split(","))
 
 
 def may_be_secret(name: str) -> bool:

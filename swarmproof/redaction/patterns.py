@@ -5,7 +5,8 @@ from collections.abc import Iterable, Iterator
 from itertools import pairwise
 from typing import Final
 
-from swarmproof.redaction._settings import find_settings
+from swarmproof.redaction._escapes import Unescaped, has_escapes
+from swarmproof.redaction._settings import find_settings, is_reference
 from swarmproof.redaction.names import HIDDEN, is_placeholder, is_secret, looks_random, may_be_secret
 
 Span = tuple[int, int]
@@ -34,10 +35,14 @@ _PARAMETER: Final = re.compile(r"""((?:\{[\w.]++\}|[^\s&"'`<>}\\]|'(?=\w))++)"""
 # What follows an option in a sentence about it.
 _PROSE: Final = re.compile(r"is|or|and|to|for|in|has|must|needs|takes|with|was|does|cannot|requires|[|&;<>]+")
 # A lower-case name before a colon is more often that of a request: "POST refresh-token: HTTP 500".
-_HEADER: Final = re.compile(
-    r"(?:(?<![\w/.-])|(?<=\\n))((?i:(?:proxy-)?authorization|(?:set-)?cookie|x-[\w-]++|api-?key)|[A-Z]\w*+-[A-Z][\w-]*+)"
-    r":[ \t]*+(?i:(?:bearer|basic|token) +)?+(?!\*\*\*)"
-)
+_HEADER_NAME: Final = r"((?i:(?:proxy-)?authorization|(?:set-)?cookie|x-[\w-]++|api-?key)|[A-Z]\w*+-[A-Z][\w-]*+)"
+_SCHEME: Final = re.compile(r"(?i:(?:bearer|basic|token) +)?+")
+_HEADER: Final = re.compile(rf"(?:(?<![\w/.-])|(?<=\\n)){_HEADER_NAME}:[ \t]*+{_SCHEME.pattern}(?!\*\*\*)")
+# Headers as data: `"Cookie": ["a", "b"]` in Go, `(b'cookie', b'a')` in ASGI.
+_HEADER_IN_DATA: Final = re.compile(rf"""["']{_HEADER_NAME}\\?["'](?:\s*+(?::|=>)\s*+(\[)|(?=,))""")
+_NEXT_TEXT: Final = re.compile(rf",?\s*+b?(?:{_QUOTED})")
+_PAIR_END: Final = re.compile(r"\s*+[)\]]")
+_WORDS: Final = re.compile(r"(?:[A-Z]?[a-z]++|[A-Z]++)(?:[ _-](?:[A-Z]?[a-z]++|[A-Z]++))*+")
 _HEADER_VALUE: Final = re.compile(r"""((?:[^\r\n"'`\\|]|'(?=\w)|(?<==)"[\w.+/=%-]++")++)""")
 _TOKEN: Final = re.compile(
     r"Bearer (?![a-z]{1,14}(?![\w-]))([\w.~+/=-]{6,})|(?<![\w-])(eyJ[\w-]{8,}+\.[\w-]{4,}+\.[\w-]*+)"
@@ -61,10 +66,31 @@ _SHORT_OPTION: Final = re.compile(
     r"|sshpass\s+-p\s*|(?:mongosh|rabbitmqadmin|docker\slogin)\b[^\n;|&]{0,300}?\s-p\s+"
     r"""|(?:curl|etcdctl)\b[^\n;|&]{0,300}?\s(?:-u|--user)[\s=]*["']?[\w.@-]*:)"""
 )
+_LOGIN_OPTION: Final = re.compile(r"""--(?:(?:proxy-)?user(?:name)?|login)(?:=|["']?,?\s++)["']?[\w.@-]++:""")
+# What follows the colon in `docker run --user app:staff`, or in an address.
+_GROUP: Final = re.compile(r"\d+|[a-z_-]+|\$\(.*|\$\{?\w+\}?|//.*")
+_REST_OF_ARGUMENT: Final = re.compile(r"([^\x1f]++)")
+_ORACLE_LOGIN: Final = re.compile(
+    r"""(?:jdbc:oracle:\w++:|\b(?:sqlplus|expdp|impdp|rman)\s++(?:-\w++\s++){0,5}+)[\w$#]++/"""
+    r"""(?:\\?"([^"\n]{1,200}?)\\?"|([^\s"]{1,200}))@"""
+)
+# A user of Redis and its rules, of which `>X` adds a password.
+_ACL: Final = re.compile(
+    r"""\b(?i:(set)?user)[ \t\x1f]++\S{1,100}+"""
+    r"""((?:[ \t\x1f]++["']?(?:(?:on|off|nopass|(?:reset|all|no)[a-z]*+|[a-z]++-payload)\b["']?|[~&+%<>#(-]\S++))++)"""
+)
+_ACL_STATE: Final = re.compile(r"""\s["']?(?:on|off)\b""")
+_ACL_PASSWORD: Final = re.compile(r"""\s["']?>(?!/dev/|[&>])((?:[^\s"'\\]|\\(?![nr"']))++)""")
 
 
 def find_secrets(text: str) -> Iterator[Span]:
     """In no order; they may overlap."""
+    yield from _find_as_written(text)
+    if has_escapes(text) and (plain := Unescaped(text)).text != text:
+        yield from (plain.original(*span) for span in _find_as_written(plain.text))
+
+
+def _find_as_written(text: str) -> Iterator[Span]:
     yield from _find_outside_settings(text)
     yield from ((setting.start, setting.end) for setting in find_settings(text))
 
@@ -77,9 +103,11 @@ def _find_outside_settings(text: str) -> Iterator[Span]:
         yield from _named(text, _ASSIGNED)
     if ":" in text:
         yield from _headers(text)
+    if "[" in text or "(" in text:
+        yield from _headers_in_data(text)
     if "-" in text:
         yield from (span for span in _named(text, _OPTION) if not _PROSE.fullmatch(text, *span))
-        yield from find_short_options(text)
+    yield from find_in_commands(text)
     if "%3" in text:
         yield from (found.span(2) for found in _ENCODED.finditer(text) if is_secret(found[1], found[2]))
     if _TOKEN_MARKS.search(text):
@@ -105,11 +133,36 @@ def find_login(text: str, start: int, end: int) -> Iterator[Span]:
         yield start, start + len(user)
 
 
-def find_short_options(text: str) -> Iterator[Span]:
-    """Passwords after the one-letter options of well-known programs."""
+def find_in_commands(text: str) -> Iterator[Span]:
+    """Passwords that have no name, in the options and logins of well-known programs."""
+    if "-" in text:
+        yield from _short_options(text)
+        yield from _login_options(text)
+    found = [*_ORACLE_LOGIN.finditer(text)] if "@" in text else []
+    for user in _ACL.finditer(text) if ">" in text else ():
+        if user[1] or _ACL_STATE.search(user[2]):  # otherwise it may be a shell's redirection
+            found += _ACL_PASSWORD.finditer(text, *user.span(2))
+    yield from (span for span in map(_matched, found) if _is_literal(text[slice(*span)]))
+
+
+def _short_options(text: str) -> Iterator[Span]:
     for option in _SHORT_OPTION.finditer(text):
         if (value := _VALUE.match(text, option.end())) and not is_placeholder(value[0]):
             yield _matched(value)
+
+
+def _login_options(text: str) -> Iterator[Span]:
+    end = 0
+    while option := _LOGIN_OPTION.search(text, end):
+        end = option.end()
+        if value := (_REST_OF_ARGUMENT if SEPARATOR in option[0] else _VALUE).match(text, end):
+            start, end = _matched(value)
+            if _is_literal(text[start:end]) and not _GROUP.fullmatch(text, start, end):
+                yield start, end
+
+
+def _is_literal(value: str) -> bool:
+    return not is_placeholder(value) and not is_reference(value)
 
 
 def hide(text: str, spans: Iterable[Span]) -> str:
@@ -161,6 +214,21 @@ def _headers(text: str) -> Iterator[Span]:
             start, end = value.start(), value.start() + len(value[0].rstrip())
             if is_secret(name[1], text[start:end]):
                 yield start, end
+
+
+def _headers_in_data(text: str) -> Iterator[Span]:
+    end = 0
+    while name := _HEADER_IN_DATA.search(text, end):
+        end, is_list = name.end(), bool(name[2])
+        while may_be_secret(name[1]) and (value := _NEXT_TEXT.match(text, end)):
+            start, stop = _matched(value)
+            # `("Authorization", "Content-Type")` lists names.
+            if not is_list and (not _PAIR_END.match(text, value.end()) or _WORDS.fullmatch(text, start, stop)):
+                break
+            end = value.end()
+            start = scheme.end() if (scheme := _SCHEME.match(text, start, stop)) else start
+            if is_secret(name[1], text[start:stop]):
+                yield start, stop
 
 
 def _matched(match: re.Match[str]) -> Span:

@@ -66,6 +66,9 @@ SYNTAXES = [
     "export DB_PASSWORD=§ # ours",
     "define('DB_PASSWORD', '§');",
     "'password' => '§',",
+    'DB_PASSWORD: str = "§"',
+    "    password: Optional[str] = '§'",
+    'api_key: str | None = "§"',
 ]
 ORDINARY = [
     "password_encryption = on",
@@ -93,6 +96,15 @@ ORDINARY = [
     'FATAL: password authentication failed for user "shop"',
     "POST /reset_password: timeout",
     "invalid token: expired",
+    '{"tokens": ["international", "business"], "total_tokens": 1234567}',
+    'allow_headers=["Authorization", "Content-Type"]',
+    '{"Accept": ["text/html"], "X-Request-Id": ["Made1upValue"]}',
+    "docker run --user 1000:1000 --user app:www-data --user app:$GID image",
+    "id --user app >out.txt",
+    "user ann logged on >5 times",
+    "user app on >{env.PASSWORD} ~*",
+    "jdbc:oracle:thin:@//db:1521/shop jdbc:oracle:thin:scott/{env.PASSWORD}@db",
+    "GET /a?user%5Bname%5D=Made1upValue&q=%22a%20b%22",
 ]
 
 
@@ -128,6 +140,8 @@ def test_an_ordinary_password_is_hidden_only_in_its_setting(syntax):
         ("machine example.com login ann password Made1upValue", "Made1upValue"),
         ('proxy_set_header Authorization "Bearer Made1upValue";', "Made1upValue"),
         ("credentials:\n  ann: Made1upValue\n", "Made1upValue"),
+        ("user app on >Other1secret >Made1upValue ~* +@all", "Made1upValue"),
+        ('{"tokens": ["Other1secret", "Made1upValue"]}', "Made1upValue"),
         ("url: postgres://ann:Made1upValue@db/shop", "Made1upValue"),
     ],
 )
@@ -149,6 +163,58 @@ def test_ordinary_settings_and_sentences_stay(text):
 )
 def test_a_log_line_that_only_resembles_a_setting_stays(line):
     assert redact(line) == line
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        '{"headers": {"Authorization": ["Basic §"], "Accept": ["*/*"]}}',
+        '{"Set-Cookie": [\n  "§",\n  "§"\n]}',
+        r'{"msg": "{\"Authorization\":[\"Basic §\"]}"}',
+        "[(b'authorization', b'Basic §'), (b'host', b'shop')]",
+        '[["proxy-authorization", "§"], ["host", "shop"]]',
+        "[(b'password', b'§')]",
+        "GET /a?user%5Bpassword%5D=§&page=2",
+        "GET /a?q=%7B%22password%22%3A%22§%22%7D",
+        r"body={\x22user\x22:\x22ann\x22,\x22password\x22:\x22§\x22}",
+        r"{\u0022token\u0022: \u0022§\u0022}",
+        "{&quot;password&quot;: &quot;§&quot;}",
+        "\x1b[36mpassword\x1b[0m=\x1b[35m§\x1b[0m\x1b[1m port=25",
+        "jdbc:oracle:thin:scott/§@db:1521/shop",
+        "sqlplus -s scott/§@db",
+        "app --user admin:§ --port 25",
+        "['app', '--user', 'admin:§']",
+        "redis-cli ACL SETUSER app '>§' >/dev/null",
+    ],
+)
+def test_an_unknown_secret_is_hidden_and_the_rest_of_its_line_stays(line):
+    hidden = line.replace("§", "***")
+    assert redact(line.replace("§", "Made1upValue")) == hidden
+    assert redact(hidden) == hidden
+
+
+@pytest.mark.parametrize(
+    ("name", "value"),
+    [
+        ("API_KEYS", "§,Other1secret"),
+        ("API_KEYS", "Other1secret==, §"),
+        ("API_KEYS", "Other1secret;§"),
+        ("TOKENS", "Other1Secret,§"),
+        ("NEO4J_AUTH", "neo4j/§"),
+        ("BASIC_AUTH", "ann:Other1secret,bob:§"),
+        ("REDIS", "db,password=§,ssl=false"),
+    ],
+)
+def test_a_part_of_a_variable_is_hidden_on_its_own(name, value):
+    remember({"env": {name: value.replace("§", "Made1upValue")}})
+    assert redact("neo4j refused Made1upValue with ssl=false") == "neo4j refused *** with ssl=false"
+
+
+@pytest.mark.parametrize("words", [["--user", "admin:§"], ["--user=admin:§"], ["--user", "app", "on", ">§"]])
+def test_a_login_in_a_command_is_hidden(words):
+    command = ["app", *words, "--port", "25"]
+    given = [word.replace("§", "Made1up/Value") for word in command]
+    assert redact_data(given) == [word.replace("§", "***") for word in command]
 
 
 def test_the_name_of_data_is_not_hidden_where_it_is_used():
@@ -241,6 +307,17 @@ def test_any_text_is_accepted(parts):
     [
         *("token ", "auth: on ", 'token: "', "token: '''", "<token>", "<token><![CDATA[", "name: token ", "auth:\n "),
         *("token: [", "token: |\n", "auth: {", ",auth:1", "-----BEGIN PRIVATE KEY-----", "auth: ", 'token=\\"'),
+        *(
+            "\\",
+            "\\\\%22",
+            "\x1b[0m",
+            '"cookie":["',
+            '"cookie",',
+            "--user a:",
+            "user a on >",
+            "sqlplus a/@ ",
+            "token: a[",
+        ),
     ],
 )
 def test_time_is_linear(unit):
