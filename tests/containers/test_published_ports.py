@@ -159,6 +159,13 @@ subprocess.run(["docker", "compose", "exec", "-T", "db", "redis-cli", "set", "ex
         assert run(shop, "--stop-timeout", "1") == 0
 
 
+def test_a_port_that_only_the_running_stack_has_leads_to_the_run(shop):
+    write(shop, {"compose.yml": COMPOSE.replace("6390", "6391")})
+    with real_stack(shop):
+        write(shop, {"compose.yml": COMPOSE, "locustfile.py": LOCUSTFILE.replace("6390", "6391")})
+        assert run(shop) == 0
+
+
 def test_another_host_is_refused(shop):
     write(shop, {"locustfile.py": LOCUSTFILE.replace("localhost:8000", "localhost:8001")})
     assert run(shop) == 3

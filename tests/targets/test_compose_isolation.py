@@ -238,8 +238,10 @@ def test_services_that_are_not_selected_are_guarded(monkeypatch, tmp_path, real,
 def test_a_container_may_not_use_a_port_of_the_real_stack(tmp_path, host):
     web = {"extra_hosts": ["outside=host-gateway"], "command": [f"{host}:1234", "localhost:5432"]}
     Definition(model(web), tmp_path, {}, real_models=[REAL])
-    with pytest.raises(ValueError, match=r"services\.web\.environment.*admin:5432"):
-        Definition(model(web | {"environment": {"DB": f"{host}:5432"}}), tmp_path, {}, real_models=[REAL])
+    Definition(model(web | {"environment": {"MAIL_HOST": host, "DB_PORT": "5432"}}), tmp_path, {}, real_models=[REAL])
+    for environment in ({"DB": f"{host}:5432"}, {"PGHOST": host, "PGPORT": "5432"}):
+        with pytest.raises(ValueError, match=r"services\.web\.environment.*admin:5432"):
+            Definition(model(web | {"environment": environment}), tmp_path, {}, real_models=[REAL])
 
 
 @contextmanager

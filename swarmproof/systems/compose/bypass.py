@@ -45,6 +45,14 @@ def _published_by(service: str, port: Model) -> _Published:
     )
 
 
+def _joined(settings: object) -> Iterator[str]:
+    """`HOST:PORT` for each pair of variables such as DB_HOST and DB_PORT."""
+    values = {name.upper(): value for name, value in settings.items()} if isinstance(settings, dict) else {}
+    for name, host in values.items():
+        if (prefix := re.sub(r"(HOST(NAME)?|SERVER|ADDR(ESS)?)$", "", name)) != name and f"{prefix}PORT" in values:
+            yield f"{host}:{values[f'{prefix}PORT']}"
+
+
 def read_real_models(folder: Path, files: Sequence[str], env: Mapping[str, str]) -> list[Model]:
     """The ways in which the user may have started the stack: the plan's overrides and `env` may be for tests only."""
     ways = [(folder, files, env)]
@@ -88,7 +96,7 @@ class RealStack:
             aliases = re.findall(r"([\w.-]+)[=:]host-gateway", str(entry.get("extra_hosts")))
             hosts = [re.escape(host) for host in (*GATEWAYS, *aliases, *self._hosts)]
             for key in (key for key in entry if key not in policy.DROPPED):
-                for text, service, port in self._addresses(json.dumps(entry[key]), hosts):
+                for text, service, port in self._addresses(json.dumps([entry[key], *_joined(entry[key])]), hosts):
                     yield f"services.{name}.{key} has {text}, which is the real {service} (use {service}:{port})"
 
     def check_command(self, text: str, *, knows_project: bool) -> None:

@@ -58,10 +58,6 @@ class Service:
             if other in model["services"]
         }
         self.policy = _restart_policy(entry)
-        #: Whether the file suggests a one-shot job.
-        self._looks_like_job = not self.policy.after_success and (
-            str(entry.get("restart")) == "no" or _has_job_name(name)
-        )
         dependents = [other.get("depends_on", {}).get(name) for other in model["services"].values()]
         #: Whether others depend on it, but all with `required: false`.
         self._is_optional = {how.get("required", True) for how in dependents if how} == {False}

@@ -18,7 +18,7 @@ from swarmproof.runtime.process import KILL_WITHIN_S, LOG_NAME
 from swarmproof.systems.compose import _routing, cleanup
 from swarmproof.systems.compose._startup import Startup
 from swarmproof.systems.compose.container import Container
-from swarmproof.systems.compose.definition import Definition, Service
+from swarmproof.systems.compose.definition import Definition, Service, _has_job_name
 from swarmproof.systems.compose.engine import find_engine
 from swarmproof.systems.compose.isolation import isolate
 from swarmproof.systems.compose.member import ContainerMember
@@ -171,7 +171,7 @@ class Stack(Target):
         member = self.instances[container.name]
         if member.has_completed and not member.process.was_signalled:
             # A worker may also exit with 0 when a fault takes its database away.
-            if member.service._looks_like_job or not self._around.has_had_fault():
+            if _has_job_name(member.service.name) or not self._around.has_had_fault():
                 self._note_job(member)
                 return
             message += "; if it is a one-shot job, list it in `jobs`"
