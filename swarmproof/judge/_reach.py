@@ -5,7 +5,7 @@ the load. A member is unreached only if no traffic and no unobservable channel c
 """
 
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from enum import IntEnum
 from typing import Final, NamedTuple
 
@@ -57,10 +57,15 @@ class Period(NamedTuple):
 
 
 class Reach:
-    """`destinations`: how often the users' Python code connected or sent to each address."""
+    """`destinations`: how often the users' Python code connected or sent to each address.
 
-    def __init__(self, traffic: Traffic, destinations: Mapping[str, int], period: Period) -> None:
-        self._traffic, self._period = traffic, period
+    `probed`: the targets that the supervisor keeps asking once a fault has begun.
+    """
+
+    def __init__(
+        self, traffic: Traffic, destinations: Mapping[str, int], period: Period, probed: Collection[str] = ()
+    ) -> None:
+        self._traffic, self._period, self._probed = traffic, period, probed
         self.members = {member.name: member for member in traffic.members}
         self._by_address = dict.fromkeys(traffic.other_listeners, "")
         self._by_address |= {address: one.name for one in traffic.members for address in one.addresses}
@@ -90,22 +95,17 @@ class Reach:
         host = host_and_port(address)[0]
         return address.startswith(UNIX) or is_loopback_host(host) or host in self._traffic.local_hosts
 
-    def was_only_greeted(self, name: str) -> bool:
-        """Whether the users, who also went elsewhere, sent it a few requests at their start and none afterwards."""
-        start_ns, end_ns, first_fault_ns, requests = self._period
-        if not (self.direct[name] and self.elsewhere) or self.members[name].hidden or self._traffic.unobserved:
-            return False
-        flows = self._incoming[name]
-        bursts = [burst for flow in flows for burst in (flow.sent or flow.received)]
-        # After a fault, the supervisor's probes are among the unidentified connections.
-        later = [burst for flow in flows if flow.caller != UNIDENTIFIED for burst in (flow.sent or flow.received)]
-        return (
-            first_fault_ns > start_ns + SETUP_NS + LATE_NS
-            and self._traffic.overflow_ns <= start_ns
-            and not self._segments(bursts, start_ns + SETUP_NS, first_fault_ns)
-            and not self._segments(later, first_fault_ns, self._traffic.to_ns)
-            and self._segments(bursts, start_ns, end_ns) < MIN_SHARE * requests
+    def got_only_strays(self, name: str, successes: int) -> bool:
+        """Whether the users sent it only a few requests, such as logins, and used another server of this machine."""
+        start_ns, end_ns, *_ = self._period
+        is_observed = not (
+            self.members[name].hidden or self._traffic.unobserved or self._traffic.overflow_ns > start_ns
         )
+        if not (is_observed and self.direct[name] and any(map(self.is_local, self.elsewhere))):
+            return False
+        bursts = [burst for flow in self._incoming[name] for burst in (flow.sent or flow.received)]
+        enough = min(MIN_SHARE * successes, AMPLE_PER_S * (end_ns - start_ns) / NS_PER_S)
+        return self._segments(bursts, start_ns, self._traffic.to_ns) < enough
 
     def outside_calls(self) -> list[tuple[str, str]]:
         """Each reached member with an address outside the plan to which it sent data during the load."""
@@ -170,12 +170,12 @@ class Reach:
         """What can be said without knowing about the other members."""
         if self.direct[member.name]:
             return Reached.YES
-        start_ns, end_ns, first_fault_ns, requests = self._period
+        start_ns, end_ns, _, requests = self._period
         # A member without a port may get its work in any way, such as through files.
         unexplained = [LOAD, UNIDENTIFIED, *(name for name, one in self.members.items() if not one.addresses)]
         flows = [flow for flow in self._incoming[member.name] if flow.caller in unexplained]
         bursts = [burst for flow in flows for burst in (flow.sent or flow.received)]
-        until_ns = first_fault_ns if first_fault_ns - start_ns >= NS_PER_S else end_ns + LATE_NS
+        until_ns = self._undisturbed_until_ns()
         per_s = min(MIN_SHARE * requests * NS_PER_S / max(1, end_ns - start_ns), AMPLE_PER_S)
         if self._excess(bursts, until_ns) > per_s * (until_ns - start_ns) / NS_PER_S:
             return Reached.YES if self._level(bursts, until_ns, STRAY_SEGMENTS) == Reached.YES else Reached.PERHAPS
@@ -186,7 +186,8 @@ class Reach:
         if self.elsewhere:
             return Reached.NO
         bursts = [burst for flow in flows if flow.caller != LOAD for burst in (flow.sent or flow.received)]
-        is_hidden = member.hidden or self._segments(bursts, start_ns + LATE_NS, end_ns)
+        last_ns = until_ns if member.target in self._probed else end_ns
+        is_hidden = member.hidden or self._segments(bursts, start_ns + LATE_NS, min(last_ns, end_ns))
         return Reached.PERHAPS if is_hidden or self._is_shared_with_reader(flows) else Reached.NO
 
     def _is_shared_with_reader(self, flows: Sequence[Flow]) -> bool:
@@ -200,8 +201,14 @@ class Reach:
 
     def _from_any_member(self, member: Listener) -> Reached:
         """Traffic without a known caller may come from whichever other member was reached."""
-        level = self._level(self._unidentified(member.name), self._period.end_ns + LATE_NS, STRAY_SEGMENTS)
+        until_ns = self._undisturbed_until_ns() if member.target in self._probed else self._period.end_ns + LATE_NS
+        level = self._level(self._unidentified(member.name), until_ns, STRAY_SEGMENTS)
         return max(level, Reached.PERHAPS if member.hidden or not member.addresses else Reached.NO)
+
+    def _undisturbed_until_ns(self) -> int:
+        """The first fault, unless that leaves too little of the load."""
+        start_ns, end_ns, first_fault_ns, _ = self._period
+        return first_fault_ns if first_fault_ns - start_ns >= NS_PER_S else end_ns + LATE_NS
 
     def _unidentified(self, name: str) -> list[Burst]:
         flows = [flow for flow in self._incoming[name] if flow.caller == UNIDENTIFIED]

@@ -35,16 +35,18 @@ def check(case: Case) -> Check | None:
     if traffic is None or period is None or case.latency is None:
         return None
     recorded = case.latency.evidence
-    reach = Reach(traffic, {one: count for one, count in recorded.destinations.items() if one != OTHERS}, period)
+    target_of = {member.name: member.target for member in traffic.members}
+    hit = {name for fault in case.faults if fault.took_effect for name in fault.chosen.split(", ")} & target_of.keys()
+    hit_targets = {target_of[name] for name in hit}
+    described = [one for one in case.facts.get("targets") or () if isinstance(one, dict)]
+    probed = hit_targets & {one.get("name") for one in described if one.get("cluster")}
+    destinations = {one: count for one, count in recorded.destinations.items() if one != OTHERS}
+    reach = Reach(traffic, destinations, period, probed)
     targets = {member.target: Reached.NO for member in traffic.members}
     for name, level in reach.reached.items():
         targets[reach.members[name].target] = max(targets[reach.members[name].target], level)
     loaded = [name for name, level in targets.items() if level == Reached.YES]
     listening = {member.target for member in traffic.members if member.addresses}
-    hit = {
-        name for fault in case.faults if fault.took_effect for name in fault.chosen.split(", ") if name in reach.members
-    }
-    hit_targets = {reach.members[name].target for name in hit}
     missed = [name for name, level in targets.items() if level == Reached.NO and name in listening]
     is_all_missed = max(targets.values(), default=Reached.NO) == Reached.NO
     accused = [name for name in missed if is_all_missed or name in hit_targets]
@@ -57,11 +59,13 @@ def check(case: Case) -> Check | None:
         faults = "" if is_all_missed else f", so {'its' if len(accused) == 1 else 'their'} faults prove nothing"
         gaps.append(f"{_listed(accused)} received none of the load{faults}{_instead(reach, elsewhere)}")
     elif knows_addresses and not traffic.unobserved and listening:
-        greeted = [name for name in sorted(hit) if reach.was_only_greeted(name)]
-        if greeted:
-            gaps.append(f"{_listed(greeted)} received requests only at the users' start{_instead(reach, elsewhere)}")
+        successes = case.latency.outcomes()[0]
+        for name in sorted(hit_targets):
+            members = [one for one in reach.direct if reach.direct[one] and target_of[one] == name]
+            if members and all(reach.got_only_strays(one, successes // len(members)) for one in members):
+                gaps.append(f"{name} received almost none of the load{_instead(reach, elsewhere)}")
         gaps += _writes_elsewhere(reach, recorded)
-        if not gaps and recorded.acknowledged_by and (apart := _unconnected(case, targets, missed)):
+        if not gaps and recorded.acknowledged_by and (apart := _unconnected(described, targets, missed)):
             gaps.append(
                 f"{_listed(apart)} received none of the load, and no loaded target refers to it, so the checked writes "
                 f"may have gone to another server{_instead(reach, elsewhere)}"
@@ -106,9 +110,10 @@ def _period(case: Case) -> Period | None:
     return Period(start_ns, end_ns, first_fault_ns, requests or case.operations)
 
 
-def _unconnected(case: Case, targets: Mapping[str, Reached], missed: Sequence[str]) -> list[str]:
+def _unconnected(
+    described: Sequence[Mapping[str, Any]], targets: Mapping[str, Reached], missed: Sequence[str]
+) -> list[str]:
     """The missed targets that no references join to a loaded one, as when a proxy names another server."""
-    described = [one for one in case.facts.get("targets") or () if isinstance(one, dict)]
     connected = {name for name, level in targets.items() if level != Reached.NO}
     connected |= {one.get("name", "") for one in described if one.get("in_load_env")}
     for _ in described:

@@ -297,3 +297,11 @@ def test_writes_through_a_proxy_must_reach_the_target(tmp_path: Path, outside: O
     front = target("front", "--reset", "--pass-to", "{app.port}" if is_aimed else str(outside()))
     verdict = run(tmp_path, [front, target("app")], task=WRITE.format(""), before=LEDGER.format(""))
     assert ("app" in served(tmp_path), verdict.exit_code) == (is_aimed, 0 if is_aimed else 2)
+
+
+@extended
+def test_the_probes_after_a_fault_are_no_load_for_a_cluster(tmp_path: Path) -> None:
+    store = {"kind": "postgres", "nodes": 1}
+    fault = {"kind": "kill", "target": "leader of postgres", "at": "2s", "restart_after": "0.5s"}
+    verdict = run(tmp_path, [store, target("app", env={"DB": "{postgres.url}"})], fault, run_time="7s")
+    assert_missed(tmp_path, verdict, "postgres")
