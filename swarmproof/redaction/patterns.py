@@ -136,7 +136,7 @@ def find_login(text: str, start: int, end: int) -> Iterator[Span]:
 def find_in_commands(text: str) -> Iterator[Span]:
     """Passwords that have no name, in the options and logins of well-known programs."""
     if "-" in text:
-        yield from _short_options(text)
+        yield from find_short_options(text)
         yield from _login_options(text)
     found = [*_ORACLE_LOGIN.finditer(text)] if "@" in text else []
     for user in _ACL.finditer(text) if ">" in text else ():
@@ -145,7 +145,7 @@ def find_in_commands(text: str) -> Iterator[Span]:
     yield from (span for span in map(_matched, found) if _is_literal(text[slice(*span)]))
 
 
-def _short_options(text: str) -> Iterator[Span]:
+def find_short_options(text: str) -> Iterator[Span]:
     for option in _SHORT_OPTION.finditer(text):
         if (value := _VALUE.match(text, option.end())) and not is_placeholder(value[0]):
             yield _matched(value)
