@@ -64,15 +64,14 @@ def hosts_for_own(
             return hosts_for(locustfile.stem, targets, given, options)
     if given is not None:
         return {"host": given}
-    is_routed = any(target._routed_addresses() for target in targets)
-    targets = _with_address(targets)
+    every, targets = targets, _with_address(targets)
     if not targets:
         return {}
     wanted = (*HOST_OF_SCENARIO.get(locustfile.stem, ()), "command")
     try:
         return {"host": _default_host(_first(wanted, targets) or targets[0])}
     except TargetError:
-        if is_routed:
+        if any(target._routed_addresses() for target in every):
             return {"host": ""}
         raise
 

@@ -36,7 +36,6 @@ from swarmproof.report.printer import Printer
 from swarmproof.report.result import headline_of
 from swarmproof.report.terminal import printable
 from swarmproof.runtime.ending import Terminated, undisturbed
-from swarmproof.runtime.errors import TargetError
 from swarmproof.search._harness_errors import HarnessError, is_sample
 from swarmproof.search._locustfile import remember_secret_options
 from swarmproof.search._shared import shared_by_runs
@@ -121,7 +120,7 @@ class Series:
             self.ending = "interrupted"
         except Terminated:
             self.ending = "terminated"
-        except (HarnessError, TargetError) as error:
+        except HarnessError as error:
             self.ending, self._error = "error", str(error)
         except OSError as error:
             self.ending, self._error = "error", f"{error.strerror or error} ({error.filename or self.folder})"

@@ -4,6 +4,7 @@ import pytest
 
 from swarmproof.plan.errors import PlanError
 from swarmproof.plan.schema import parse_plan
+from swarmproof.systems.compose._routing import routes_of
 from tests.containers.engine import docker
 from tests.containers.test_compose import LOCUSTFILE, PLAN, everything, ours, running, wait_for_load, write
 
@@ -28,7 +29,7 @@ services:
 
 @pytest.mark.parametrize(
     ("keys", "port"),
-    [('env = {WEB_PORT = "1"}', 8001), ('services = ["web"]', 8002), ("", 8003), ('file = "test.yml"', 8003)],
+    [('exclude = ["web"]', 8001), ('services = ["web"]', 8002), ("", 8003), ('file = "test.yml"', 8003)],
 )
 def test_a_port_that_the_plan_leaves_out_is_guarded(nothing_left, tmp_path, keys, port):
     write(tmp_path, {"compose.yml": PORTS, "test.yml": "services: {web: {image: app}}"})
@@ -36,6 +37,12 @@ def test_a_port_that_the_plan_leaves_out_is_guarded(nothing_left, tmp_path, keys
     parse_plan(plan % 8004, "plan", tmp_path)
     with pytest.raises(PlanError, match="real stack"):
         parse_plan(plan % port, "plan", tmp_path)
+
+
+def test_the_port_without_the_plans_variables_leads_to_the_run(nothing_left, tmp_path):
+    write(tmp_path, {"compose.yml": PORTS})
+    definition = parse_plan(PLAN % 'env = {WEB_PORT = "1"}', "plan", tmp_path).target[0].definition
+    assert {one.port: one.instance for one in routes_of(definition)} == {1: "web", 8001: "web", 8002: "db", 8003: ""}
 
 
 def test_a_run_with_a_prebuilt_base_and_empty_folders(busybox_image, tmp_path, request):
