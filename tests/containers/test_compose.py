@@ -208,7 +208,7 @@ def one_service(folder, service, keys=""):
 
 def test_nothing_remains_of_a_killed_build(busybox_image, tmp_path):
     before = everything()
-    one_service(tmp_path, {"build": "image"})
+    one_service(tmp_path, {"build": "image", "pull_policy": "build"})
     write(tmp_path, {"image/Dockerfile": f"FROM {busybox_image}\nENV A=1\nRUN sleep 600\n"})
     with running("plan.toml", tmp_path) as run:
         wait_until(lambda: "sleep 600" in docker("ps", "--no-trunc"), "the build", **SLOWLY)
@@ -220,7 +220,7 @@ def test_nothing_remains_of_a_killed_build(busybox_image, tmp_path):
     ("service", "within_s", "expected"),
     [
         ({"image": "127.0.0.1:1/absent"}, 60, "127.0.0.1:1/absent of web is missing"),
-        ({"build": "image"}, 60, "compiler error"),
+        ({"build": "image", "pull_policy": "build"}, 60, "compiler error"),
         ({"command": "sh -c 'echo bad setting; exit 7'"}, 60, "code 7; its log ends with: bad setting"),
         ({"command": "absent-program"}, 60, "absent-program"),
         ({"command": "sleep 99", "healthcheck": {"test": "echo no table; false", "interval": "1s"}}, 8, "no table"),
