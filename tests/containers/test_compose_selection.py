@@ -29,7 +29,7 @@ services:
 
 @pytest.mark.parametrize(
     ("keys", "port"),
-    [('exclude = ["web"]', 8001), ('services = ["web"]', 8002), ("", 8003), ('file = "test.yml"', 8003)],
+    [('exclude = ["db"]', 8002), ('services = ["web"]', 8002), ("", 8003), ('file = "test.yml"', 8003)],
 )
 def test_a_port_that_the_plan_leaves_out_is_guarded(nothing_left, tmp_path, keys, port):
     write(tmp_path, {"compose.yml": PORTS, "test.yml": "services: {web: {image: app}}"})
