@@ -22,7 +22,7 @@ WITHOUT_UNIX = {"PYTHONPATH": os.pathsep.join((str(Path(__file__).with_name("wit
 SUPERVISOR = ("running", "launcher", "targets", "faults", "disks", "network", "runtime.guard", "runtime.process")
 
 LOCUSTFILE = """
-import os
+import os, sys
 from pathlib import Path
 import gevent
 from locust import constant, events, task
@@ -32,6 +32,8 @@ from swarmproof import FastHttpUser, Feed, Ledger
 os.chdir(Path(__file__).parent)
 orders = Ledger("orders", read=lambda client: Path("stored").read_text().split())
 pages = Feed("pages.csv")
+# A round number of entries would look like one page of them.
+numbers = iter(range(23 if "--headless" in sys.argv else 10**6))
 
 class Customer(FastHttpUser):
     wait_time = constant(0.05)
@@ -43,6 +45,8 @@ class Customer(FastHttpUser):
 
     @task
     def order(self, file="stored"):
+        if file == "stored" and next(numbers, None) is None:
+            return
         with orders.write() as ref:
             self.client.get(self.page)
             with open(file, "a") as out:
@@ -50,7 +54,7 @@ class Customer(FastHttpUser):
             ref.acknowledge()
 
 def quit_after_orders(runner):
-    while len(Path("stored").read_text().split()) < 20:
+    while len(Path("stored").read_text().split()) < 23:
         gevent.sleep(0.1)
     runner.quit()
 

@@ -50,8 +50,9 @@ def thought_ns(pace: Pace, seconds: float) -> int:
     return recorder.think_ns - before_ns
 
 
-def test_thinking_begins_with_the_reply() -> None:
+def test_thinking_begins_with_the_reply(monkeypatch: pytest.MonkeyPatch) -> None:
     """Not when Locust comes to it: that would be added to every cycle of every user."""
+    monkeypatch.setattr("swarmproof.load.timing.pace.MIN_WORK_NS", 60_000 * MS)  # a preemption would count as work
     pace = Pace()
     replied_ns = monotonic_ns() - 30 * MS
     pace.returned(replied_ns)
