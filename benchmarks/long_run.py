@@ -28,7 +28,7 @@ NS = 1_000_000_000
 
 _OPEN = "import sys; from swarmproof.records.run_directory import RunDirectory; run = RunDirectory.open(sys.argv[1]); "
 STEPS = {
-    "hlog": ["-c", _OPEN + "from swarmproof.fleet.results import Results; Results().write(run, 0, 0.0)"],
+    "hlog": ["-c", _OPEN + "from swarmproof.fleet._recording.histograms import Results; Results().write(run, 0, 0.0)"],
     "outages": ["-c", _OPEN + "from swarmproof.outages.costs import write_outages; write_outages(run)"],
     "check": ["-m", "swarmproof", "check"],
     "report": ["-m", "swarmproof", "report"],

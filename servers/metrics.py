@@ -21,7 +21,6 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metri
 from prometheus_client.exposition import CONTENT_TYPE_LATEST, generate_latest
 from prometheus_client.registry import Collector
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.servers.connection_group import ConnectionGroup
 from swarmproof.servers.log_lines import log
 from swarmproof.servers.serving import address_text, listen
@@ -193,6 +192,3 @@ class _Quiet:
 
     def flush(self) -> None:
         pass
-
-
-keep_released_names(__name__)

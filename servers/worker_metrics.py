@@ -21,7 +21,6 @@ from prometheus_client.exposition import CONTENT_TYPE_LATEST, generate_latest
 from prometheus_client.parser import text_string_to_metric_families
 from prometheus_client.registry import Collector
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.servers.log_lines import log
 from swarmproof.servers.serving import address_text, listen
 
@@ -131,6 +130,3 @@ def _ask(door: tuple[str, int], path: str) -> str:
         return connection.getresponse().read().decode()
     finally:
         connection.close()
-
-
-keep_released_names(__name__)

@@ -35,6 +35,10 @@ Names are imported on first use, because the user classes import Locust, which m
 
 from __future__ import annotations
 
+from swarmproof.old_names import install as _install_import_hook
+
+_install_import_hook()  # also where the .pth file is not read, such as under `python -S`
+
 # This module loads at every start of Python (see old_names.py): `typing` alone would take longer than all of it.
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -10,7 +10,6 @@ from typing import Annotated
 import typer
 import typer.core
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.api.startup import import_supervisor
 from swarmproof.commands import acceptance, clean, results, search, targets
 from swarmproof.commands.faults import faults, proxy
@@ -60,7 +59,7 @@ app.command("election-test")(acceptance.election_test)
 
 def _say_version(wanted: bool) -> None:
     if wanted:
-        from swarmproof.fleet.load_facts import versions
+        from swarmproof.fleet._recording.load_info import versions
 
         found = versions()
         print(f"swarmproof {found.pop('swarmproof')} ({', '.join(f'{name} {one}' for name, one in found.items())})")
@@ -98,8 +97,6 @@ def _user_errors() -> Errors:
 
     return *PLAN_ERRORS, GateError, NewFilesError, TrendError
 
-
-keep_released_names(__name__)
 
 if __name__ == "__main__":
     main()

@@ -1,7 +1,7 @@
-"""The module names of release 0.1.0 lead to today's modules: the same ones, never a second copy.
+"""The import hook that keeps released names: old module names give today's modules, which get their old attributes.
 
 `users`, `servers`, `locustfiles`, `protocols`, `records` and `plans` were packages of their own; they are
-`swarmproof.users` and so on, and some modules have moved to another room (MOVED). A module of the user's own with one
+`swarmproof.users` and so on, and some modules have moved since (MOVED). A module of the user's own with one
 of these names always wins: the finder stands first in `sys.meta_path`, since a checkout as working directory would
 otherwise lead to the same files under the old name, and yields to whatever else is found.
 
@@ -59,6 +59,39 @@ class _Alias:
         return spec.loader.get_code(self._name) if spec and spec.loader else None  # type: ignore[attr-defined]
 
 
+class _AliasingLoader:
+    """Wraps a module's loader, to add the names in `swarmproof.aliases.table` after the module has been executed."""
+
+    def __init__(self, loader: Any) -> None:
+        self._loader = loader
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._loader, name)
+
+    def exec_module(self, module: ModuleType) -> None:
+        from swarmproof.aliases import keep_released_names
+
+        self._loader.exec_module(module)
+        keep_released_names(module.__name__)
+
+
+def _spec_with_aliases(name: str, path: Sequence[str] | None) -> ModuleSpec | None:
+    """The spec of one of today's modules that has old attribute names; None for any other module."""
+    if not name.startswith("swarmproof.") or name.startswith("swarmproof.aliases"):
+        return None
+    from swarmproof.aliases import _has_aliases
+
+    spec = _find_without_hook(name, path) if _has_aliases(name) else None
+    if spec is not None:
+        spec.loader = _AliasingLoader(spec.loader)  # type: ignore[assignment]
+    return spec
+
+
+def _find_without_hook(name: str, path: Sequence[str] | None) -> ModuleSpec | None:
+    others = (finder for finder in sys.meta_path if finder is not OldNames)
+    return next(filter(None, (finder.find_spec(name, path) for finder in others)), None)
+
+
 class OldNames:
     """A finder for `sys.meta_path`."""
 
@@ -66,7 +99,11 @@ class OldNames:
     def find_spec(
         cls, name: str, path: Sequence[str] | None = None, target: ModuleType | None = None
     ) -> ModuleSpec | None:
-        """The spec of an old name, unless the user has a module of that name."""
+        """The spec of a module with an old name or old attributes. None leaves the import to the other finders."""
+        return cls._spec_of_old_name(name, path) or _spec_with_aliases(name, path)
+
+    @classmethod
+    def _spec_of_old_name(cls, name: str, path: Sequence[str] | None) -> ModuleSpec | None:
         new = new_name(name)
         if new is None:
             return None
@@ -97,8 +134,7 @@ class OldNames:
         """Whether nobody else has what is being imported, or it is the checkout's own folder."""
         from importlib.util import find_spec
 
-        others = (finder for finder in sys.meta_path if finder is not cls)
-        theirs = next(filter(None, (finder.find_spec(package, None) for finder in others)), None)
+        theirs = _find_without_hook(package, None)
         if theirs is None or _is_empty(theirs):
             return True
         ours = find_spec(f"swarmproof.{package}")

@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
-from swarmproof.fleet.health import Health
-from swarmproof.fleet.metrics import RunCollector
+from swarmproof.fleet._monitoring.metrics import RunCollector
+from swarmproof.fleet._recording.generator_health import Health
 from swarmproof.records.faults import FaultRecord, append_fault
 from swarmproof.records.latency import LatencyRecorder, LatencyStore
 from swarmproof.records.leadership import Leader, append_leader

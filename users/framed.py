@@ -25,7 +25,6 @@ import struct
 from collections.abc import Sequence
 from typing import Any, ClassVar, Final, NamedTuple, Protocol
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.load import options
 from swarmproof.load.client import Client, first_difference
 from swarmproof.load.connections.request_ids import json_request_ids
@@ -165,6 +164,3 @@ def _bytes(payload: Any) -> bytes:
     if isinstance(payload, str):
         return payload.encode("utf-8", "surrogatepass")
     return bytes(payload) if isinstance(payload, (bytes, bytearray, memoryview)) else repr(payload).encode()
-
-
-keep_released_names(__name__)

@@ -18,7 +18,6 @@ from typing import Any, ClassVar, Final
 import gevent
 import gevent.socket
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.load import options
 from swarmproof.load.client import Client
 from swarmproof.load.connections.session import Session
@@ -115,6 +114,3 @@ class HostileWebSocketUser(HostileUser):
     protocol = "websocket"
     schemes = ("ws",)
     host = "ws://127.0.0.1:8080"
-
-
-keep_released_names(__name__)

@@ -8,7 +8,6 @@ from collections import Counter
 from dataclasses import dataclass, field
 from random import Random
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.protocols.hostile import KINDS, NO_CONNECTION, Outcome, attack, play
 from swarmproof.protocols.hostile_wire import SocketWire
 
@@ -80,6 +79,3 @@ class HostileClients:
             turn += 1
             if self._done.is_set() or outcome == NO_CONNECTION:
                 return
-
-
-keep_released_names(__name__)

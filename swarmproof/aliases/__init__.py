@@ -1,7 +1,7 @@
 """Released names that were moved or renamed. `swarmproof.old_names` does the same for whole modules.
 
-A module with entries in the table ends with `keep_released_names(__name__)`. Type checkers do not see the aliases, so
-new code cannot come to depend on them.
+The import hook in `swarmproof.old_names` adds the aliases of a module when it has been executed. Type checkers do not
+see them, so new code cannot come to depend on them.
 """
 
 import functools
@@ -11,6 +11,11 @@ from importlib import import_module
 from typing import Any
 
 from swarmproof.aliases.table import ARGUMENTS, ATTRIBUTES, METHODS, NAMES, OVERRIDABLE
+
+
+def _has_aliases(name: str) -> bool:
+    key = name.removeprefix("swarmproof.")
+    return any(key in table for table in (NAMES, ATTRIBUTES, METHODS, OVERRIDABLE, ARGUMENTS))
 
 
 def keep_released_names(name: str) -> None:

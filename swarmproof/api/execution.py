@@ -12,7 +12,7 @@ from pydantic import TypeAdapter
 
 from swarmproof.api.result import CheckResult, LedgerResult, Outage, Percentiles, RequestStats, RunResult, ServiceStats
 from swarmproof.faults.schedule import FaultMistake
-from swarmproof.fleet.launch import Launch
+from swarmproof.fleet._startup.launch import Launch
 from swarmproof.network.proxy.toxics import ToxicMistake
 from swarmproof.plan._redacted import check_store_password, doubtful_values
 from swarmproof.plan.errors import PlanError

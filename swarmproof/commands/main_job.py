@@ -1,4 +1,4 @@
-"""The supervisor of the main job, which a plain `locust` command becomes (`swarmproof.fleet.handover`).
+"""The supervisor of the main job, which a plain `locust` command becomes (`swarmproof.fleet._startup.main_job`).
 
 python -P -m swarmproof.commands.main_job JOB LOCUST-ARGUMENT ...
 """
@@ -36,9 +36,9 @@ def _supervise() -> None:
     _stop_like_locust()
     # Imported here, where Ctrl-C is handled.
     from swarmproof.commands.options import RUNS
-    from swarmproof.fleet.launch import Launch
-    from swarmproof.fleet.load_facts import without_secrets
-    from swarmproof.fleet.run_home import unused_directory
+    from swarmproof.fleet._recording.load_info import without_secrets
+    from swarmproof.fleet._startup.launch import Launch
+    from swarmproof.fleet._startup.run_directory import unused_directory
     from swarmproof.plan.main_job import SHORTEST_WITH_KILL_S, Job, plan_text
     from swarmproof.plan.schema import parse_plan
     from swarmproof.report.printer import Printer

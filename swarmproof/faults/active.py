@@ -11,7 +11,6 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.faults.fault import Fault, Injection, NoEffect
 from swarmproof.faults.probe import Probe
 from swarmproof.faults.sequences import BACK_WITHIN_S, LOOK_AGAIN_S, wait_until_back
@@ -360,6 +359,3 @@ def cluster_state(cluster: ClusterTarget | None) -> dict[str, Any]:
     if found is None:
         return {"leader": None, "term": cluster.watch.term(), "node": None}
     return {"leader": cluster.member_of(found.node).name, "term": found.term, "node": found.node}
-
-
-keep_released_names(__name__)

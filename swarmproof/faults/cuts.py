@@ -4,7 +4,6 @@ import contextlib
 import time
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.faults.fault import Injection, NoEffect
 from swarmproof.faults.packets import network_of, peers_of, routes_between
 from swarmproof.network.links import OTHERS, Counters, Network, link_name
@@ -119,6 +118,3 @@ def _is_said_by(speakers: Collection[str], link: str, text: str) -> bool:
 def _since(what: str, toxics: Toxics, before: Mapping[str, Counters], now: Mapping[str, Counters]) -> int:
     directions = ((name, text.partition(":")[0]) for name, texts in toxics.items() for text in texts)
     return sum(now[name][f"{way}_{what}"] - before[name][f"{way}_{what}"] for name, way in directions)
-
-
-keep_released_names(__name__)

@@ -10,7 +10,6 @@ import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.faults.active import ActiveFault
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.commands import Commands
@@ -301,6 +300,3 @@ class FaultEngine:
         with self._lock:
             self._active = [active for active in self._active if not active.done.is_set()]
             return list(self._active)
-
-
-keep_released_names(__name__)

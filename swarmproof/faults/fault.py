@@ -11,7 +11,6 @@ from collections.abc import Callable, Mapping, Sequence, Set
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeVar
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.aliases.faults import keep_released_interface
 from swarmproof.disks.disk import Disk
 from swarmproof.faults.options import Option
@@ -266,4 +265,3 @@ def names_of(members: Sequence[Member]) -> str:
 
 
 keep_released_interface(Fault)
-keep_released_names(__name__)

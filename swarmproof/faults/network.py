@@ -10,7 +10,6 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import ClassVar
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.faults.cuts import count_links, silencing, what_is_lost
 from swarmproof.faults.fault import CLIENT_LINKS, PEER_LINKS, Fault, Injection, NoEffect, implied_links, names_of
 from swarmproof.faults.packets import PacketEffect, clients_of, network_of, peers_of, routes_between
@@ -396,6 +395,3 @@ def _hits(toxic: Toxic, before: Counters, now: Counters) -> int:
     """How often it has acted since; of a stall, in how many connections something is held back at the moment."""
     name = hits_of(toxic.direction, toxic.kind)
     return now.get(name, 0) - (before.get(name, 0) if toxic.kind != "stall" else 0)
-
-
-keep_released_names(__name__)

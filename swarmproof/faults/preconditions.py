@@ -6,7 +6,6 @@ A fault that was recorded and could never be done would make the verdict unknown
 from collections.abc import Sequence, Set
 from typing import NamedTuple
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.fault import CLIENT_LINKS, PEER_LINKS, WITH_LINKS, has_own_network, implied_links
 from swarmproof.faults.packets import callers_of, network_of
@@ -206,6 +205,3 @@ def _check_disks(spec: FaultSpec, target: Target, wanted: Names | None) -> None:
         f"{spec.kind} {spec.target}: the data of {target.name} is not on a virtual disk; start it with {how} in "
         f"[[target]]{live}"
     )
-
-
-keep_released_names(__name__)

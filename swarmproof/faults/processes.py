@@ -4,7 +4,6 @@ import signal
 import time
 from collections.abc import Mapping, Sequence
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.faults.cuts import cut_off_first, read_cut_s
 from swarmproof.faults.fault import PEER_LINKS, Fault, Injection, NoEffect, names_of, not_running, signal_to
 from swarmproof.faults.options import Option, read_yes
@@ -163,6 +162,3 @@ class Pause(Signal):
 
     def heal(self, victim: Member) -> None:
         victim.process.resume()
-
-
-keep_released_names(__name__)

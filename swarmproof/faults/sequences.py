@@ -7,7 +7,6 @@ import time
 from collections.abc import Sequence
 from typing import ClassVar
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.faults.fault import Fault, Injection, NoEffect
 from swarmproof.faults.processes import EndsTheProcess
 from swarmproof.faults.selection import Choice, NotNow
@@ -111,6 +110,3 @@ def wait_until_back(cluster: ClusterTarget | None, member: Member, injection: In
             return True
         time.sleep(LOOK_AGAIN_S)
     return False
-
-
-keep_released_names(__name__)

@@ -9,7 +9,6 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import ClassVar, Final
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.disks.disk import Disk
 from swarmproof.faults.fault import Fault, Injection, NoEffect, has_caught_up, names_of, not_running
 from swarmproof.faults.options import Option
@@ -171,6 +170,3 @@ def _control_file(victim: Member) -> Path:
     if not isinstance(victim, ClusterMember):
         raise NoEffect(f"{victim.name} has no disk that can be made to fail")
     return victim.data_dir.with_name(DISK_FAULTS_NAME)
-
-
-keep_released_names(__name__)

@@ -4,7 +4,7 @@ It works the same in a standalone process, under ``--master``/``--worker``, with
 UI: the process that commands the test makes the directory (or takes the one of ``--run-dir``), workers learn its
 path with the other options and write into it if they are on the same machine; if not, their records travel with
 Locust's own reports. Once a second the commanding process writes a line of progress. Here it is attached to Locust;
-what it does is `swarmproof.fleet.worker` and `swarmproof.fleet.commander`.
+what it does is `swarmproof.fleet._processes.worker` and `swarmproof.fleet._processes.master`.
 """
 
 import logging
@@ -17,21 +17,23 @@ from locust.runners import WorkerRunner
 
 from swarmproof._web_guard import guard_web_ui
 from swarmproof.exit_codes import EXIT_HARNESS
-from swarmproof.fleet import busy_poll, name_limit, thresholds
-from swarmproof.fleet.all_requests import record_all_requests
-from swarmproof.fleet.commander import Commander
-from swarmproof.fleet.interrupts import interrupt_in_main_greenlet
-from swarmproof.fleet.metrics import add_options as add_metrics_options
-from swarmproof.fleet.redacted_output import redact_locust_output
-from swarmproof.fleet.user_code import watch_user_code
-from swarmproof.fleet.worker import Worker
+from swarmproof.fleet._conclusion import thresholds
+from swarmproof.fleet._load import busy_poll
+from swarmproof.fleet._load.interrupts import interrupt_in_main_greenlet
+from swarmproof.fleet._monitoring.metrics import add_options as add_metrics_options
+from swarmproof.fleet._processes.master import Commander
+from swarmproof.fleet._processes.worker import Worker
+from swarmproof.fleet._recording import name_limit
+from swarmproof.fleet._recording.other_clients import record_all_requests
+from swarmproof.fleet._recording.redacted_output import redact_locust_output
+from swarmproof.fleet._recording.script_exceptions import watch_user_code
 from swarmproof.locust_adapter.default_options import remember_default_options
 from swarmproof.locust_adapter.html_report import extend_html_report
 from swarmproof.locust_adapter.late_join import hold_spawning_until_init
 from swarmproof.locust_adapter.locust_csv import escape_locust_csv
 from swarmproof.own_options import add_own_options
 
-logger = logging.getLogger(__name__)
+logger = logging.getLogger("swarmproof.fleet")
 
 
 def _add_options(parser: Any) -> None:
@@ -69,7 +71,7 @@ def _on_init(environment: Any, **_: Any) -> None:
 
 
 def _extend_web_ui(extension: Commander) -> None:
-    from swarmproof.fleet.live import Live
+    from swarmproof.fleet._monitoring.live_run import Live
     from swarmproof.fleet.web import attach, login
 
     attach(extension.environment, Live(extension))

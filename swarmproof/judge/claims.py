@@ -8,7 +8,6 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final, Literal, get_args
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.judge.transactions.levels import LEVELS, SERIALIZABLE
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, NOT_CLAIMED, UNKNOWN, VALID, Check, Claimed, Verdict
 from swarmproof.records.workloads import KEYS as KEYS  # noqa: PLC0414
@@ -134,6 +133,3 @@ def as_claimed(check: Check, claim: str, workload: str = KEYS) -> Check:
         evidence["example"] = check.counterexample["sentence"]
     nothing: dict[str, Any] = {"counterexample": None, "explanation": None, "invalid_keys": (), "unknown_keys": ()}
     return replace(check, verdict=NOT_CLAIMED, evidence=evidence, **nothing)
-
-
-keep_released_names(__name__)

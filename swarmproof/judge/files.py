@@ -7,7 +7,6 @@ from itertools import chain, islice
 from pathlib import Path
 from typing import Final
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.judge.checker import NIL, Recording, checker_of, usable_checkers
 from swarmproof.judge.claims import ESTABLISHED_BY, KEYS, stated_in, why_uncheckable
 from swarmproof.judge.exports import judge_export
@@ -118,6 +117,3 @@ def model_of(events: Iterable[Event]) -> str | None:
         (checker.name for checker in checkers if checker.resembles(events)),
     )
     return next(found, None)
-
-
-keep_released_names(__name__)

@@ -16,7 +16,6 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.records.operations import FAIL, INFO, OK, HistoryError, Operation
 
 Ints = NDArray[np.int64]
@@ -358,6 +357,3 @@ _COLUMNS = (
 
 #: Rows gathered as Python tuples before they become an array: large enough to be cheap, small enough to stay flat.
 _CHUNK_ROWS = 65_536
-
-
-keep_released_names(__name__)

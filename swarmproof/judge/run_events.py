@@ -10,7 +10,6 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.judge.foreign.events import LARGEST, Event, made_event
 from swarmproof.judge.transactions.columns import without_gc
 from swarmproof.records.events import LIST_APPEND, TRANSACTION, RecordedEvent, read_event_fields, read_events
@@ -145,6 +144,3 @@ def no_events() -> RunEvents:
 
 def _changes(model: str, event: Event) -> bool:
     return is_write(model, event.what, event.value) or consumes(model, event.what)
-
-
-keep_released_names(__name__)

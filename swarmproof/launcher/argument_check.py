@@ -17,7 +17,7 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any, Final, NoReturn
 
-from swarmproof.fleet.planned_locust import BUILT_IN, OWN, Settings, install
+from swarmproof.fleet._startup.settings import BUILT_IN, OWN, Settings, install
 from swarmproof.launcher.last_words import last_words, why_not_loaded
 from swarmproof.launcher.locust_arguments import TRANSLATED, Answer, ArgumentMistake, Question, sort_arguments
 from swarmproof.locust_adapter.startup import load_without_working_directory

@@ -11,7 +11,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final, NoReturn
 
-from swarmproof.fleet.option_words import find_flag, fit, key_of, pack, read_options, spelled, takes_one_value
+from swarmproof.fleet._startup.plan_options import find_flag, fit, key_of, pack, read_options, spelled, takes_one_value
 from swarmproof.locust_adapter.parsers import (
     actions_by_flag,
     secret_names,
@@ -233,7 +233,7 @@ class _Sorter:
         return self._question.plan_options | read_options(self._options)
 
     def _unknown(self, flag: str) -> str:
-        from swarmproof.fleet.own_locustfile import OF_OUR_USERS, UNRECOGNIZED, why_unrecognized
+        from swarmproof.fleet._startup.locustfile import OF_OUR_USERS, UNRECOGNIZED, why_unrecognized
 
         if flag[2:] in OF_OUR_USERS and not self._question.is_built_in:
             return str(why_unrecognized(UNRECOGNIZED + flag))

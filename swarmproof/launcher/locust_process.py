@@ -17,11 +17,11 @@ from pathlib import Path
 from typing import Any, Final
 
 from swarmproof.exit_codes import EXIT_THRESHOLD
-from swarmproof.fleet.launch import EVERY_INTERFACE, Launch
-from swarmproof.fleet.option_words import pack
-from swarmproof.fleet.planned_locust import BUILT_IN, DECIDED_BY_PLAN, MAIN_JOB, NOT_LOCUSTS, OWN
-from swarmproof.fleet.reach import ADVICE, is_loopback, loopback_ports
-from swarmproof.fleet.script_output import MARK, ScriptOutput
+from swarmproof.fleet._distributed.loopback_targets import ADVICE, is_loopback, loopback_ports
+from swarmproof.fleet._startup.launch import EVERY_INTERFACE, Launch
+from swarmproof.fleet._startup.plan_options import pack
+from swarmproof.fleet._startup.script_output import MARK, ScriptOutput
+from swarmproof.fleet._startup.settings import BUILT_IN, DECIDED_BY_PLAN, MAIN_JOB, NOT_LOCUSTS, OWN
 from swarmproof.launcher.last_words import last_words, why_not_loaded
 from swarmproof.launcher.scenarios import SCENARIOS_PACKAGE, find_scenario, is_built_in, scenario_names
 from swarmproof.own_options import PREFIX
@@ -38,9 +38,9 @@ from swarmproof.targets.base import LOOPBACK
 __all__ = ["SCENARIOS_PACKAGE", "Load", "LocustFleet", "find_scenario", "is_built_in", "scenario_names"]
 
 WORKERS_WITHIN_S = 60  # Locust imports in 1-2 s; N workers on two loaded cores take a while
-PLANNED_LOCUST = "swarmproof.fleet.planned_locust"
-USERS_ROLES = "swarmproof.fleet.users_roles"
-FINAL_READS = "swarmproof.fleet.final_reads"
+PLANNED_LOCUST = "swarmproof.fleet._startup.settings"
+USERS_ROLES = "swarmproof.fleet._startup.node_roles"
+FINAL_READS = "swarmproof.fleet._final_reads.stores"
 # SIGTERM lets Locust stop its users, write the last reports and the tables.
 STOP_WITHIN_S = 20.0
 # The end of a traceback: where it was raised, and what.
@@ -173,7 +173,7 @@ class LocustFleet:
             command = ["locust", "-f", "-"]  # the master sends the file
         else:  # it may not import our extension itself
             files = ",".join(os.path.relpath(file) for file in load.locustfiles)
-            command = ["python", "-m", "swarmproof.fleet.locust_with_records", "-f", files]
+            command = ["python", "-m", "swarmproof.fleet._startup.with_extension", "-f", files]
         host = socket.gethostname() if launch.master_bind_host in EVERY_INTERFACE else launch.master_bind_host
         command += ["--worker", "--master-host", host, "--master-port", str(launch.master_port)]
         waiting = "1 worker; start it" if launch.expect_workers == 1 else f"{launch.expect_workers} workers; start each"
@@ -203,7 +203,7 @@ class LocustFleet:
         return ChildProcess("final-reads", command, directory=task.parent, guard=self._guard, env=self._environment)
 
     def role_server(self, directory: Path) -> NodeSpec:
-        """A process that serves what the users' `standing()` says; see `fleet.users_roles`."""
+        """A process that serves what the users' `standing()` says; see `fleet._startup.node_roles`."""
         command = own_program(USERS_ROLES, *self._told, *_typed(self._load.launch, *_NOT_FOR_THE_READER))
         command += [*_script_arguments(self._load, self._load.options), "--headless", "--host", self._hosts["host"]]
         return NodeSpec("the locustfile", command, directory, self._environment)

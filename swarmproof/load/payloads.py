@@ -8,8 +8,6 @@ import random
 from functools import lru_cache
 from typing import Final
 
-from swarmproof.aliases import keep_released_names
-
 POOL_BYTES: Final = 1 << 20
 #: From one payload's start to the next one's: odd, so that it takes a million payloads to come round.
 STRIDE: Final = 61
@@ -62,6 +60,3 @@ class Payloads:
     def next(self) -> bytes:
         self._place = place = (self._place + STRIDE) % POOL_BYTES
         return self._pool[place : place + self._size_bytes]
-
-
-keep_released_names(__name__)

@@ -21,7 +21,6 @@ from locust import User, events
 from locust.exception import StopTest, StopUser
 from locust.user.wait_time import constant
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.load import options
 from swarmproof.load.client import BaseClient
 from swarmproof.load.connections.transport import Endpoint
@@ -308,6 +307,3 @@ def release_frozen_users(environment: Any, **_: Any) -> None:
     """The garbage collector may have the users of the test that has ended."""
     if freezer := vars(environment).pop("ramp_up_freezer", None):
         freezer.close()
-
-
-keep_released_names(__name__)

@@ -14,7 +14,6 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple, Protocol
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.runtime._unix_sockets import connect, reserve
 from swarmproof.runtime.control import MAX_LINE_BYTES
 from swarmproof.runtime.errors import TargetError, TargetNotStarted
@@ -246,6 +245,3 @@ class LinkControl:
             if reply := replies.readline(MAX_LINE_BYTES):
                 return reply
         raise ConnectionError("it closed the control connection")
-
-
-keep_released_names(__name__)

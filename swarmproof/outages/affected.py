@@ -4,7 +4,6 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.records.faults import FaultRecord
 from swarmproof.stores.systems import SYSTEMS
 
@@ -151,6 +150,3 @@ def _ports(text: str) -> frozenset[int]:
 
 def _objects(value: Any) -> list[dict[str, Any]]:
     return [item for item in value if isinstance(item, dict)] if isinstance(value, list) else []
-
-
-keep_released_names(__name__)

@@ -2,14 +2,9 @@
 
 from typing import Any
 
-from swarmproof.aliases import keep_released_names
-
 
 def __getattr__(name: str) -> Any:
     """What `swarmproof.plan` had as one module, in release 0.1.0. Nothing loads before it is asked for."""
     from importlib import import_module
 
     return getattr(import_module(f"{__name__}.schema"), name)
-
-
-keep_released_names(__name__)

@@ -5,7 +5,7 @@ from collections.abc import Callable, Collection, Mapping
 from typing import NamedTuple
 
 from swarmproof.faults.preconditions import needs_packets, needs_proxy
-from swarmproof.fleet.launch import Launch
+from swarmproof.fleet._startup.launch import Launch
 from swarmproof.network.links import CLIENTS, PEERS
 from swarmproof.network.namespaces.availability import why_unavailable
 from swarmproof.network.packets import MAX_NAMESPACES

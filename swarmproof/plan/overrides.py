@@ -6,7 +6,7 @@ from typing import Any, NamedTuple, TypeVar
 from pydantic import ValidationError
 
 from swarmproof.faults.schedule import FaultMistake, parse_fault
-from swarmproof.fleet.option_words import read_options
+from swarmproof.fleet._startup.plan_options import read_options
 from swarmproof.judge.checks.limits import ThresholdError, split_limit
 from swarmproof.judge.claims import known_claims
 from swarmproof.plan.errors import PlacedError, PlanError

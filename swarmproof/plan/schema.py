@@ -19,7 +19,6 @@ from pydantic import (
     model_validator,
 )
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.faults.schedule import FaultMistake, FaultSpec
 from swarmproof.judge.checks.limits import read_limit
 from swarmproof.judge.claims import ESTABLISHED_BY, KEYS, LINEARIZABLE, AnyClaim, known_claims, why_uncheckable
@@ -282,6 +281,3 @@ def check_plan(values: Mapping[str, Any], text: str, where: str, folder: Path | 
         raise PlanError(sentence_for(error, _MODELS, TARGET_KINDS, text, where)) from error
     _refuse_booleans_as_numbers(values, plan, (), text, where)
     return plan
-
-
-keep_released_names(__name__)

@@ -3,7 +3,6 @@
 import codecs
 from pathlib import Path
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.plan.errors import PlanError
 
 MAX_PLAN_BYTES = 256 * 1024
@@ -34,6 +33,3 @@ def decode_plan(data: bytes) -> str:
     if encoding == "utf-8" and b"\0" in data[:2]:  # UTF-16 without its mark: the first character of a plan is ASCII
         encoding = "utf-16-le" if data[1:2] == b"\0" else "utf-16-be"
     return data.decode(encoding).replace("\r\n", "\n").replace("\r", "\n")
-
-
-keep_released_names(__name__)

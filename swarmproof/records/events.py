@@ -16,7 +16,6 @@ from pathlib import Path
 from time import monotonic_ns
 from typing import Any, Final, NamedTuple
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.records.clocks import read_clocks
 from swarmproof.records.operations import COMPLETE, INFO, INVOKE, OK, STATUSES
 from swarmproof.records.run_directory import RunDirectory
@@ -153,6 +152,3 @@ def _read_file(path: Path, offset_ns: int) -> Iterator[tuple[Any, ...]]:
             yield process, client, model, what, key, value, call, end, status, told, node, final, attempts, error
     for _, _, client, model, what, key, value, node, final, call in in_flight.values():
         yield RecordedEvent(process, client, model, what, key, value, call - offset_ns, node=node, final=bool(final))
-
-
-keep_released_names(__name__)

@@ -17,7 +17,6 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.records.clocks import read_clocks
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.streams import HistoryError as HistoryError  # noqa: PLC0414
@@ -218,6 +217,3 @@ def _abridged(record: Any) -> str:
     """An invalid record, for an error message."""
     text = ascii(record)
     return text if len(text) <= _ABRIDGED_CHARS else text[:_ABRIDGED_CHARS] + "..."
-
-
-keep_released_names(__name__)

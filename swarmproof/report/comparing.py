@@ -4,7 +4,6 @@ from collections.abc import Iterator
 from dataclasses import asdict, dataclass, field
 from typing import Any, Final
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.outages.recovery import WORDS
 from swarmproof.records.latency import LatencyStore
 from swarmproof.records.ledgers import LEDGER
@@ -209,6 +208,3 @@ def _checks(a: Contents, b: Contents) -> list[dict[str, str]]:
             row |= {"reason_a": str(pair[0].get("reason", "")), "reason_b": str(pair[1].get("reason", ""))}
         found.append(row)
     return found
-
-
-keep_released_names(__name__)

@@ -5,7 +5,6 @@ from typing import Final
 from jinja2 import Environment, PackageLoader, StrictUndefined
 from markupsafe import Markup
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.report.numbers import count, some
 from swarmproof.report.wording import encodable
 
@@ -37,6 +36,3 @@ def element(tag: str, css_class: str | None = None, /, *children: str, **attribu
 
 def svg(css_class: str, label: str, width: int, height: int, *children: str) -> Markup:
     return element("svg", css_class, *children, viewBox=f"0 0 {width} {height}", role="img", aria_label=label)
-
-
-keep_released_names(__name__)

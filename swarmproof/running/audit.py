@@ -1,4 +1,4 @@
-"""The supervisor's side of the audit (`swarmproof.fleet.audit`)."""
+"""The supervisor's side of the audit (`swarmproof.fleet._final_reads.applications`)."""
 
 import time
 from typing import Final

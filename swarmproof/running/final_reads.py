@@ -3,8 +3,6 @@
 from collections.abc import Mapping
 from typing import Any
 
-from swarmproof.aliases import keep_released_names
-
 
 def in_words(keys: int, nodes: int) -> str:
     """`final read of 40 keys at 1 node`."""
@@ -19,6 +17,3 @@ def describe(found: Mapping[str, Any]) -> list[str]:
     if reached := sum(answered > 0 for answered in found["nodes"].values()):
         lines.append(in_words(found["keys"], reached))
     return lines
-
-
-keep_released_names(__name__)

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.selection import LEADER_SELECTORS, hit_by, split_target
-from swarmproof.fleet.launch import Launch
+from swarmproof.fleet._startup.launch import Launch
 from swarmproof.launcher.locust_process import Load, LocustFleet
 from swarmproof.launcher.scenarios import is_built_in
 from swarmproof.plan.schema import Plan

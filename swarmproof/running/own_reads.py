@@ -4,7 +4,7 @@ import json
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
-from swarmproof.fleet.final_reads import ANSWER_SUFFIX, failed
+from swarmproof.fleet._final_reads.stores import ANSWER_SUFFIX, failed
 from swarmproof.launcher.locust_process import LocustFleet
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.workloads import KEYS

@@ -12,9 +12,8 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, NoReturn
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.faults.schedule import ScheduledFault, build_schedule
-from swarmproof.fleet.launch import Launch
+from swarmproof.fleet._startup.launch import Launch
 from swarmproof.launcher.locust_process import Load, LocustFleet
 from swarmproof.launcher.scenarios import find_locustfiles, find_scenario, is_built_in
 from swarmproof.network.linked_hosts import through_links
@@ -422,6 +421,3 @@ def started_in(folder: Path | None, tables: Sequence[TargetTable]) -> list[Targe
 
 def _web_port() -> int:
     return DEFAULT_WEB_PORT if is_free(DEFAULT_WEB_PORT) else free_ports(1)[0]
-
-
-keep_released_names(__name__)

@@ -13,7 +13,7 @@ from typing import Any
 
 from swarmproof.faults import power
 from swarmproof.faults.schedule import ScheduledFault
-from swarmproof.fleet.launch import Launch
+from swarmproof.fleet._startup.launch import Launch
 from swarmproof.plan._redacted import text_without_secrets
 from swarmproof.plan.graph import Graph
 from swarmproof.plan.schema import Plan

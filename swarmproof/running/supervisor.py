@@ -17,7 +17,7 @@ from swarmproof.faults.engine import FaultEngine
 from swarmproof.faults.probe import PROBE_KEY, Probe
 from swarmproof.faults.probe_history import SupervisorHistory
 from swarmproof.faults.schedule import parse_fault
-from swarmproof.fleet.launch import Launch
+from swarmproof.fleet._startup.launch import Launch
 from swarmproof.network.links import LinkControl, NetworkFactory, is_client_link
 from swarmproof.outages.affected import is_connection_attempt
 from swarmproof.plan.graph import Graph

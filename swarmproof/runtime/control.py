@@ -16,7 +16,6 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.records.run_directory import CONTROL_SOCKET, LATEST, RunDirectory
 from swarmproof.redaction import redact_data
 from swarmproof.runtime._unix_sockets import connect, listen, reserve
@@ -186,6 +185,3 @@ def _read_line(connection: socket.socket) -> bytes:
     with contextlib.suppress(ConnectionError), connection.makefile("rb") as stream:
         return stream.readline(MAX_LINE_BYTES)
     return b""
-
-
-keep_released_names(__name__)

@@ -6,8 +6,6 @@ import threading
 from collections.abc import Iterator
 from types import FrameType
 
-from swarmproof.aliases import keep_released_names
-
 # Windows has no SIGHUP, and the judge of a plain `locust` run also works there.
 _HANGUP = (signal.SIGHUP,) if hasattr(signal, "SIGHUP") else ()
 _SIGNALS = (signal.SIGINT, signal.SIGTERM, *_HANGUP)
@@ -44,6 +42,3 @@ def undisturbed() -> Iterator[None]:
     finally:
         for number, handler in before.items():
             signal.signal(number, handler)
-
-
-keep_released_names(__name__)

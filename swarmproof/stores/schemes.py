@@ -5,7 +5,6 @@ import re
 from collections.abc import Mapping
 from importlib import import_module
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.protocols.host import BadHost
 from swarmproof.registry import PluginError, load_class
 from swarmproof.stores.store import Store
@@ -57,6 +56,3 @@ def default_port(scheme: str) -> int | None:
     """The port of a node that is named without one; None if the scheme has none."""
     known = scheme_of(scheme)
     return (resolve_scheme(scheme)[1] and known.tls_port) or known.port
-
-
-keep_released_names(__name__)

@@ -7,7 +7,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 from urllib.parse import urlsplit
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.disks.disk import Disk
 from swarmproof.network.links import Network
 from swarmproof.network.packets import PacketNetwork
@@ -254,6 +253,3 @@ def member_named(targets: Sequence[Target], name: str) -> Member:
                 return member
             names.append(member.name)
     raise NoSuchTarget(f"there is no {name!r} here; there are: {', '.join(names) or 'no targets'}")
-
-
-keep_released_names(__name__)

@@ -16,7 +16,6 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.runtime.compiled import compiled
 from swarmproof.runtime.errors import TargetError, TargetNotStarted
 from swarmproof.runtime.guard import Guard
@@ -119,6 +118,3 @@ def clock_library() -> Path:
     if shutil.which("cc") is None:
         raise TargetError("it needs a C compiler; install gcc")
     return compiled(LIBRARY_NAME, [SOURCE], FLAGS)
-
-
-keep_released_names(__name__)

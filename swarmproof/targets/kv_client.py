@@ -9,7 +9,6 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, NamedTuple, Self
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.kv import (
     BUSY,
@@ -237,6 +236,3 @@ def write_somewhere(
                     return Written(reply if reply.result != ERROR else None, node, attempts)
         time.sleep(RETRY_AFTER_S)
     return Written(None, None, attempts)
-
-
-keep_released_names(__name__)

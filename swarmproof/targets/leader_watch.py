@@ -11,7 +11,6 @@ from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from typing import NamedTuple
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.targets.kv_client import KvConnection, KvUnavailable, NodeConnection, NodeStatus
 
 QUIET_INTERVAL_S = 0.2
@@ -139,6 +138,3 @@ class ClusterWatch:
                 if status.role == LEADER:
                     self._leaders.setdefault((node, status.term), now_ns)
             self._changed.notify_all()
-
-
-keep_released_names(__name__)

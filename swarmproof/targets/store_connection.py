@@ -4,7 +4,6 @@ import contextlib
 from collections.abc import Callable, Iterator, Sequence
 from typing import ClassVar
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.protocols.kv import NOT_LEADER, UNKNOWN, KvReply, KvRequest
 from swarmproof.stores.answering import answer, words_of
 from swarmproof.stores.asyncio_store import LoneAsyncioStore, is_asyncio
@@ -89,6 +88,3 @@ class LeaderlessConnection(StoreConnection):
         store.get("swarmproof-status")
         self._is_prepared = True
         return NodeStatus()
-
-
-keep_released_names(__name__)

@@ -19,7 +19,6 @@ from pydantic import (
 )
 from pydantic_core import PydanticKnownError
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.network.links import CLIENTS, PEERS
 from swarmproof.records.periods import parse_duration_s
 from swarmproof.registry import PluginError, load_class
@@ -302,6 +301,3 @@ def _by_kind(value: object) -> object:
 
 
 TargetTable = Annotated[SerializeAsAny[TargetTableBase], BeforeValidator(_by_kind)]
-
-
-keep_released_names(__name__)

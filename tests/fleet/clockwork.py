@@ -11,7 +11,8 @@ import gevent
 from locust import User, constant, events, runners, task
 from locust.runners import WorkerRunner
 
-from swarmproof.fleet import extension, worker  # noqa: F401
+from swarmproof.fleet import extension  # noqa: F401
+from swarmproof.fleet._processes import worker
 from swarmproof.records.recorder import recorder
 from swarmproof.records.violations import PAYLOAD
 

@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 from locust.env import Environment
 
-from swarmproof.fleet.all_requests import OthersRequests, record_all_requests
+from swarmproof.fleet._recording.other_clients import OthersRequests, record_all_requests
 from swarmproof.judge import judge
 from swarmproof.records.latency import LatencyStore
 from swarmproof.records.recorder import recorder

@@ -15,8 +15,8 @@ from gevent import get_hub
 from locust import runners
 from locust.env import Environment
 
-from swarmproof.fleet.busy_poll import BusyPoll
-from swarmproof.fleet.health import CPU_SHARE_LIMIT, HealthProbe
+from swarmproof.fleet._load.busy_poll import BusyPoll
+from swarmproof.fleet._recording.generator_health import CPU_SHARE_LIMIT, HealthProbe
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.runtime.ports import free_ports
 from tests.processes import ROOT

@@ -13,8 +13,8 @@ from hypothesis import strategies as st
 from locust import HttpUser, User
 
 from swarmproof import WebSocketEchoUser
-from swarmproof.fleet._class_hosts import UnknownPort, point_at_targets, separate_ports
-from swarmproof.fleet.reach import hosts_of, loopback_ports
+from swarmproof.fleet._distributed.loopback_targets import hosts_of, loopback_ports
+from swarmproof.fleet._startup.hosts import UnknownPort, point_at_targets, separate_ports
 from swarmproof.protocols._host_forms import HostForm
 from tests.leftovers import swarmproof
 

@@ -6,7 +6,7 @@ import gevent
 import numpy as np
 import pytest
 
-from swarmproof.fleet.health import PROBE_EVERY_S, Health, HealthProbe
+from swarmproof.fleet._recording.generator_health import PROBE_EVERY_S, Health, HealthProbe
 from swarmproof.records.histogram import Histogram
 from swarmproof.records.recorder import recorder
 

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from swarmproof.fleet.little import LittlesLaw
+from swarmproof.fleet._recording.littles_law import LittlesLaw
 from swarmproof.records.latency import LatencyRecorder
 from swarmproof.records.recorder import recorder
 from swarmproof.report.generator import generator_lines

@@ -13,7 +13,7 @@ from typing import Any
 import psutil
 import pytest
 
-from swarmproof.fleet.reach import loopback_ports
+from swarmproof.fleet._distributed.loopback_targets import loopback_ports
 from swarmproof.plan.main_job import TARGET_OF_OPTION, Job, plan_text
 from swarmproof.plan.schema import parse_plan
 from swarmproof.records.faults import read_faults

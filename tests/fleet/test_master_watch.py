@@ -4,13 +4,17 @@ import os
 import subprocess
 import sys
 
-from swarmproof.fleet.master_watch import MasterWatch, is_here, this_process
+from swarmproof.fleet._distributed.master_watch import MasterWatch, is_here, this_process
 from tests.processes import wait_until
 
 
 def test_a_master_that_ends_is_told_once() -> None:
     child = subprocess.Popen(
-        [sys.executable, "-c", "from swarmproof.fleet.master_watch import *; print(this_process()); input()"],
+        [
+            sys.executable,
+            "-c",
+            "from swarmproof.fleet._distributed.master_watch import *; print(this_process()); input()",
+        ],
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
         text=True,

@@ -16,8 +16,8 @@ import pytest
 from prometheus_client import CollectorRegistry, generate_latest
 from prometheus_client.parser import text_string_to_metric_families
 
-from swarmproof.fleet.health import Health
-from swarmproof.fleet.metrics import BUCKETS_S, RunCollector, _buckets
+from swarmproof.fleet._monitoring.metrics import BUCKETS_S, RunCollector, _buckets
+from swarmproof.fleet._recording.generator_health import Health
 from swarmproof.records.breakers import BreakerLog
 from swarmproof.records.faults import FaultRecord, append_fault
 from swarmproof.records.histogram import Histogram

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 from locust.stats import RequestStats
 
-from swarmproof.fleet.health import Health
-from swarmproof.fleet.metrics import RunCollector
+from swarmproof.fleet._monitoring.metrics import RunCollector
+from swarmproof.fleet._recording.generator_health import Health
 from swarmproof.judge import judge
 from swarmproof.records.latency import LatencyStore
 from swarmproof.records.offered import Offered

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 from locust import HttpUser, User
 
-from swarmproof.fleet.own_locustfile import Told, suit
+from swarmproof.fleet._startup.locustfile import Told, suit
 from swarmproof.network.linked_hosts import port_of, through_links
 
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from swarmproof.fleet.pauses import take_pauses_now
+from swarmproof.fleet._load.pauses import take_pauses_now
 
 
 @pytest.fixture(autouse=True)

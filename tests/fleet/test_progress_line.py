@@ -7,8 +7,8 @@ from typing import Any
 import numpy as np
 import pytest
 
-from swarmproof.fleet.health import Health
-from swarmproof.fleet.progress_line import MAX_OPERATIONS, progress_line, recent_rate
+from swarmproof.fleet._monitoring.progress import MAX_OPERATIONS, progress_line, recent_rate
+from swarmproof.fleet._recording.generator_health import Health
 from swarmproof.records.latency import LatencyRecorder, LatencyStore
 from swarmproof.records.offered import Offered
 

@@ -6,7 +6,7 @@ import gevent
 import numpy as np
 import pytest
 
-from swarmproof.fleet.results import Results
+from swarmproof.fleet._recording.histograms import Results
 from swarmproof.records.hlog import read_hlog
 from swarmproof.records.latency import LatencyLog, LatencyRecorder
 from swarmproof.records.run_directory import LATENCY_HLOG, REQUESTS_CSV, REQUESTS_JSON, RunDirectory

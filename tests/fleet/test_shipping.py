@@ -4,15 +4,15 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.fleet import shipping
-from swarmproof.fleet.load_facts import without_secrets
-from swarmproof.fleet.shipping import MAX_UNSHIPPED_DELTAS, Receiver, Shipper
+from swarmproof.fleet._distributed import record_transfer
+from swarmproof.fleet._distributed.record_transfer import MAX_UNSHIPPED_DELTAS, Receiver, Shipper
+from swarmproof.fleet._recording.load_info import without_secrets
 from swarmproof.records.run_directory import RunDirectory
 
 
 def test_files_arrive_whole_however_they_grew(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(shipping, "SHIP_BYTES_PER_REPORT", 10)
-    monkeypatch.setattr(shipping.tempfile, "tempdir", str(tmp_path))
+    monkeypatch.setattr(record_transfer, "SHIP_BYTES_PER_REPORT", 10)
+    monkeypatch.setattr(record_transfer.tempfile, "tempdir", str(tmp_path))
     run = RunDirectory.create(tmp_path / "runs", "x")
     receiver, shipper = Receiver(run), Shipper("w")
     local = RunDirectory(shipper.local_directory())

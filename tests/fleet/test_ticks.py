@@ -10,12 +10,12 @@ import pytest
 from gevent import socket
 from locust.env import Environment
 
-from swarmproof.fleet import turns
-from swarmproof.fleet.commander import Commander
-from swarmproof.fleet.health import Health
-from swarmproof.fleet.loading import Loading
-from swarmproof.fleet.run_extension import AFTER_THE_SECOND_S, RunExtension
-from swarmproof.fleet.turns import in_turns
+from swarmproof.fleet._load import time_slices
+from swarmproof.fleet._load.time_slices import in_turns
+from swarmproof.fleet._processes.base import AFTER_THE_SECOND_S, RunExtension
+from swarmproof.fleet._processes.master import Commander
+from swarmproof.fleet._recording.generator_health import Health
+from swarmproof.fleet._recording.user_records import Loading
 from swarmproof.records.offered import Offered
 from swarmproof.records.recorder import recorder
 
@@ -52,7 +52,7 @@ def test_replies_are_read_between_the_parts_of_a_tick(monkeypatch: pytest.Monkey
         yield
         part("another")
 
-    monkeypatch.setattr(turns, "TURN_NS", 0)
+    monkeypatch.setattr(time_slices, "TURN_NS", 0)
     monkeypatch.setattr(recorder, "gatherers", [SimpleNamespace(parts=batches)])
 
     def progress_line(*_: Any, **__: Any) -> Generator[None, None, dict[str, Any]]:
@@ -61,7 +61,7 @@ def test_replies_are_read_between_the_parts_of_a_tick(monkeypatch: pytest.Monkey
         part("progress")
         return {}
 
-    monkeypatch.setattr("swarmproof.fleet.commander.progress_line", progress_line)
+    monkeypatch.setattr("swarmproof.fleet._processes.master.progress_line", progress_line)
     environment = Environment()
     environment.create_local_runner()
     anything = SimpleNamespace(
@@ -88,6 +88,6 @@ def test_parts_that_take_no_time_are_run_together(monkeypatch: pytest.MonkeyPatc
     """Hundreds of operations do not make a tick that takes longer than its second."""
     paused = []
     monkeypatch.setattr(gevent, "sleep", paused.append)
-    monkeypatch.setattr(turns, "TURN_NS", 3600 * 10**9)
+    monkeypatch.setattr(time_slices, "TURN_NS", 3600 * 10**9)
     in_turns(iter([None] * 1000))
     assert paused == []

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 from gevent import getcurrent
 
-from swarmproof.fleet.user_code import on_user_error
+from swarmproof.fleet._recording.script_exceptions import on_user_error
 from swarmproof.judge import judge
 from swarmproof.records.evidence import note_loss
 from swarmproof.records.recorder import recorder

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from swarmproof.fleet.launch import Launch
+from swarmproof.fleet._startup.launch import Launch
 from swarmproof.network.namespaces.availability import remedy
 from swarmproof.network.namespaces.entering import require_entered
 from swarmproof.plan.errors import PlanError

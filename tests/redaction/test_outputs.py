@@ -6,8 +6,8 @@ from locust.stats import RequestStats
 from prometheus_client import CollectorRegistry, generate_latest
 from prometheus_client.parser import text_string_to_metric_families
 
-from swarmproof.fleet.health import Health
-from swarmproof.fleet.metrics import RunCollector
+from swarmproof.fleet._monitoring.metrics import RunCollector
+from swarmproof.fleet._recording.generator_health import Health
 from swarmproof.protocols.websocket import WebSocketClient
 from swarmproof.records.latency import LatencyStore
 from swarmproof.records.offered import Offered

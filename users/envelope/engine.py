@@ -7,7 +7,6 @@ judge of every reply that is not.
 import time
 from typing import Any, Final
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.load.engine.fast_path import FastPath, Times
 from swarmproof.load.engine.state import Columns, Request
 from swarmproof.load.engine.stream import StreamConnection
@@ -110,6 +109,3 @@ class EnvelopeEngineConnection(StreamConnection):
         place = shared.at
         shared.at = (place + STRIDE) % POOL_BYTES
         return Request(NAME, (0, self._pool[place : place + self._size_bytes]), self._size_bytes, intended_ns)
-
-
-keep_released_names(__name__)

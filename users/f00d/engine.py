@@ -10,7 +10,6 @@ from bisect import bisect_left
 from time import monotonic_ns
 from typing import Any, Final
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.load.connections.session import Session
 from swarmproof.load.engine.descriptors import RECV_BYTES
 from swarmproof.load.engine.fast_path import FastPath, Times
@@ -254,6 +253,3 @@ class F00DEngineConnection(StreamConnection):
     def at_boundary(self) -> bool:
         session: Session = self.session
         return bool(session.codec.pending_bytes == 0)  # type: ignore[attr-defined]
-
-
-keep_released_names(__name__)

@@ -11,7 +11,6 @@ from typing import Any, Final
 
 from httptools import HttpParserError, HttpResponseParser
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.protocols.errors import RemoteProtocolError
 
 Piece = bytes | memoryview
@@ -125,6 +124,3 @@ class _Llhttp:
         body = b"".join(self._pieces)
         self._pieces.clear()
         return body, data[fed:]
-
-
-keep_released_names(__name__)

@@ -12,7 +12,6 @@ from typing import Any, Final
 
 from httptools import HttpParserError, HttpParserUpgrade, HttpResponseParser
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.protocols.errors import RemoteProtocolError
 
 # How a body ends if not after a number of bytes.
@@ -228,6 +227,3 @@ def _size(fields: Fields) -> int:
         if lowered == "content-length":
             size = int(value)
     return size
-
-
-keep_released_names(__name__)

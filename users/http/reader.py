@@ -9,7 +9,6 @@ from collections.abc import Sequence
 from itertools import islice
 from typing import Any, Final
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.load.connections.call import Call
 from swarmproof.load.connections.session import Session
 from swarmproof.load.recording.failures import RequestFailure
@@ -241,6 +240,3 @@ def example(answer: Answer) -> bytes:
     head = answer.head
     fields = "".join(f"{name}: {value}\n" for name, value in head.fields)
     return f"{head.status} {head.reason}\n{fields}\n".encode("latin-1", "replace") + answer.body
-
-
-keep_released_names(__name__)

@@ -5,7 +5,6 @@ from typing import Any
 
 from locust.exception import CatchResponseError, LocustError, ResponseError
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.users.http.recording import HttpRecording, epoch_s
 
 _NS_PER_MS = 1_000_000
@@ -159,6 +158,3 @@ class CaughtResponse:
             raise self._manual_result
         if self._manual_result is None and self.error is not None:
             raise self.error
-
-
-keep_released_names(__name__)

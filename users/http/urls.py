@@ -7,7 +7,6 @@ from urllib.parse import SplitResult, unquote, urlsplit, urlunsplit
 
 from requests.utils import requote_uri
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.protocols.host import format_address, name_problem
 from swarmproof.users.http.failures import BadUrl
 
@@ -123,6 +122,3 @@ def _target(split: SplitResult) -> str:
 def quoted(target: str) -> str:
     """A request line's target without characters that cannot stand there; what is quoted already stays."""
     return target if _PLAIN.fullmatch(target) else requote_uri(target)
-
-
-keep_released_names(__name__)

@@ -3,7 +3,6 @@
 from contextlib import closing
 from typing import Any
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.load.recording.failures import ConnectFailed
 from swarmproof.stores.housekeeping import listens
 from swarmproof.users.store.client import StoreClient
@@ -31,6 +30,3 @@ def why_turned_away(client: StoreClient) -> str:
                 if not connections.follows(node):
                     return ""
     return said
-
-
-keep_released_names(__name__)

@@ -8,7 +8,6 @@ matched by their order.
 import random
 from typing import Any, ClassVar, Final, NamedTuple
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.load import options
 from swarmproof.load.client import Client, first_difference
 from swarmproof.load.connections.session import Session
@@ -156,6 +155,3 @@ class WebSocketEchoUser(WebSocketUser):
 
 def as_bytes(payload: str | bytes) -> bytes:
     return payload.encode("utf-8", "surrogatepass") if type(payload) is str else bytes(payload)  # type: ignore[arg-type]
-
-
-keep_released_names(__name__)

@@ -6,7 +6,6 @@ That is what nearly every server sends; a fragmented or padded answer is as good
 import random
 from typing import Any, Final
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.load.engine.fast_path import FastPath, Times
 from swarmproof.load.engine.state import Columns, Request
 from swarmproof.load.engine.stream import StreamConnection
@@ -139,6 +138,3 @@ class WebSocketEchoEngineConnection(StreamConnection):
 
     def at_boundary(self) -> bool:
         return bool(self._ws.between_messages)
-
-
-keep_released_names(__name__)

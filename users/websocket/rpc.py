@@ -10,7 +10,6 @@ from typing import Any, ClassVar, Final, NamedTuple, cast
 
 import orjson
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.load import options
 from swarmproof.load.client import Client
 from swarmproof.load.connections import request_ids
@@ -237,6 +236,3 @@ def _salvaged_id(payload: str | bytes) -> str | None:
 
 def _bytes(text: str | bytes) -> bytes:
     return text.encode("utf-8", "surrogatepass") if isinstance(text, str) else text
-
-
-keep_released_names(__name__)

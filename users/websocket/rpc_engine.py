@@ -14,7 +14,6 @@ from typing import Any, Final
 
 import orjson
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.load.engine.descriptors import RECV_BYTES
 from swarmproof.load.engine.fast_path import FastPath, Times
 from swarmproof.load.engine.state import Columns, Request
@@ -377,6 +376,3 @@ def _params(method: str, values: tuple[Any, ...]) -> dict[str, Any]:
         text, number = values
         return {"message": text.decode(), "number": number}
     return dict(zip("ab", values, strict=False))
-
-
-keep_released_names(__name__)

@@ -14,7 +14,7 @@ import gevent
 from flask import Blueprint, Response, redirect, request, session, url_for
 from flask_login import UserMixin, login_user  # type: ignore[import-untyped]
 
-logger = logging.getLogger(__name__)
+logger = logging.getLogger("swarmproof.fleet")
 
 PASSWORD_VARIABLE: Final = "SWARMPROOF_WEB_PASSWORD"
 USER_VARIABLE: Final = "SWARMPROOF_WEB_USER"

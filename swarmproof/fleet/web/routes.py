@@ -14,10 +14,10 @@ from typing import Any, Final
 from flask import Blueprint, Response, has_request_context, jsonify, request
 from gevent.lock import BoundedSemaphore
 
-from swarmproof.fleet import thresholds
-from swarmproof.fleet.launch import is_planned
-from swarmproof.fleet.live import Live
-from swarmproof.fleet.standing import NO_RUN, standing
+from swarmproof.fleet._conclusion import thresholds
+from swarmproof.fleet._monitoring.live_run import Live
+from swarmproof.fleet._monitoring.live_verdict import NO_RUN, standing
+from swarmproof.fleet._startup.launch import is_planned
 from swarmproof.fleet.web import login
 from swarmproof.fleet.web.tabs import COLUMNS, PERCENTILES, TABLES, TABS, extended_stats, percentile_rows
 from swarmproof.fleet.web.view import view
@@ -28,7 +28,7 @@ from swarmproof.records.run_directory import REPORT_HTML
 from swarmproof.report.services import fault_logs
 from swarmproof.runtime.control import ControlError
 
-logger = logging.getLogger(__name__)
+logger = logging.getLogger("swarmproof.fleet")
 
 #: No page of another site can set it without a preflight, and preflights do not carry our origin.
 OWN_HEADER: Final = "X-Swarmproof"

@@ -7,8 +7,8 @@ the keys here are plain words, so that neither changes anything.
 import contextlib
 from typing import Any, Final
 
-from swarmproof.fleet.live import Live
-from swarmproof.fleet.standing import standing
+from swarmproof.fleet._monitoring.live_run import Live
+from swarmproof.fleet._monitoring.live_verdict import standing
 from swarmproof.outages.recovery import bound_of
 from swarmproof.records.faults import FaultRecord
 from swarmproof.records.latency import Summary

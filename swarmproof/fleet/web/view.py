@@ -2,9 +2,8 @@
 
 from typing import Any, Final
 
-from swarmproof.aliases import keep_released_names
-from swarmproof.fleet.live import Live, Second
-from swarmproof.fleet.standing import standing, verdict_class
+from swarmproof.fleet._monitoring.live_run import Live, Second
+from swarmproof.fleet._monitoring.live_verdict import standing, verdict_class
 from swarmproof.fleet.web.tabs import bounds_of, figures_of
 from swarmproof.records.run_directory import REPORT_HTML
 from swarmproof.records.violations import INFORMATIONAL
@@ -172,6 +171,3 @@ def _fault(live: Live, fault: Any, outage: dict[str, str]) -> dict[str, Any]:
         "bounds": bounds_of(fault, outage),
         "figures": {name: None if figure is None else round(figure, 3) for name, figure in figures.items()},
     }
-
-
-keep_released_names(__name__)

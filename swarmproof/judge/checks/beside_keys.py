@@ -2,7 +2,6 @@
 
 from dataclasses import replace
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.judge.case import Case
 from swarmproof.judge.checker import Asked, Checker, checker_of
 from swarmproof.judge.claims import ESTABLISHED_BY, KEYS, NO_LOST_WRITES, claim_for
@@ -64,6 +63,3 @@ def _explained(case: Case, check: Check, checker: Checker) -> Check:
     if check.explanation is not None or check.counterexample is None:
         return check
     return replace(check, explanation=explain_transactions(case, check.counterexample, checker.advice))
-
-
-keep_released_names(__name__)

@@ -6,7 +6,6 @@ from typing import Any
 
 import numpy as np
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks import write_liveness
 from swarmproof.judge.checks.ledger_liveness import unrecovered_ledgers
@@ -133,6 +132,3 @@ def _what_clients_saw(impacts: Sequence[Impact], requests: Sequence[dict[str, An
 def _listed(names: Sequence[str]) -> str:
     more = f" and {len(names) - NAMES_SHOWN} more" if len(names) > NAMES_SHOWN else ""
     return ", ".join(names[:NAMES_SHOWN]) + more
-
-
-keep_released_names(__name__)

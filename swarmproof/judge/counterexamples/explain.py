@@ -3,7 +3,6 @@
 from collections.abc import Mapping
 from typing import Any
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.judge import findings
 from swarmproof.judge.case import NS_PER_S, Case
 from swarmproof.judge.counterexamples.excerpts import excerpts_of
@@ -135,6 +134,3 @@ def fault_of(case: Case, fault: FaultRecord) -> dict[str, Any]:
         "chosen": fault.chosen or fault.target,
         "at_s": round(case.seconds(moment_of(fault)), 6),
     }
-
-
-keep_released_names(__name__)

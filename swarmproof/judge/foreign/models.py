@@ -5,7 +5,6 @@ from contextlib import suppress
 from math import isfinite
 from typing import Any, Final
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.judge.foreign.events import Event, is_steps
 from swarmproof.records.operations import HistoryError
 from swarmproof.records.values import Distinct
@@ -59,6 +58,3 @@ def initial_number(text: str) -> float:
         if isfinite(number := float(text)):
             return int(number) if number.is_integer() else number
     raise HistoryError(f"--initial must be a number for this history, not {text!r}")
-
-
-keep_released_names(__name__)

@@ -14,7 +14,6 @@ they followed from. Other unanswered writes may never have happened, and nothing
 
 import numpy as np
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.judge.findings import ABORTED, CYCLE, PHANTOM, SPLIT_BRAIN
 from swarmproof.judge.history import (
     APPEND,
@@ -173,6 +172,3 @@ def _find_roots(lineage: Lineage) -> None:
             rows = (row, other) if other not in (NONE, row) else (row,)
             lineage.report(int(lineage.version_key[version]), CYCLE, rows)
     lineage.root, lineage.depth = ancestor, depth
-
-
-keep_released_names(__name__)

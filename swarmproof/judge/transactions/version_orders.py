@@ -10,7 +10,6 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.judge.transactions import levels
 from swarmproof.judge.transactions.columns import NEVER, STATUS_OK
 from swarmproof.judge.transactions.registers import Registers
@@ -247,6 +246,3 @@ class _Orders:
             left = self.forced(choices[1:])
             if left is not None:
                 yield left
-
-
-keep_released_names(__name__)

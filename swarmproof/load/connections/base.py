@@ -18,7 +18,6 @@ from gevent import get_hub
 from gevent.event import Event
 from greenlet import greenlet
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.load.connections.call import Call
 from swarmproof.load.connections.opening import (
     CLOSED_BY_SERVER,
@@ -408,6 +407,3 @@ def _half_close(sock: "_socket.socket") -> None:
         sock.shutdown(1)  # SHUT_WR: the server sees the end and closes, after what it still had to say
     except OSError:
         pass  # it was faster
-
-
-keep_released_names(__name__)

@@ -10,7 +10,6 @@ and name nothing (a raw `ACK`).
 from collections.abc import Sequence
 from typing import Any, NamedTuple, Protocol
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.records.violations import SHAPE, UNKNOWN_ID
 from swarmproof.redaction import redact
@@ -124,6 +123,3 @@ class CodecSession(Session):
         ended = getattr(self.codec, "receive_eof", None)
         if ended is not None:
             ended()
-
-
-keep_released_names(__name__)

@@ -19,7 +19,6 @@ from typing import Any, Final
 
 from gevent import getcurrent
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.load.client import BUSY_BACKOFF_MAX_S, BUSY_BACKOFF_S, BUSY_RETRIES, Busy
 from swarmproof.load.connections.base import AFTER_TIMEOUT, MAX_UNSENT_BYTES
 from swarmproof.load.connections.call import Call, fail_all
@@ -306,6 +305,3 @@ class EngineConnection(Lifecycle):
 
     def _fail_own(self, call: Call, failure: RequestFailure) -> None:
         self._loop.run_callback(fail_all, [(call, call.request_id, failure)])
-
-
-keep_released_names(__name__)

@@ -8,7 +8,6 @@ half a reply, a full socket, a timeout, the end of its user (`swarmproof.load.en
 
 from typing import Any
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.load.connections.request_ids import request_ids
 from swarmproof.load.engine.state import Columns
 
@@ -78,6 +77,3 @@ class FastPath:
         out, self._due[fd] = self.make(fd, count)
         self._intended_ns[fd] = return_ns
         return out
-
-
-keep_released_names(__name__)

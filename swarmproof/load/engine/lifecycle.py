@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final
 from gevent.event import Event
 from gevent.lock import BoundedSemaphore
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.load.client import Client
 from swarmproof.load.connections.base import DRAIN_S
 from swarmproof.load.connections.call import Call
@@ -351,6 +350,3 @@ class Lifecycle(ExchangingConnection):
 def is_new(request: Request | None) -> bool:
     """Whether it has never been sent nor tried to be: a user that is stopped does not begin it."""
     return request is None or not (request.first_call_ns or request.tries)
-
-
-keep_released_names(__name__)

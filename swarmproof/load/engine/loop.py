@@ -26,7 +26,6 @@ from typing import TYPE_CHECKING, Any, Final
 import gevent
 from gevent import get_hub
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.load.connections.opening import loss, tls_loss
 from swarmproof.load.engine.descriptors import RECV_BYTES, raise_descriptor_limit
 from swarmproof.load.engine.readiness import END, READ, WRITE, Readiness, best_readiness
@@ -419,6 +418,3 @@ def engine_of_this_thread() -> Engine:
     if engine is None:
         engine = _engines[id(hub)] = Engine()
     return engine
-
-
-keep_released_names(__name__)

@@ -20,8 +20,6 @@ over some thirty cache lines; here there are only the numbers themselves, and ei
 
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from swarmproof.aliases import keep_released_names
-
 if TYPE_CHECKING:
     from swarmproof.load.engine.fast_path import FastPath
 
@@ -119,6 +117,3 @@ class Columns:
         if found is None:
             found = self._known[kind, options] = kind(self, *options)
         return found
-
-
-keep_released_names(__name__)

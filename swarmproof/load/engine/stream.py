@@ -20,7 +20,6 @@ from collections import deque
 from time import monotonic_ns
 from typing import Any
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.load.engine.connection import EngineConnection
 from swarmproof.load.engine.descriptors import BY_DESCRIPTOR, RECV_BYTES
 from swarmproof.load.engine.fast_path import FastPath, Times
@@ -362,6 +361,3 @@ class StreamConnection(EngineConnection):
     def _finish_if_idle(self) -> None:
         if not self._columns.sizes[self._fd]:
             super()._finish_if_idle()
-
-
-keep_released_names(__name__)

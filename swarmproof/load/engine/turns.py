@@ -11,7 +11,6 @@ when the next arrival of the schedule is due (`swarmproof.load.timing.open_load`
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Protocol
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.locust_adapter.users import never_thinks
 from swarmproof.records.recorder import recorder
 
@@ -116,6 +115,3 @@ def turns_of(engine: "Engine", user: Any) -> Turns:
     if load is not None:
         return OpenTurns(load)
     return ClosedTurns(engine, user.wait_time, instant=never_thinks(type(user)))
-
-
-keep_released_names(__name__)

@@ -17,7 +17,6 @@ from typing import Any, Final
 import pybreaker
 from gevent import getcurrent
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.load.recording.breakers import RESET_S, breaker_of
 from swarmproof.records.recorder import recorder
 
@@ -163,6 +162,3 @@ class RecordedBreaker(Breaker):
             recorder.breakers.changed(self.address, old, new, reason, refused)
         except OSError as error:
             logger.error("cannot record the circuit breaker: %s", error)
-
-
-keep_released_names(__name__)

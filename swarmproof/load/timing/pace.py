@@ -27,7 +27,6 @@ from typing import Any, Final
 import gevent
 from gevent import getcurrent
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.load.timing import due_sleep
 from swarmproof.load.timing.own_work import MIN_WORK_NS, work_clock
 from swarmproof.locust_adapter.users import Sleep, wrap_sleep
@@ -217,4 +216,3 @@ def _measuring_think_time(locust_sleep: Sleep) -> Sleep:
 
 
 wrap_sleep(_measuring_think_time)
-keep_released_names(__name__)

@@ -11,7 +11,6 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Final
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.network.proxy.listener import Listener
 from swarmproof.network.proxy.loop import READ, WRITE, Loop
 from swarmproof.network.proxy.stream import Flow, Stream, close_socket
@@ -270,6 +269,3 @@ class Connection:
             self.down.pull()
         if mask != READ and self.server is not None and self.up.backlog:
             self.up.flush()
-
-
-keep_released_names(__name__)

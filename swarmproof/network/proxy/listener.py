@@ -11,7 +11,6 @@ import time
 from collections.abc import Callable
 from typing import Final
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.network.proxy.loop import READ, WRITE, Loop
 
 BACKLOG: Final = 1024
@@ -136,6 +135,3 @@ def _bound(listen: tuple[str, int]) -> socket.socket:
         sock.close()
         raise
     return sock
-
-
-keep_released_names(__name__)

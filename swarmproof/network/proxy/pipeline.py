@@ -11,7 +11,6 @@ import struct
 from collections import Counter, deque
 from collections.abc import Callable, Iterable
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.network.proxy.toxics.kind import Kind, Toxic
 from swarmproof.network.proxy.toxics.swap import Exchange
 from swarmproof.network.proxy.toxics.table import TOXICS, needs_frames
@@ -178,6 +177,3 @@ class Pipeline:
         data = bytes(self._partial)
         self._partial.clear()
         self.put(data, now_s)
-
-
-keep_released_names(__name__)

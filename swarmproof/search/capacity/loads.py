@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from importlib import resources
 from typing import Any, Final, NamedTuple
 
-from swarmproof.fleet.option_words import key_of
+from swarmproof.fleet._startup.plan_options import key_of
 from swarmproof.plan.schema import Plan
 from swarmproof.report.numbers import count, some
 from swarmproof.search.capacity.goal import Goal

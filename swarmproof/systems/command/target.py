@@ -8,7 +8,6 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from pathlib import Path
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.network.linked_hosts import through_links
 from swarmproof.network.links import CLIENTS, LinkPlan, link_name
 from swarmproof.redaction import redact
@@ -249,6 +248,3 @@ class CommandTarget(Target):
         command = [self._expand(word, first) for word in words]
         name = f"the `{key}` command of {self.name}"
         return self._around.node(NodeSpec(name, command, folder, self._environment(first), self._cwd))
-
-
-keep_released_names(__name__)

@@ -11,7 +11,6 @@ import secrets
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.runtime.errors import TargetNotStarted
 from swarmproof.runtime.ports import free_ports
 from swarmproof.runtime.versions import ask_version
@@ -121,6 +120,3 @@ class EtcdTarget(ClusterTarget):
 
     def _data_dir(self, name: str) -> Path:
         return self._around.nodes_dir / name / "data"
-
-
-keep_released_names(__name__)

@@ -10,7 +10,6 @@ from functools import partial
 from itertools import accumulate
 from typing import Any
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.judge.checker import Asked
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.foreign.independent import with_keys_unpacked
@@ -130,6 +129,3 @@ class CounterChecker(SessionlessChecker):
 
     def normalize(self, events: Iterator[Event]) -> Iterable[Event]:
         return with_keys_unpacked(list(events))
-
-
-keep_released_names(__name__)

@@ -9,7 +9,7 @@ from typing import Any, Final, NamedTuple, TypeVar, overload
 import gevent
 
 from swarmproof.fleet import extension  # noqa: F401  (attaches itself, so plain `locust` records and judges)
-from swarmproof.fleet.audit import AUDITORS, Audit, Auditor
+from swarmproof.fleet._final_reads.applications import AUDITORS, Audit, Auditor
 from swarmproof.locust_adapter.frames import is_rerun
 from swarmproof.records.audit import HELD, INVARIANTS, UNDECIDED, VIOLATED
 from swarmproof.records.durations import parse_duration_s

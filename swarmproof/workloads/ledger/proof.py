@@ -8,7 +8,7 @@ from typing import Final
 import gevent
 from gevent.event import Event
 
-from swarmproof.fleet.audit import Audit
+from swarmproof.fleet._final_reads.applications import Audit
 from swarmproof.records.events import EventLog
 from swarmproof.records.faults import read_faults
 from swarmproof.records.ledgers import LedgerLog

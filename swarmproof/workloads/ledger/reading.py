@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, ClassVar, Final
 
 import gevent
 
-from swarmproof.fleet.audit import AUDITORS, Audit, Auditor
+from swarmproof.fleet._final_reads.applications import AUDITORS, Audit, Auditor
 from swarmproof.records.events import EventLog
 from swarmproof.records.faults import read_faults
 from swarmproof.records.ledgers import LedgerLog, Reading

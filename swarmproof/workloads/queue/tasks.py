@@ -6,7 +6,6 @@ What is in the queue when its leader fails is what may be lost. So more is sent 
 from collections.abc import Sequence
 from typing import Any, ClassVar, Final
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.users.kv.backlog import split_value
 from swarmproof.users.store.client import StoreClient
 from swarmproof.users.store.workloads.base import Workload
@@ -43,6 +42,3 @@ class Queue(Workload):
     @property
     def _name(self) -> str:
         return f"{self.user.keys.prefix}/queue"
-
-
-keep_released_names(__name__)

@@ -11,7 +11,6 @@ from heapq import heapify, heappop, heappush
 from itertools import count
 from typing import Any
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.judge.checker import Asked
 from swarmproof.judge.foreign.events import Event, is_pair, mixed
 from swarmproof.judge.foreign.models import (
@@ -143,6 +142,3 @@ class SetsChecker(SessionlessChecker):
 
     def normalize(self, events: Iterator[Event]) -> Iterable[Event]:
         return (event._replace(what="add") if event.what == "broadcast" else event for event in events)
-
-
-keep_released_names(__name__)

@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 from locust.stats import StatsError
 
-from swarmproof.fleet.abort import WORKERS_LAG_S
-from swarmproof.fleet.live import NO_SUPERVISOR, Live, Status
-from swarmproof.fleet.standing import standing
+from swarmproof.fleet._load.abort_thresholds import WORKERS_LAG_S
+from swarmproof.fleet._monitoring.live_run import NO_SUPERVISOR, Live, Status
+from swarmproof.fleet._monitoring.live_verdict import standing
 from swarmproof.fleet.web.routes import BadRequest, carry_out
 from swarmproof.fleet.web.tabs import COLUMNS, FAULTS, extended_stats, percentile_rows
 from swarmproof.fleet.web.view import MAX_POINTS, view

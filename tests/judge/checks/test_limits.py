@@ -5,7 +5,7 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from swarmproof.fleet.abort import Watch
+from swarmproof.fleet._load.abort_thresholds import Watch
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.limits import Limit, ThresholdError, measure, read_limit, split_limits
 from swarmproof.judge.checks.thresholds import evaluate

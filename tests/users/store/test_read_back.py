@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 from locust.env import Environment
 
-from swarmproof.fleet.final_reads import read_back
-from swarmproof.fleet.own_locustfile import Told, suit
+from swarmproof.fleet._final_reads.stores import read_back
+from swarmproof.fleet._startup.locustfile import Told, suit
 from swarmproof.records.events import read_events
 from swarmproof.records.operations import read_operations
 from swarmproof.records.recorder import recorder

@@ -1,6 +1,5 @@
 """What can be done to a link, one file for each toxic: how it is written, and what it does to the bytes."""
 
-from swarmproof.aliases import keep_released_names
 from swarmproof.network.proxy.toxics.kind import Direction, Toxic, ToxicMistake
 from swarmproof.network.proxy.toxics.table import TOXICS, hits_of, is_silent, needs_frames
 from swarmproof.network.proxy.toxics.values import parse_bytes
@@ -20,6 +19,3 @@ __all__ = [
     "parse_toxic",
     "parse_toxics",
 ]
-
-
-keep_released_names(__name__)

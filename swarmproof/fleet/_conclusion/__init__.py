@@ -1,0 +1,1 @@
+"""The end of a run: thresholds, the verdict and the exit code."""

@@ -1,0 +1,1 @@
+"""After the load: reading back what the users wrote."""

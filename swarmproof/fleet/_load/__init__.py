@@ -1,0 +1,1 @@
+"""During the load: keeping the event loop responsive, and ending the load early."""

@@ -1,0 +1,289 @@
+"""A read-only view of the current run for the web UI. It only caches, so a page opened late misses nothing."""
+
+import csv
+import time
+from collections import Counter
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Final
+
+from swarmproof.fleet._load.abort_thresholds import WORKERS_LAG_S
+from swarmproof.fleet._monitoring.progress import recent_rate
+from swarmproof.fleet._monitoring.run_files import RunFiles, T  # noqa: F401  (T is a released name)
+from swarmproof.fleet._recording.load_info import user_errors
+from swarmproof.own_options import own_option
+from swarmproof.records.faults import FaultRecord, read_faults
+from swarmproof.records.latency import RESPONSE, SERVICE, LatencyStore, Summary
+from swarmproof.records.leadership import Leader, read_leaders
+from swarmproof.records.progress import ProgressReader
+from swarmproof.records.resources import ResourceReader, ServiceUsage
+from swarmproof.records.run_directory import (
+    CONTROL_SOCKET,
+    FAULTS_JSONL,
+    LEADERSHIP_JSONL,
+    OUTAGES_CSV,
+    RUN_JSON,
+    VERDICT_JSON,
+    RunDirectory,
+)
+from swarmproof.records.violations import Violation, read_violations
+from swarmproof.report.failures import Failure, errors_of, failures_of
+from swarmproof.report.json_values import mapping, objects
+from swarmproof.report.table import names_with_total
+from swarmproof.runtime.control import ControlError, Reply, ask
+
+#: Several viewers, the tabs and the exporter ask within the same second; the supervisor is asked once.
+STATUS_FRESH_S: Final = 0.5
+#: A supervisor that is busy must not hold up a page for longer.
+STATUS_WITHIN_S: Final = 3.0
+
+NO_SUPERVISOR: Final = "no supervisor manages these targets; to inject faults, use `swarmproof run PLAN --web`"
+
+
+@dataclass(frozen=True, slots=True)
+class Second:
+    """One second of the run, of all operations together; `at_s` is of the monotonic clock."""
+
+    at_s: int
+    ok: int
+    failed: int
+    unknown: int
+    cancelled: int
+    p50_us: float
+    p99_us: float
+    max_us: float
+    is_timed: bool = True
+
+    @property
+    def count(self) -> int:
+        return self.ok + self.failed + self.unknown
+
+
+@dataclass(frozen=True, slots=True)
+class Status:
+    """What the supervisor says: its reply, or why there is none."""
+
+    reply: Reply | None
+    reason: str = ""
+
+    @property
+    def nodes(self) -> list[dict[str, Any]]:
+        """Rows of `name kind address pid state role term cluster elects`, one for each process of the targets."""
+        return objects(mapping(self.reply).get("targets"))
+
+    @property
+    def active(self) -> list[dict[str, Any]]:
+        """The faults that are not healed yet: `id kind chosen observed`."""
+        return objects(mapping(self.reply).get("faults"))
+
+    @property
+    def clusters(self) -> list[str]:
+        """The names of the clusters that elect a leader."""
+        return list(dict.fromkeys(row["cluster"] for row in self.nodes if row.get("cluster") and row.get("elects")))
+
+    def leader(self, cluster: str | None = None) -> tuple[str, int] | None:
+        """Name and term of the leader of `cluster`, by default the first one; None while it has no leader."""
+        cluster = cluster or next(iter(self.clusters), None)
+        rows = [row for row in self.nodes if row.get("cluster") == cluster and row.get("role") == "leader"]
+        leading = [(int(row.get("term") or 0), str(row["name"])) for row in rows]
+        if not leading:
+            return None
+        term, name = max(leading)
+        return name, term
+
+
+class Live:
+    """The present run of one commanding Locust process (`extension` is its RunExtension)."""
+
+    def __init__(self, extension: Any) -> None:
+        self._extension = extension
+        options = extension.environment.parsed_options
+        given = own_option(options, "run_dir") if options else ""
+        self._supervised = RunDirectory(Path(given)) if given else None
+        self._status = Status(None, NO_SUPERVISOR)
+        self._status_at = float("-inf")
+        self._store: LatencyStore | None = None
+        self._seconds: dict[int, Second] = {}
+        self._progress: tuple[Path, ProgressReader, list[dict[str, Any]]] | None = None
+        self._files = RunFiles()
+        self._resources: tuple[Path, ResourceReader] | None = None
+
+    # -- which run ---------------------------------------------------------------------------------------------
+
+    @property
+    def run(self) -> RunDirectory | None:
+        """The directory of the run that goes on, or went on last; None before the first."""
+        run: RunDirectory | None = self._extension.run
+        return run
+
+    @property
+    def state(self) -> str:
+        """Locust's word: ready, spawning, running, cleanup, stopping, stopped."""
+        return str(self._extension.environment.runner.state)
+
+    @property
+    def is_loading(self) -> bool:
+        return self.state in ("spawning", "running")
+
+    @property
+    def is_judging(self) -> bool:
+        """Whether this process, having no supervisor, is reading back and judging the last test."""
+        return bool(getattr(self._extension, "is_judging", False))
+
+    @property
+    def has_workers(self) -> bool:
+        """Whether the load comes from workers, which report a few seconds late."""
+        return bool(self._extension.is_master)
+
+    @property
+    def problem(self) -> str:
+        """Why the last test could not begin, as a sentence; "" when it could."""
+        return str(self._extension.problem)
+
+    @property
+    def users(self) -> int:
+        return int(self._extension.environment.runner.user_count)
+
+    @property
+    def start_ns(self) -> int:
+        """When the load began (monotonic); 0 before the first run."""
+        return int(self._extension.start_ns)
+
+    @property
+    def end_ns(self) -> int:
+        """When the load ended (monotonic); 0 while it has not."""
+        return int(self._extension.end_ns)
+
+    def elapsed_s(self, at_ns: int) -> float:
+        """Seconds from the start of the load."""
+        return (at_ns - self.start_ns) / 1e9
+
+    @property
+    def store(self) -> LatencyStore:
+        """The histograms so far, of all processes that have reported."""
+        store: LatencyStore = self._extension.store
+        return store
+
+    # -- figures -----------------------------------------------------------------------------------------------
+
+    def summaries(self) -> list[tuple[str, Summary]]:
+        """(response | service, summary) per operation, and of all together when there are several."""
+        store = self.store
+        return [(kind, store.summary(name, kind)) for name in names_with_total(store) for kind in (RESPONSE, SERVICE)]
+
+    def total(self) -> Summary:
+        """Everything so far, response time."""
+        return self.store.summary()
+
+    def failures(self) -> list[Failure]:
+        """What has failed so far, and why, the most frequent reason first."""
+        errors = errors_of(self._extension.environment.runner)
+        return failures_of({"errors": errors, "user_errors": user_errors(self.store.evidence)})
+
+    def known_until_s(self, now_ns: int) -> int:
+        """Of the seconds before this one all is known that ended in them: the present one is not over, what ended since
+        the last line of progress is not added up yet, and workers report late."""
+        lines = self.progress()
+        added_up_ns = min(now_ns, int(lines[-1].get("at_ns", now_ns))) if lines and self.is_loading else now_ns
+        return added_up_ns // 1_000_000_000 - (WORKERS_LAG_S if self.has_workers else 0)
+
+    def rate(self, now_ns: int) -> float:
+        """Operations a second: over the last seconds while there is load, then of the whole run."""
+        return recent_rate(self.store, self.known_until_s(now_ns)) if self.is_loading else self.total().rate
+
+    def seconds(self) -> list[Second]:
+        """Every second in which something ended, in order. Those that are known and complete are not read again."""
+        store = self.store
+        if store is not self._store:
+            self._store, self._seconds = store, {}
+        # Start with the newest second. If counts still differ, a worker has reported earlier seconds late.
+        for start_s in (max(self._seconds, default=None), None):
+            if sum(second.count + second.cancelled for second in self._seconds.values()) == sum(store.outcomes()):
+                break
+            for at_s, histogram, (ok, failed, unknown, cancelled) in store.by_second(start_s=start_s):
+                p50_us, p99_us = histogram.percentiles_us((50, 99))
+                times_us = (p50_us, p99_us, float(histogram.max_us))
+                self._seconds[at_s] = Second(at_s, ok, failed, unknown, cancelled, *times_us, histogram.total > 0)
+        return [self._seconds[at_s] for at_s in sorted(self._seconds)]
+
+    def progress(self) -> list[dict[str, Any]]:
+        """The lines of progress.jsonl so far."""
+        if self.run is None:
+            return []
+        if self._progress is None or self._progress[0] != self.run.path:
+            self._progress = (self.run.path, ProgressReader(self.run), [])
+        _, reader, lines = self._progress
+        lines.extend(reader.read_new())
+        return lines
+
+    def services(self) -> dict[str, ServiceUsage]:
+        """CPU, memory and restarts so far."""
+        if self.run is None or not self.start_ns:
+            return {}
+        known = self._resources
+        if known is None or (known[0], known[1].start_ns) != (self.run.path, self.start_ns):
+            known = self._resources = self.run.path, ResourceReader(self.run, self.start_ns)
+        return known[1].read(self.end_ns)
+
+    # -- what was done, and what was seen -------------------------------------------------------------------------
+
+    def faults(self) -> list[FaultRecord]:
+        """Each fault in its last recorded state, in order of time."""
+        return self._files.read(self.run, FAULTS_JSONL, read_faults) if self.run else []
+
+    def outages(self) -> dict[int, dict[str, str]]:
+        """outages.csv by the id of the fault; {} before the run has been judged."""
+        return self._files.read(self.run, OUTAGES_CSV, _read_outages) if self.run else {}
+
+    def leaders(self) -> list[Leader]:
+        """Every change of leader that the supervisor saw."""
+        return self._files.read(self.run, LEADERSHIP_JSONL, read_leaders) if self.run else []
+
+    def violations(self) -> tuple[Counter[tuple[str, str]], list[Violation]]:
+        """Counts by (kind, operation), and the kept examples."""
+        return self._files.read(self.run, "violations/*", read_violations) if self.run else (Counter(), [])
+
+    def facts(self) -> dict[str, Any]:
+        """run.json so far."""
+        return self._files.json(self.run, RUN_JSON) if self.run else {}
+
+    def verdict(self) -> dict[str, Any]:
+        """verdict.json; {} before the run has been judged."""
+        return self._files.json(self.run, VERDICT_JSON) if self.run else {}
+
+    # -- the supervisor -----------------------------------------------------------------------------------------
+
+    @property
+    def supervisor_run(self) -> RunDirectory | None:
+        """Where the supervisor's control socket is; None without a supervisor."""
+        found = self._supervised
+        return found if found is not None and found.file(CONTROL_SOCKET).exists() else None
+
+    def status(self, *, fresh: bool = False) -> Status:
+        """What the supervisor sees now, at most STATUS_FRESH_S old (or asked this moment)."""
+        if fresh or time.monotonic() - self._status_at > STATUS_FRESH_S:
+            self._status_at = time.monotonic()  # before asking: others need not ask meanwhile
+            if (run := self.supervisor_run) is None:
+                self._status = Status(None, NO_SUPERVISOR)
+                return self._status
+            try:
+                self._status = Status(ask(run, {"command": "status"}, STATUS_WITHIN_S))
+            except (ControlError, OSError) as error:
+                self._status = Status(None, f"the supervisor is not responding: {error}")
+        return self._status
+
+    def command(self, request: dict[str, Any]) -> Reply:
+        """Have the supervisor do something. Errors: ControlError, one sentence."""
+        run = self.supervisor_run
+        if run is None:
+            raise ControlError(NO_SUPERVISOR)
+        self._status_at = float("-inf")
+        return ask(run, request)
+
+
+def _read_outages(run: RunDirectory) -> dict[int, dict[str, str]]:
+    try:
+        with run.file(OUTAGES_CSV).open(encoding="utf-8", newline="") as file:
+            return {int(row["id"]): row for row in csv.DictReader(file)}
+    except (OSError, ValueError, KeyError, TypeError):
+        return {}

@@ -1,0 +1,79 @@
+"""The line of progress.jsonl that the process commanding a load writes once a second."""
+
+import heapq
+import time
+from collections.abc import Generator
+from typing import Any, Final
+
+from locust.runners import MasterRunner
+
+from swarmproof.fleet._load.abort_thresholds import WORKERS_LAG_S
+from swarmproof.fleet._recording.generator_health import Health
+from swarmproof.records.latency import LatencyStore
+from swarmproof.records.offered import Offered
+
+#: The rate now is that of the last whole seconds.
+_RECENT_S: Final = 3
+#: Only the busiest operations are listed: each takes time from the load, and a terminal shows no more.
+MAX_OPERATIONS: Final = 20
+_FIELDS: Final = ("count", "failed", "unknown", "rate", "p50_us", "p99_us")
+
+
+def progress_line(
+    runner: Any, store: LatencyStore, start_ns: int, *, health: Health, offered: Offered, lost_workers: int
+) -> Generator[None, None, dict[str, Any]]:
+    """How the load stands; times of the monotonic clock, `rate` per second. In parts: operations may be many."""
+    now_ns = time.monotonic_ns()
+    elapsed_s = (now_ns - start_ns) / 1e9
+    operations, summaries = {}, []
+    counts = {}
+    for name in store.operations():
+        store.histogram(name)  # merges what is new
+        counts[name] = sum(store.outcomes(name))
+        yield
+    for name in sorted(heapq.nlargest(MAX_OPERATIONS, counts, key=counts.__getitem__)):
+        one = store.summary(name)
+        summaries.append(one)
+        operations[name] = {key: getattr(one, key) for key in _FIELDS}
+        yield
+    summary = summaries[0] if len(summaries) == 1 else store.summary()
+    yield
+    is_master = isinstance(runner, MasterRunner)
+    return {
+        "at_ns": now_ns,
+        "start_ns": start_ns,
+        "elapsed_s": elapsed_s,
+        "state": runner.state,
+        "users": runner.user_count,
+        "workers": len(runner.clients.ready + runner.clients.running + runner.clients.spawning) if is_master else 0,
+        "lost_workers": lost_workers,
+        "count": summary.count,
+        "failed": summary.failed,
+        "unknown": summary.unknown,
+        "cancelled": summary.cancelled,
+        "rate": recent_rate(store, now_ns // 1_000_000_000 - (WORKERS_LAG_S if is_master else 0)),
+        "fail_ratio": summary.failed / max(1, summary.count),
+        "hub_lag_p99_s": health.lag_p99_s(),
+        "generator_cpu_share": health.cpu_share(),
+        "errors": sum(error.occurrences for error in runner.errors.values()),
+        "p50_us": summary.p50_us,
+        "p99_us": summary.p99_us,
+        "operations": operations,
+        "operation_count": len(counts),
+        **offered.facts(),
+    }
+
+
+def recent_rate(store: LatencyStore, known_s: int) -> float:
+    """Over the last seconds that are over and that the load filled: not the newest one, not the first.
+
+    All processes have reported the seconds before `known_s`. Of a fleet that has just begun there are none, and what
+    some of its workers have reported is taken.
+    """
+    newest_s = store.newest_second()
+    if newest_s is None:
+        return 0.0
+    first_s, _ = store.span().whole_seconds()
+    end_s = known_s if known_s > first_s else newest_s
+    begin_s = max(first_s, end_s - _RECENT_S)
+    return sum(store.outcomes(None, begin_s, end_s)[:3]) / (end_s - begin_s) if end_s > begin_s else 0.0

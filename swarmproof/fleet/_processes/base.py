@@ -1,0 +1,167 @@
+"""One Locust process's part in a run, by Locust's events: what begins with a test, is done once a second, and ends.
+
+What that is depends on the process: a worker (`worker.py`) loads and reports; whoever commands the test
+(`commander.py`), a master or a process alone, keeps the run directory and adds everything up.
+"""
+
+import contextlib
+import math
+import os
+import socket
+import time
+from collections.abc import Iterator
+from functools import partial
+from typing import Any, Final
+
+import gevent
+from locust.exception import RPCError
+from locust.runners import WorkerRunner
+
+from swarmproof.fleet._load.pauses import take_pauses_now
+from swarmproof.fleet._load.stop_from_task import StopFromTask
+from swarmproof.fleet._load.time_slices import at_once, in_turns
+from swarmproof.fleet._recording.blocked_users import BlockedUsers
+from swarmproof.fleet._recording.listener_errors import listener_errors
+from swarmproof.fleet._recording.user_records import Loading
+from swarmproof.locust_adapter.in_flight import cancel_remaining
+from swarmproof.locust_adapter.listeners import prepend_listener
+from swarmproof.locust_adapter.runners import send_report
+from swarmproof.records.clock import read_clock
+from swarmproof.records.latency import LatencyLog
+from swarmproof.records.recorder import recorder
+from swarmproof.records.run_directory import RunDirectory
+
+FLUSH_EVERY_S: Final = 1.0
+
+#: Where the load is added up it is done so long after each whole second: whoever looks at the seconds that are over
+#: (the live page, the rate) then finds them whole.
+AFTER_THE_SECOND_S: Final = 0.02
+
+
+class RunExtension:
+    """What workers and commanders have in common. `loading`: of the users in this process, None in a master."""
+
+    #: Whether the tick follows the whole second, and not the moment of the start.
+    on_the_second = True
+
+    def __init__(self, environment: Any, loading: Loading | None) -> None:
+        self.environment = environment
+        self.loading = loading
+        self._ticker: Any = None
+        self._inspector: Any = None
+        self._blocked = BlockedUsers(environment.runner)
+
+    def listen(self) -> None:
+        """Hear Locust's events of this process."""
+        events = self.environment.events
+        if self.loading:
+            StopFromTask(self.environment.runner)
+        # First of all: what the other listeners raise belongs to the test that begins, not to the one before it.
+        prepend_listener(events.test_start, lambda **_: listener_errors.write_to(None))
+        events.test_start.add_listener(self._on_test_start)
+        events.test_stopping.add_listener(self._on_test_stopping)
+        events.test_stop.add_listener(self._on_test_stop)
+        events.reset_stats.add_listener(self._on_reset_stats)
+        events.spawning_complete.add_listener(self._on_spawned)
+        events.quit.add_listener(self._on_quit)
+
+    # What a worker or a commander does at these moments.
+
+    def _begin(self) -> bool:
+        """A test begins; False when it cannot."""
+        raise NotImplementedError
+
+    def _tick(self) -> Iterator[None]:
+        """In parts. Whoever does not go on to the end loses nothing: the next tick does it."""
+        raise NotImplementedError
+
+    def _end(self) -> None:
+        """The test is over, and its last tick was."""
+
+    def _on_quit(self, **_: Any) -> None:
+        """The process ends."""
+
+    # Locust's events.
+
+    def _on_test_start(self, **_: Any) -> None:
+        take_pauses_now()
+        if self._begin():
+            self._ticker = gevent.spawn(self._tick_forever)
+            if self.loading:
+                recorder.warming_up = self._is_warming_up
+                self._blocked = BlockedUsers(self.environment.runner)
+                self._inspector = gevent.spawn(self._inspect_forever)
+            if run := recorder.run or getattr(self, "run", None):
+                listener_errors.write_to(partial(self._write_evidence, run))
+
+    def _on_test_stopping(self, **_: Any) -> None:
+        """The users are told to stop: the load ends now, however long some of them need for it."""
+        if self.loading:
+            self.loading.stopping(time.monotonic_ns())
+        if self._inspector is not None:
+            self._inspector.kill(block=False)
+            self._inspector = None
+            at_once(self._blocked.inspect())
+            recorder.evidence.users_until_s = self._blocked.users_seen_ns // 1_000_000_000
+
+    def _on_test_stop(self, **_: Any) -> None:
+        if self._ticker is None:
+            return  # it never began
+        self._ticker.kill()
+        self._ticker = None
+        if self.loading:
+            self.loading.busy_poll.stop()
+            cancel_remaining()
+            self._blocked.finish()
+        at_once(self._tick())  # there is nothing more to read, and whoever ends the run must not come in between
+        if self.loading:
+            self.loading.stop()
+        self._report()
+        self._end()
+
+    def _report(self) -> None:
+        """Locust sends no last report when a test is stopped in the web UI, or when a worker quits by itself."""
+        if isinstance(self.environment.runner, WorkerRunner):
+            with contextlib.suppress(RPCError):  # the master is gone, or will count this worker as lost
+                send_report(self.environment.runner)
+
+    def _write_evidence(self, run: RunDirectory, evidence: dict[str, Any]) -> None:
+        """Add to the records of a run without the recorder."""
+        if not run.latency_dir.is_dir():
+            return  # a remote worker has removed its temporary directory
+        process = f"listeners-{socket.gethostname()}-{os.getpid()}"
+        log = LatencyLog(run.latency_dir / f"{process}.msgpack", process)
+        log.append({"clock": read_clock(), "operations": {}, "evidence": evidence})
+        log.close()
+        self._report()
+
+    def _on_reset_stats(self, **_: Any) -> None:
+        """Locust's table starts anew. What was before goes with the old figures; the files keep the whole run."""
+        if self.loading and recorder.run:
+            recorder.gather()
+            self.loading.hand_on()
+
+    @property
+    def _is_warming_up(self) -> bool:
+        """With --reset-stats, until all users have been spawned once. Workers get it with the master's options."""
+        return bool(getattr(self.environment.parsed_options, "run_warming_up", False))
+
+    def _on_spawned(self, **_: Any) -> None:
+        """The warm-up ends. Its records are only marked: the checks of correctness need them."""
+        if self.loading and recorder.warming_up:
+            recorder.gather()
+            self.loading.hand_on()
+            recorder.warming_up = False
+
+    def _tick_forever(self) -> None:
+        now = time.monotonic()
+        due = math.floor(now) + AFTER_THE_SECOND_S if self.on_the_second else now
+        while True:
+            due += FLUSH_EVERY_S
+            gevent.sleep(max(0.0, due - time.monotonic()))
+            in_turns(self._tick())
+
+    def _inspect_forever(self) -> None:
+        while True:
+            gevent.sleep(FLUSH_EVERY_S)
+            in_turns(self._blocked.inspect())

@@ -1,0 +1,401 @@
+"""The part of whoever commands a test, a master or a process alone: it keeps the run directory, adds up what all
+processes have recorded, writes a line of progress once a second, and in the end what is made of the whole run."""
+
+import logging
+import os
+import time
+from collections.abc import Iterator
+from typing import Any
+
+import gevent
+from gevent.event import Event
+from locust.runners import MasterRunner
+
+from swarmproof.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_UNKNOWN
+from swarmproof.fleet._conclusion import thresholds
+from swarmproof.fleet._conclusion.summary import print_summary, stream_of
+from swarmproof.fleet._conclusion.verdict import Judged, read_and_judge
+from swarmproof.fleet._distributed import clock_offsets, loopback_targets
+from swarmproof.fleet._distributed.last_reports import Outstanding, wait_for_last_reports
+from swarmproof.fleet._distributed.lost_requests import Unreported
+from swarmproof.fleet._distributed.lost_workers import LostWorkers
+from swarmproof.fleet._distributed.master_watch import this_process
+from swarmproof.fleet._distributed.record_transfer import HELLO, REPORT_KEY, RESEND, Receiver
+from swarmproof.fleet._final_reads.applications import AUDITORS, Audit
+from swarmproof.fleet._load.abort_thresholds import Watch
+from swarmproof.fleet._monitoring.metrics import MetricsServer
+from swarmproof.fleet._monitoring.metrics import serve as serve_metrics
+from swarmproof.fleet._monitoring.progress import progress_line
+from swarmproof.fleet._processes.base import RunExtension
+from swarmproof.fleet._recording.generator_health import Health
+from swarmproof.fleet._recording.histograms import Results
+from swarmproof.fleet._recording.littles_law import LittlesLaw, applies
+from swarmproof.fleet._recording.load_info import describe_load, evidence_of, kernel_times
+from swarmproof.fleet._recording.user_records import Loading
+from swarmproof.fleet._startup.launch import is_planned
+from swarmproof.fleet._startup.run_directory import RunHome, mark
+from swarmproof.judge.verdict import Check
+from swarmproof.locust_adapter.final_csv import complete_csv_files
+from swarmproof.locust_adapter.listeners import prepend_listener
+from swarmproof.own_options import own_name, own_option
+from swarmproof.records.clock import read_clock
+from swarmproof.records.latency import Delta, LatencyStore
+from swarmproof.records.offered import Offered
+from swarmproof.records.progress import ProgressWriter
+from swarmproof.records.recorder import recorder
+from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError
+from swarmproof.report.failures import errors_of
+from swarmproof.stores.address import without_passwords
+
+logger = logging.getLogger("swarmproof.fleet")
+
+# Locust's timer for the run time starts shortly before the load does.
+_EARLY_BY_S = 0.5
+
+
+class Commander(RunExtension):
+    """One run after the other; what the pages and `/metrics` show of it is read from here."""
+
+    def __init__(self, environment: Any) -> None:
+        self.is_master = isinstance(environment.runner, MasterRunner)
+        super().__init__(environment, None if self.is_master else Loading(environment, self._add))
+        self.run: RunDirectory | None = None
+        self.problem = ""  # why the last test could not begin
+        #: When the load began and ended (monotonic); 0 while it has not.
+        self.start_ns = self.end_ns = self._timer_start_ns = 0
+        self._stopping_ns = 0
+        self._stopped_by_script = False
+        self._quitter: Any = None  # the greenlet that shuts Locust down
+        self._clock = read_clock()
+        self._home = RunHome(environment.parsed_options)
+        # What has been reported so far, by all processes.
+        self.store = LatencyStore()
+        self.health = Health()
+        self.offered = Offered()
+        self._little = self.loading.little if self.loading else LittlesLaw()
+        # Of a master's workers.
+        self._workers = LostWorkers(environment.runner)
+        self._receiver: Receiver | None = None
+        self._unreported = Unreported()
+        self._outstanding = Outstanding()
+        self._unreachable = ""
+        self._clocks = clock_offsets.attach(environment.runner, str)
+        if self.is_master:
+            environment.runner.register_message(HELLO, self._on_hello)
+        # What is made of it.
+        self.limits: dict[str, str] = {}  # those of the command line or the start form, when the run began
+        self.thresholds: Check | None = None  # what came of them
+        self.chosen_exit_code = 0  # by the locustfile: how it says that its own test has failed
+        self._watch, self._aborted = Watch({}), ""
+        self._progress: ProgressWriter | None = None
+        self._results = Results()
+        self.stopped_by_hand = False  # by the Stop button of the web UI
+        self._judging: Any = None  # the greenlet that reads back and judges the last test
+        self._audit: Audit | None = None
+        self._judged: Judged | None = None
+        self._metrics: MetricsServer | None = serve_metrics(self)
+
+    @property
+    def supervised(self) -> bool:
+        """Whether somebody else has told where the records go."""
+        return self._home.is_given
+
+    @property
+    def lost_workers(self) -> set[str]:
+        return self._workers.lost
+
+    @property
+    def is_judging(self) -> bool:
+        return self._judging is not None and not self._judging.ready()
+
+    def listen(self) -> None:
+        super().listen()
+        complete_csv_files()
+        prepend_listener(self.environment.events.test_start, self._note_timer_start)
+        self.environment.events.worker_report.add_listener(self._on_worker_report)
+        self.environment.events.quitting.add_listener(self._on_quitting)
+        prepend_listener(self.environment.events.quitting, self._conclude)  # Locust calls them in reverse order
+
+    # -- a test begins ----------------------------------------------------------------------------------------
+
+    def _note_timer_start(self, **_: Any) -> None:
+        """The script's `test_start` listeners may use up a part of the run time before the load starts."""
+        self._timer_start_ns = time.monotonic_ns()
+
+    def _begin(self) -> bool:
+        if self._judging is not None:  # new writes must not meet the final reads of the previous test
+            self._judging.join()
+        self._judging = self._judged = self._audit = None
+        self._outstanding, self._unreachable, self.stopped_by_hand = Outstanding(), "", False
+        self._stopping_ns, self._stopped_by_script = 0, False
+        self._results.forget()
+        options = self.environment.parsed_options
+        try:
+            self.run = self._home.next(options)
+        except RunDirectoryError as error:
+            self._cannot_begin(str(error))
+            return False
+        self.problem = ""
+        if AUDITORS:
+            self._audit = Audit(self.environment, self.run)
+            self._audit.begin()
+        # Workers get these with the other options.
+        setattr(options, own_name(options, "run_dir"), str(self.run.path.absolute()))
+        options.run_token = mark(self.run)
+        options.run_master = this_process()
+        options.run_network = loopback_targets.this_network()
+        options.run_users = options.num_users  # Locust keeps this one to itself
+        options.run_warming_up = bool(self.environment.reset_stats)
+        self._clock = read_clock()
+        self.health = Health()
+        self.offered = Offered(own_option(options, "rate"))
+        self._workers.start()
+        self._unreported.start()
+        self.start_ns, self.end_ns = time.monotonic_ns(), 0
+        self.store = LatencyStore(self._clock, self.start_ns)
+        self.limits = thresholds.given(options)
+        thresholds.note(self.run, self.limits)
+        self._watch, self._aborted = Watch(self.run.read_json(RUN_JSON) or {}), ""
+        role = "master" if self.is_master else "standalone"
+        described = describe_load(self.environment, role, self.start_ns, self._clock, self.offered.rate)
+        self.run.update_json(RUN_JSON, {"load": described | {"run_time_s": getattr(options, "run_time", None)}})
+        self._progress = ProgressWriter(self.run)
+        if self.loading:
+            self.loading.start(self.run.path, f"standalone-{os.getpid()}")
+            return True
+        self._little.start()
+        self._receiver = Receiver(self.run)
+        if self._clocks:
+            self._clocks.start(self.run)
+        return True
+
+    def _cannot_begin(self, problem: str) -> None:
+        logger.error("%s", problem)
+        self.problem, self._progress = problem, None
+        if self.environment.web_ui:  # the page shows it, and another can be named in the form
+            gevent.spawn(self.environment.runner.stop)
+            return
+        self.environment.process_exit_code = EXIT_HARNESS
+        self.environment.runner.quit()
+
+    # -- while it runs -----------------------------------------------------------------------------------------
+
+    def _tick(self) -> Iterator[None]:
+        self._workers.look()
+        if self.loading:
+            yield from self.loading.reckon()
+            yield
+            self.health.add("standalone", self.loading.probe.take())
+            self.offered.add(recorder.offered.take())
+            yield
+        if self._progress:
+            line = yield from progress_line(
+                self.environment.runner,
+                self.store,
+                self.start_ns,
+                health=self.health,
+                offered=self.offered,
+                lost_workers=len(self._workers.lost),
+            )
+            yield
+            self._progress.write(line)
+            self._abort_if_missed()
+
+    def _add(self, delta: Delta) -> None:
+        self.store.add(delta)
+
+    def _abort_if_missed(self) -> None:
+        if self._aborted or self._is_warming_up:
+            return
+        store = self.store.measured()
+        begin_ns = store.start_ns or self.start_ns
+        missed = self._watch.missed(store, time.monotonic_ns(), begin_ns, has_workers=self.is_master)
+        if missed:
+            self._aborted = missed
+            logger.error("aborting the run because %s", missed)
+            self._end_early()
+
+    def _end_early(self) -> None:
+        runner = self.environment.runner
+        # Not from the ticker itself, which the end of the run kills. The web UI stays for a next run.
+        gevent.spawn(runner.stop if self.environment.web_ui else runner.quit)
+
+    def _on_hello(self, msg: Any, **_: Any) -> None:
+        if msg.data.get("is_remote") is False:
+            self._workers.has_files_here(msg.node_id)
+        self._outstanding.heard(msg.node_id, is_last=False)
+        if (ports := msg.data.get("unreachable_ports")) and not self._unreachable:
+            self._unreachable = (
+                f"worker {msg.node_id} is on another machine and cannot reach the targets on loopback "
+                f"(port {', '.join(map(str, ports))}); {loopback_targets.ADVICE}"
+            )
+            logger.error("%s", self._unreachable)
+            if is_planned(self.environment.parsed_options):
+                self._end_early()
+
+    def _on_worker_report(self, client_id: str, data: dict[str, Any], **_: Any) -> None:
+        report = data.get(REPORT_KEY)
+        if not report or not self._receiver:
+            return
+        try:
+            deltas = self._receiver.accept(report)
+            for delta in deltas:
+                self.store.add(delta)
+            self._unreported.heard(client_id, deltas)
+            if self._receiver.lacking:
+                self.environment.runner.send_message(RESEND, self._receiver.lacking, client_id=client_id)
+            self._outstanding.heard(client_id, is_last=report.get("is_last", True) and not self._receiver.lacking)
+            self.health.add(client_id, report["health"])
+            self.offered.add(report["offered"])
+            self._little.add(client_id, report["little"])
+        except (ValueError, KeyError, TypeError, OSError) as error:
+            logger.error("invalid report from worker %s: %s", client_id, error)
+
+    def _on_spawned(self, **_: Any) -> None:
+        super()._on_spawned()
+        if self._is_warming_up and self.run is not None and not self._stopping_ns:
+            self.environment.parsed_options.run_warming_up = False
+            now_ns = time.monotonic_ns()
+            self.store.end_warm_up(now_ns)
+            load = (self.run.read_json(RUN_JSON) or {}).get("load", {})
+            self.run.update_json(RUN_JSON, {"load": load | {"warm_up_end_ns": now_ns}})
+
+    def _on_reset_stats(self, **_: Any) -> None:
+        super()._on_reset_stats()
+        self.store = LatencyStore(self._clock, time.monotonic_ns())
+        self._unreported.reset()
+
+    # -- a test ends -------------------------------------------------------------------------------------------
+
+    def _on_test_stopping(self, **_: Any) -> None:
+        self._stopping_ns = time.monotonic_ns()
+        run_time_s = getattr(self.environment.parsed_options, "run_time", None) or 0
+        is_early = (self._stopping_ns - self._timer_start_ns) / 1e9 < run_time_s - _EARLY_BY_S
+        # After a signal, Locust announces that it quits before it stops the test.
+        has_other_cause = self._quitter is not None or self._aborted or self._unreachable or self.stopped_by_hand
+        self._stopped_by_script = is_early and not has_other_cause
+        super()._on_test_stopping()
+
+    def _end(self) -> None:
+        if self._clocks:
+            self._clocks.stop()
+        self.end_ns = self.store.end_ns = self._stopping_ns or time.monotonic_ns()
+        if self.environment.web_ui:
+            if self._quitter is None:
+                self._workers.lost |= self._outstanding.wait()
+            self._finish(is_last=False)
+            thresholds.tell(self.environment, self.run, self.limits, self.recorded)
+            if self._quitter is None:
+                self._judging = gevent.spawn(self._judge)
+        elif self.run is not None:  # `quit` comes next, and a master's workers have not been told to stop yet
+            self._note_end(self.run, is_last=False)
+
+    def html_sections(self, theme: str) -> str:
+        """For Locust's HTML report."""
+        from swarmproof.report.locust_sections import locust_sections  # who asks for no report shall not wait for it
+
+        return locust_sections(self.store.measured(), self.run, theme)
+
+    def _on_quitting(self, **_: Any) -> None:
+        if self._quitter not in (None, gevent.getcurrent()):
+            # After SIGTERM, Locust's main greenlet starts a second shutdown while the first one waits for something.
+            Event().wait()
+        self._quitter = gevent.getcurrent()
+        if self.is_master:
+            self._workers.look()  # one may have gone missing since the last second
+            self._workers.lost |= wait_for_last_reports(self.environment.runner)
+
+    def _conclude(self, **_: Any) -> None:
+        """Judge the last test before Locust chooses its exit code, which INVALID, or UNKNOWN in an audit, sets."""
+        try:
+            if self._judging is not None:
+                self._judging.join()
+            elif self._audit or self._judges_itself():
+                self._finish(is_last=True)
+                self._judge()
+        except KeyboardInterrupt:
+            logger.warning("interrupted: there is no verdict")
+        code = self._judged.exit_code if self._judged else EXIT_UNKNOWN
+        if not self.chosen_exit_code and (code == EXIT_INVALID or (code and self._audit and self._judges_itself())):
+            self.environment.process_exit_code = code
+
+    def _judges_itself(self) -> bool:
+        if self.run is None or is_planned(self.environment.parsed_options):
+            return False
+        return bool(self._audit) or any(hasattr(user, "read_written") for user in self.environment.user_classes)
+
+    def _judge(self) -> None:
+        if self._audit:
+            self._audit.read()
+        if self.run is not None and self._judges_itself():
+            self._judged = read_and_judge(self.environment, self.run, is_audited=bool(self._audit))
+
+    def _on_quit(self, exit_code: int = 0, **_: Any) -> None:
+        if self._metrics:
+            self._metrics.stop()
+            self._metrics = None
+        self._results.hurry()
+        self._finish(is_last=True)  # the workers' last reports came after test_stop
+        if self._progress:
+            self._progress.close()
+            self._progress = None
+        if advice := self.health.advice():
+            logger.warning("%s", advice)
+        if advice := self.offered.advice():
+            logger.error("%s", advice)
+        total = self.environment.stats.total
+        if total.num_requests == total.num_failures > 0 and (hosts := loopback_targets.hosts_of(self.environment)):
+            logger.warning("every request to %s failed; is that the right host?", without_passwords(" ".join(hosts)))
+        stream = stream_of(self.environment.parsed_options)
+        if self._judged:
+            if exit_code != self._judged.exit_code:
+                logger.info("exit code %d is Locust's; `swarmproof check` exits with the verdict's", exit_code)
+            print(self._judged.text, end="", file=stream)
+            return
+        if self.run and not self.supervised:
+            print_summary(self.run, self.recorded().measured(), stream)
+        if self.thresholds:
+            print("\n".join(thresholds.lines(self.thresholds)), file=stream)
+
+    def recorded(self) -> LatencyStore:
+        """All that the processes of the run have written down by now. Errors: RunDirectoryError."""
+        assert self.run is not None
+        return self._results.store(self.run, self.end_ns or time.monotonic_ns())
+
+    def _finish(self, *, is_last: bool) -> None:
+        """Write what is made of the whole run; may be called again when more has arrived."""
+        if self.run is not None:
+            load = self._note_end(self.run, is_last=is_last) | evidence_of(self.recorded())
+            self.run.update_json(RUN_JSON, {"load": load})
+            self._results.write(self.run, load["end_ns"], load.get("start_time", 0.0))
+
+    def _note_end(self, run: RunDirectory, *, is_last: bool) -> dict[str, Any]:
+        """What run.json says of the load when it is over. `is_last`: all workers have been heard out."""
+        workers = self._workers.facts()
+        lost = workers["lost_workers"]
+        missing = (
+            self._unreported.facts(self.store, self.recorded(), lost, workers["unsalvaged_workers"]) if lost else {}
+        )
+        if is_last and lost and self.offered.rate and hasattr(self.environment, "open_load_due"):
+            missing["lost_arrivals_about"] = self.offered.lost_about(self.environment.open_load_due())
+        if is_last and self.chosen_exit_code:
+            missing["chosen_exit_code"] = self.chosen_exit_code
+        load: dict[str, Any] = (run.read_json(RUN_JSON) or {}).get("load", {})
+        load |= {
+            "end_ns": self.end_ns or time.monotonic_ns(),
+            "end_time": load.get("end_time") or time.time(),
+            **workers,
+            **(self._clocks.facts() if self._clocks else {}),
+            "aborted": self._aborted,
+            **({"ended_by_script": True} if self._stopped_by_script and not lost else {}),
+            **({"unreachable": self._unreachable} if self._unreachable else {}),
+            **self.health.facts(),
+            **kernel_times(self.environment.parsed_options, self.health),
+            **self.offered.facts(),
+            **(self._little.facts() if applies(self.environment, self.offered.rate) else {}),
+            **missing,
+            "used_up_feeds": self.environment.used_up_feeds() if hasattr(self.environment, "used_up_feeds") else [],
+            "errors": errors_of(self.environment.runner),
+        }
+        run.update_json(RUN_JSON, {"load": load, **({"interrupted": True} if self.stopped_by_hand else {})})
+        return load

@@ -1,0 +1,102 @@
+"""A worker's part in a run: its users load, and their records reach the master with Locust's own reports."""
+
+import contextlib
+import logging
+import os
+import socket
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import gevent
+from locust.exception import RPCError
+
+from swarmproof.fleet._distributed import clock_offsets
+from swarmproof.fleet._distributed.loopback_targets import unreachable_ports
+from swarmproof.fleet._distributed.master_watch import MasterWatch
+from swarmproof.fleet._distributed.record_transfer import HELLO, REPORT_KEY, RESEND, Shipper
+from swarmproof.fleet._processes.base import RunExtension
+from swarmproof.fleet._recording.user_records import Loading
+from swarmproof.fleet._startup.run_directory import is_same_directory
+from swarmproof.locust_adapter.runners import send_report
+from swarmproof.own_options import own_option
+from swarmproof.records.latency import Delta
+from swarmproof.records.recorder import recorder
+
+logger = logging.getLogger("swarmproof.fleet")
+
+
+class Worker(RunExtension):
+    """Writes into the run directory if it is on the master's machine, else into one that it ships."""
+
+    on_the_second = False
+
+    def __init__(self, environment: Any) -> None:
+        self.loading: Loading
+        super().__init__(environment, Loading(environment, self._ship))
+        self._process = ""
+        self._has_ended = False
+        self._shipper: Shipper | None = None
+        self._master_watch = MasterWatch("")
+        clock_offsets.attach(environment.runner, lambda: self._process)
+        environment.runner.register_message(RESEND, self._on_resend)
+
+    def listen(self) -> None:
+        super().listen()
+        self.environment.events.report_to_master.add_listener(self._on_report_to_master)
+
+    def _begin(self) -> bool:
+        options = self.environment.parsed_options
+        process = f"worker-{socket.gethostname()}-{os.getpid()}"
+        directory = Path(own_option(options, "run_dir") or "")
+        if self._shipper:  # of the previous test
+            self._shipper.close()
+        self._shipper, self._has_ended = Shipper(process), False
+        for user in self.environment.user_classes:
+            user.host = getattr(options, "run_hosts", {}).get(user.__name__, user.host)
+            if port := getattr(options, "run_ports", {}).get(user.__name__):
+                user.port = port
+        if not is_same_directory(directory, getattr(options, "run_token", "")):
+            directory = self._shipper.local_directory()
+        self._master_watch = MasterWatch(getattr(options, "run_master", ""))
+        self.loading.start(directory, process)
+        self._process = process
+        hello = {"is_remote": self._shipper.is_remote, "unreachable_ports": unreachable_ports(self.environment)}
+        self.environment.runner.send_message(HELLO, hello)
+        return True
+
+    def _end(self) -> None:
+        """Send all remaining records now, in as many reports as it takes: the final reads wait for them."""
+        self._has_ended = True
+        with contextlib.suppress(RPCError):  # the master then counts this worker as lost
+            send_report(self.environment.runner)
+            while self._shipper and self._shipper.is_behind:
+                send_report(self.environment.runner)
+
+    def _tick(self) -> Iterator[None]:
+        if self._master_watch.has_died():
+            logger.error("the master has died: stopping users, writing records and exiting")
+            gevent.spawn(self.environment.runner.quit)  # not from the ticker, which the end of the run kills
+        yield from self.loading.reckon()
+
+    def _ship(self, delta: Delta) -> None:
+        if self._shipper:
+            self._shipper.add(delta)
+
+    def _on_report_to_master(self, data: dict[str, Any], **_: Any) -> None:
+        if self._shipper:
+            self.loading.hand_on()
+            data[REPORT_KEY] = self._shipper.take() | {
+                "health": self.loading.probe.take(),
+                "offered": recorder.offered.take(),
+                "little": self.loading.little.take(),
+                "is_last": self._has_ended and not self._shipper.is_behind,
+            }
+
+    def _on_resend(self, msg: Any, **_: Any) -> None:
+        if self._shipper:
+            self._shipper.rewind(msg.data)
+
+    def _on_quit(self, **_: Any) -> None:
+        if self._shipper:
+            self._shipper.close()

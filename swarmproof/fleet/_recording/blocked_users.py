@@ -1,0 +1,114 @@
+"""Users that were blocked in a client that we cannot see into when they were stopped.
+
+Most clients report a request when it ends, so a server that never answers leaves no sample. Once a second each user is
+inspected. It is blocked while it stays in one call of a task, reports no request and does not sleep on purpose.
+"""
+
+import time
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from types import FrameType
+from typing import Any, Final
+
+import gevent
+
+from swarmproof.fleet._recording.script_exceptions import is_ours, is_users
+from swarmproof.locust_adapter.frames import calls_tasks
+from swarmproof.locust_adapter.in_flight import waiting_greenlets
+from swarmproof.locust_adapter.users import WAITING, state_of
+from swarmproof.records.evidence import BLOCKED_AFTER_S
+from swarmproof.records.recorder import recorder
+
+#: A task that sleeps for this long is thinking. Shorter sleeps without any request are a loop that polls for a result.
+THINKING_FROM_S: Final = 1.0
+#: Greenlets followed from the one that makes a request towards its user.
+_ANCESTORS: Final = 4
+
+
+def lineage(greenlet: Any) -> Iterator[Any]:
+    """A greenlet, the one that spawned it, and so on."""
+    for _ in range(_ANCESTORS):
+        yield greenlet
+        spawner = getattr(greenlet, "spawning_greenlet", None)
+        if spawner is None or (greenlet := spawner()) is None:
+            return
+
+
+def note_activity(now_ns: int) -> None:
+    """The current greenlet has reported a request."""
+    for greenlet in lineage(gevent.getcurrent()):
+        greenlet.reported_ns = now_ns
+
+
+@dataclass(slots=True)
+class _Wait:
+    task: FrameType
+    place: str
+    since_ns: int
+    seen_ns: int
+
+
+class BlockedUsers:
+    """Of one test in one process."""
+
+    def __init__(self, runner: Any) -> None:
+        self._runner = runner
+        self._waits: dict[Any, _Wait] = {}
+        #: When this process was last seen to have a user.
+        self.users_seen_ns = time.monotonic_ns()
+
+    def inspect(self) -> Iterator[None]:
+        """In parts, one for each user."""
+        for greenlet in [greenlet for greenlet in self._waits if greenlet.dead]:
+            self._record(greenlet)
+        for waiting in waiting_greenlets():  # recorded by name, also when a task has spawned them
+            for greenlet in lineage(waiting):
+                self._waits.pop(greenlet, None)
+            yield
+        for greenlet in list(self._runner.user_greenlets):
+            if not greenlet.dead and greenlet.args:
+                self._inspect(greenlet, greenlet.args[0])
+            yield
+
+    def finish(self) -> None:
+        """The users have been stopped."""
+        for greenlet in list(self._waits):
+            self._record(greenlet)
+
+    def _inspect(self, greenlet: Any, user: Any) -> None:
+        now_ns = self.users_seen_ns = time.monotonic_ns()
+        wait = self._waits.pop(greenlet, None)
+        if state_of(user) == WAITING or not (frames := _untracked_call(greenlet.gr_frame)):
+            return
+        # Our own clients fire no event for a success; their pace knows when the last request ended.
+        reported_ns = max(getattr(greenlet, "reported_ns", 0), getattr(getattr(user, "pace", None), "ready_ns", 0))
+        if wait is None or wait.task is not frames[-1] or reported_ns > wait.since_ns:
+            frame = next(filter(is_users, frames), frames[-1])
+            place = f"{frames[-1].f_code.co_qualname} ({Path(frame.f_code.co_filename).name}:{frame.f_lineno})"
+            wait = _Wait(frames[-1], place, now_ns, now_ns)
+        wait.seen_ns = now_ns
+        self._waits[greenlet] = wait
+
+    def _record(self, greenlet: Any) -> None:
+        wait = self._waits.pop(greenlet)
+        waited_s = (wait.seen_ns - wait.since_ns) / 1e9
+        if waited_s >= BLOCKED_AFTER_S and getattr(greenlet, "reported_ns", 0) <= wait.since_ns:
+            recorder.evidence.add_blocked(wait.place, 1, waited_s)
+
+
+def _untracked_call(frame: FrameType | None) -> list[FrameType]:
+    """The frames from a wait up to its task; [] for think time, and for clients that record their own waits."""
+    frames: list[FrameType] = []
+    while frame is not None and not calls_tasks(frame):
+        if is_ours(frame) or _thinks(frame):
+            return []
+        frames.append(frame)
+        frame = frame.f_back
+    return frames
+
+
+def _thinks(frame: FrameType) -> bool:
+    if frame.f_code is not gevent.sleep.__code__ or frame.f_back is None:
+        return False
+    return is_users(frame.f_back) and bool(frame.f_locals["seconds"] >= THINKING_FROM_S)

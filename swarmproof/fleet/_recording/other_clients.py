@@ -1,0 +1,161 @@
+"""Records the requests of other clients in our histograms: `request` events and direct writes to Locust's stats."""
+
+import math
+import sys
+import time
+from collections import Counter
+from collections.abc import Iterator
+from types import FrameType
+from typing import Any, Final
+
+from gevent import GreenletExit, get_hub, getcurrent
+from locust.runners import MasterRunner
+
+from swarmproof.fleet._recording.blocked_users import note_activity
+from swarmproof.fleet._recording.name_limit import renamed_error
+from swarmproof.locust_adapter.frames import STATISTICS_LISTENER, caught_by_locust
+from swarmproof.locust_adapter.in_flight import mark_reported, record_request, track_stock_clients
+from swarmproof.locust_adapter.statistics import intercept_logging
+from swarmproof.records.evidence import note_loss, shortage_in
+from swarmproof.records.latency import FAILED, OK
+from swarmproof.records.recorder import Recorded, recorder
+
+_NS_PER_MS: Final = 1e6
+_NS_PER_S: Final = 1e9
+#: What is lost on the way through milliseconds as a float.
+_ROUNDING_NS: Final = 1_000
+#: An event comes when the reply is there, or after the `with` block that looked at it. A start that would put the reply
+#: longer ago than this, or into the future, is of another clock.
+_TOLD_WITHIN_NS: Final = 60_000_000_000
+#: Callers of Locust's statistics whose requests are recorded elsewhere, and how far up they are looked for: a plugin
+#: may have wrapped the method.
+_RECORDING_CALLERS: Final = frozenset({STATISTICS_LISTENER, "Tally.record_few", "Recording.stray"})
+_CALLERS_SEARCHED: Final = 4
+
+
+class OthersRequests:
+    """A listener of Locust's `request` event."""
+
+    #: Our own clients need not fire the event for this one (`swarmproof.load.recording.requests`).
+    skips_recorded = True
+
+    def __call__(
+        self,
+        request_type: Any = "",
+        name: Any = "",
+        response_time: Any = None,
+        exception: Any = None,
+        start_time: Any = None,
+        *,
+        response: Any = None,
+        **_: Any,
+    ) -> None:
+        if isinstance(start_time, Recorded):
+            return
+        took_ns = _ns(response_time, _NS_PER_MS)
+        now_ns = time.monotonic_ns()
+        mark_reported()
+        handled = sys.exception()
+        is_stopped = isinstance(handled, GreenletExit)
+        in_on_stop = is_stopped and caught_by_locust(handled)
+        if not in_on_stop:
+            note_activity(now_ns)
+        if _was_recorded(f"{request_type} {name}", took_ns):
+            return
+        operation = recorder.names.operation(request_type, name)
+        recorder.evidence.heard.add(operation)
+        if is_stopped and not in_on_stop and took_ns is not None and response is None:
+            # Fired from a `finally`, as `events.request.measure` does: it looks like a success, but had no response.
+            recorder.latency.cancelled(operation, now_ns - took_ns, now_ns - took_ns, now_ns)
+            recorder.latency.newest = None
+            return
+        note_loss(getcurrent(), now_ns if exception else None)
+        if isinstance(exception, BaseException) and (shortage := shortage_in(exception)):
+            recorder.evidence.refused[shortage] += 1
+        record_request(operation, took_ns, _returned_ns(start_time, took_ns, now_ns), FAILED if exception else OK)
+
+
+class LoggedRequests:
+    """Records direct calls of `stats.log_request` and `stats.log_error`, and limits the names of all calls.
+
+    A failed request is one call of each, in either order, so they are paired when the caller next yields.
+    """
+
+    def __init__(self, stats: Any) -> None:
+        self._requests: list[tuple[str, int | None, int]] = []
+        self._errors: Counter[str] = Counter()
+        self._log_request, self._log_error = intercept_logging(stats, self.log_request, self.log_error)
+        recorder.gatherers.add(self)
+
+    def log_request(self, method: Any, name: Any, response_time: Any, content_length: Any) -> None:
+        method, name = recorder.names.row(method, name)
+        self._log_request(method, name, response_time, content_length)
+        if _is_direct(sys._getframe(1)):
+            self._schedule()
+            self._requests.append((f"{method} {name}", _ns(response_time, _NS_PER_MS), time.monotonic_ns()))
+
+    def log_error(self, method: Any, name: Any, error: Any) -> None:
+        method, row_name = recorder.names.row(method, name)
+        self._log_error(method, row_name, renamed_error(error, name, row_name))
+        if _is_direct(sys._getframe(1)):
+            self._schedule()
+            self._errors[f"{method} {row_name}"] += 1
+
+    def parts(self) -> Iterator[None]:
+        self._record()
+        return iter(())
+
+    def _schedule(self) -> None:
+        note_activity(time.monotonic_ns())
+        if not self._requests and not self._errors:
+            get_hub().loop.run_callback(self._record)
+
+    def _record(self) -> None:
+        requests, errors, self._requests, self._errors = self._requests, self._errors, [], Counter()
+        unpaired = errors - Counter(operation for operation, _, _ in requests)
+        requests += [(operation, None, time.monotonic_ns()) for operation in unpaired.elements()]
+        for operation, took_ns, return_ns in requests:
+            record_request(operation, took_ns, return_ns, FAILED if errors[operation] > 0 else OK)
+            errors[operation] -= 1
+
+
+def _is_direct(caller: FrameType | None) -> bool:
+    for _ in range(_CALLERS_SEARCHED):
+        if caller is None:
+            break
+        if caller.f_code.co_qualname in _RECORDING_CALLERS:
+            return False
+        caller = caller.f_back
+    return True
+
+
+def _was_recorded(operation: str, took_ns: int | None) -> bool:
+    """Whether a scenario has just recorded this very request by itself, before it fired the event."""
+    newest, recorder.latency.newest = recorder.latency.newest, None
+    return newest is not None and newest[0] == operation and abs(newest[1] - (took_ns or 0)) <= _ROUNDING_NS
+
+
+def _returned_ns(start_time: Any, took_ns: int | None, now_ns: int) -> int:
+    """When the reply was there, on the monotonic clock."""
+    start_ns = _ns(start_time, _NS_PER_S)
+    if start_ns is None or took_ns is None:
+        return now_ns
+    ago_ns = time.time_ns() - start_ns - took_ns
+    return now_ns - ago_ns if 0 <= ago_ns <= _TOLD_WITHIN_NS else now_ns
+
+
+def _ns(value: Any, ns_per_unit: float) -> int | None:
+    """None for what is no time."""
+    try:
+        is_time = math.isfinite(value) and value >= 0  # any number: numpy's, Decimal, Fraction
+    except (TypeError, ValueError, OverflowError):
+        return None
+    return int(float(value) * ns_per_unit) if is_time else None
+
+
+def record_all_requests(environment: Any) -> None:
+    """From now on, in a process that loads."""
+    if not isinstance(environment.runner, MasterRunner):
+        environment.events.request.add_listener(OthersRequests())
+        LoggedRequests(environment.stats)
+        track_stock_clients(environment)

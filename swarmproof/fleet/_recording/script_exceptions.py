@@ -1,0 +1,116 @@
+"""Counts the scenario's exceptions by location. A failed `assert` is a check of the server; others are script errors.
+
+Locust fires `user_error` for tasks and `on_start`, our clients for codecs and `check`, and this module for the rest.
+"""
+
+import functools
+import sysconfig
+import traceback
+from collections.abc import Callable
+from pathlib import Path
+from types import FrameType, TracebackType
+from typing import Any, Final
+
+from gevent import getcurrent
+from locust import TaskSet, User
+
+from swarmproof.locust_adapter.listeners import ENDINGS
+from swarmproof.records.evidence import Place, loss_of
+from swarmproof.records.recorder import recorder
+
+_NS_PER_S: Final = 1_000_000_000
+
+#: An assert in one of these, called by our clients, is about the codec and not about the server.
+_OF_CODECS: Final = frozenset({"encode", "_encode", "receive_data"})
+
+_HOME: Final = Path(__file__).resolve().parents[3]
+_OURS: Final = tuple(f"{_HOME / name}/" for name in ("protocols", "records", "swarmproof", "users"))
+_NOT_THE_USERS: Final = (
+    *_OURS,
+    *(f"{sysconfig.get_path(name)}/" for name in ("stdlib", "platstdlib", "purelib", "platlib")),
+)
+
+
+def on_user_error(user_instance: Any = None, exception: Any = None, tb: Any = None, **_: Any) -> None:
+    """A listener of Locust's event."""
+    if not isinstance(exception, Exception) or isinstance(exception, ENDINGS):
+        return
+    recorder.evidence.add_raised(place_of(exception, tb), str(exception), _second_of_loss(user_instance))
+
+
+def place_of(exception: Exception, tb: TracebackType | None) -> Place:
+    """Where in the scenario's own code it was raised."""
+    steps = list(traceback.walk_tb(tb))
+    own = [index for index, (frame, _) in enumerate(steps) if is_users(frame)]
+    line = task = ""
+    in_codec = False
+    if steps:
+        frame, number = steps[own[-1] if own else -1]
+        line = f"{Path(frame.f_code.co_filename).name}:{number}"
+        task = steps[own[0] if own else 0][0].f_code.co_qualname
+        in_codec = any(
+            steps[index][0].f_code.co_name in _OF_CODECS and (not index or index - 1 not in own) for index in own
+        )
+    is_check = isinstance(exception, AssertionError) and not in_codec
+    return Place(is_check, type(exception).__name__, line, task)
+
+
+def _second_of_loss(user_instance: Any) -> int | None:
+    """When the last request of this user failed, if none has succeeded since."""
+    lost_ns = loss_of(getcurrent())
+    pace = getattr(getattr(user_instance, "user", user_instance), "pace", None)
+    ready_ns = getattr(pace, "ready_ns", 0)  # of ours: when the last request had ended, whose success fires no event
+    if lost_ns is None or (isinstance(ready_ns, int) and ready_ns > lost_ns):
+        return None
+    return lost_ns // _NS_PER_S
+
+
+def is_ours(frame: FrameType) -> bool:
+    """Whether it runs code of swarmproof."""
+    return frame.f_code.co_filename.startswith(_OURS)
+
+
+def is_users(frame: FrameType) -> bool:
+    """Whether it runs the scenario's own code: neither ours nor a library's."""
+    name = frame.f_code.co_filename
+    return not name.startswith("<") and not name.startswith(_NOT_THE_USERS)
+
+
+def watch_user_code(environment: Any) -> None:
+    """From now on, in this process."""
+    environment.events.user_error.add_listener(on_user_error)
+    seen: set[type] = set()
+    for user_class in environment.user_classes:
+        _report_errors(user_class, "__init__", environment)
+        _watch_stopping(user_class, environment, seen)
+
+
+def _watch_stopping(owner: type, environment: Any, seen: set[type]) -> None:
+    """`on_stop` of a user class, and of the task sets in it."""
+    if owner in seen:
+        return
+    seen.add(owner)
+    if getattr(owner, "on_stop", None) not in (User.on_stop, TaskSet.on_stop):
+        _report_errors(owner, "on_stop", environment)
+    for task in getattr(owner, "tasks", None) or ():
+        if isinstance(task, type) and issubclass(task, TaskSet):
+            _watch_stopping(task, environment, seen)
+
+
+def _report_errors(owner: type, name: str, environment: Any) -> None:
+    """Fire `user_error` for exceptions in this method, as Locust does for tasks."""
+    method: Callable[..., Any] = getattr(owner, name)
+
+    @functools.wraps(method)
+    def reporting(self: Any, *arguments: Any, **named: Any) -> Any:
+        try:
+            return method(self, *arguments, **named)
+        except ENDINGS:
+            raise
+        except Exception as error:
+            if not getattr(error, "is_told", False):  # by the same method of a class above
+                error.is_told = True  # type: ignore[attr-defined]
+                environment.events.user_error.fire(user_instance=self, exception=error, tb=error.__traceback__)
+            raise
+
+    setattr(owner, name, reporting)
