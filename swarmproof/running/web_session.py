@@ -13,8 +13,8 @@ from swarmproof.faults.schedule import build_schedule
 from swarmproof.plan.fault_table import FaultTable
 from swarmproof.plan.main_job import leader_kills
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError
+from swarmproof.running._session import LOOK_AGAIN_S, Session
 from swarmproof.running.live import LiveProgress
-from swarmproof.running.run import LOOK_AGAIN_S, Session
 from swarmproof.running.run_facts import facts_at_start
 
 #: There is a line of progress every second while there is load; a Locust that says nothing for so long has no test.
@@ -47,10 +47,8 @@ class WebSession(Session):
         if not self._judged.wait(JUDGED_WITHIN_S):
             raise ValueError("the previous test is still being checked; start the next one in a moment")
         with self._lock:
-            request = self._request
-            run = RunDirectory.create(request.root, request.name)
-            targets = self._supervisor.targets
-            run.write_json(RUN_JSON, facts_at_start(request.name, self._plan, request.text, self._schedule, targets))
+            run = RunDirectory.create(self._request.root, self._request.name)
+            self._create_run_json(run)
             self._supervisor.begin_records(run)
             self._open(run)
             self._judged.clear()

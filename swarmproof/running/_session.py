@@ -1,0 +1,268 @@
+"""One test: follows Locust while it runs, injects the faults on schedule, runs the final reads and concludes."""
+
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, nullcontext
+from pathlib import Path
+from typing import Any, NoReturn
+
+from swarmproof.faults.schedule import ScheduledFault
+from swarmproof.launcher.locust_process import LocustFleet
+from swarmproof.launcher.scenarios import is_built_in
+from swarmproof.outages.costs import write_outages
+from swarmproof.records._traffic import TRAFFIC_JSON
+from swarmproof.records.operations import HistoryError
+from swarmproof.records.progress import ProgressReader
+from swarmproof.records.run_directory import OUTAGES_CSV, RUN_JSON, RunDirectory, RunDirectoryError
+from swarmproof.report.contents import Contents
+from swarmproof.report.outcome import report_run
+from swarmproof.report.printer import Printer
+from swarmproof.report.progress_bar import progress_bar
+from swarmproof.running._load import describe_load
+from swarmproof.running._request import HarnessFailed, LoadRefused, RunRequest
+from swarmproof.running._traffic_watch import watch_if_needed
+from swarmproof.running.audit import AuditWatch
+from swarmproof.running.leadership import LeadershipLog
+from swarmproof.running.live import LiveProgress
+from swarmproof.running.read_back import print_cleanup, print_preflight, read_back
+from swarmproof.running.recovery_wait import finish_failover
+from swarmproof.running.run_facts import _limits, facts_at_start, origin_of
+from swarmproof.running.supervisor import Supervisor
+from swarmproof.runtime.memory import OUT_OF_MEMORY, is_out_of_memory
+from swarmproof.targets.disks import lost_disks
+
+LOOK_AGAIN_S = 0.1
+# Locust imports, its workers connect and the first second passes before there is a line of progress.
+FIRST_PROGRESS_WITHIN_S = 90.0
+# Beyond its run time Locust may take this long to stop its users and write its files.
+OVERTIME_S = 60.0
+# The files of a long run take longer, by this share of its run time.
+OVERTIME_SHARE = 0.05
+
+
+class Session:
+    """One test on started targets. Call `load`, `settle` and `conclude` in this order."""
+
+    def __init__(
+        self,
+        request: RunRequest,
+        supervisor: Supervisor,
+        schedule: Sequence[ScheduledFault],
+        scenario: Path,
+        printer: Printer,
+    ) -> None:
+        self._request = request
+        self._plan = request.plan
+        self._supervisor = supervisor
+        self._schedule = schedule
+        self._printer = printer
+        self._create_run_json(supervisor.run)
+        self._open(supervisor.run)
+        load = describe_load(request, scenario, supervisor.targets)
+        self._fleet = LocustFleet(self._run, load, supervisor.guard, printer.say)
+        may_stray = not is_built_in(scenario) or self._plan.load.host is not None
+        self._traffic = watch_if_needed(supervisor, self._fleet.processes, may_stray=may_stray)
+
+    def _create_run_json(self, run: RunDirectory) -> None:
+        request = self._request
+        facts = facts_at_start(request.name, self._plan, request.text, self._schedule, self._supervisor.targets)
+        run.write_json(RUN_JSON, facts | {"origin": origin_of(request.file, request.beside, request.launch)})
+
+    def _open(self, run: RunDirectory) -> None:
+        """Set up the state of one test."""
+        self._run = run
+        self._reader = ProgressReader(run)
+        self._leadership = LeadershipLog(run, self._supervisor.clusters)
+        self._audit = AuditWatch(run, self._supervisor)
+        self._problems: list[str] = []
+        self._interrupted = False
+        self.contents = Contents(run)
+
+    def load(self) -> None:
+        """Run Locust to its end, with the faults on schedule."""
+        with self._traffic or nullcontext():
+            self._run_locust()
+            self._save_traffic()
+
+    def _save_traffic(self) -> None:
+        if self._traffic:
+            with self._writing(TRAFFIC_JSON):
+                self._traffic.save(self._run)
+
+    def _run_locust(self) -> None:
+        fleet = self._fleet
+        try:
+            fleet.start()
+            if fleet.web_address:
+                self._printer.say(f"web UI at {fleet.web_address}; start the load there, and press Ctrl-C here to exit")
+            printer = Printer(quiet=True) if self._request.only_summary else self._printer
+            clusters, active = self._supervisor.clusters, self._supervisor.engine.active
+            upcoming = [(fault.due_s, fault.spec.what) for fault in self._schedule]
+            with LiveProgress(printer, clusters, self._plan.load.run_time, active=active, upcoming=upcoming) as live:
+                self._follow(live)
+            if self._audit.is_ready:
+                self._stop_locust(ends_early=False)
+        except KeyboardInterrupt:
+            if self._request.launch.is_main_job and not ProgressReader(self._supervisor.run).read_new():
+                self._printer.say("Ctrl-C before any load: there is nothing to check")
+                fleet.stop()
+                raise
+            self._interrupted |= not self._audit.is_ready
+            doing = "finishing the final reads" if self._audit.is_ready else "ending the load early"
+            self._printer.say(f"Ctrl-C: {doing}; press it again to exit without a verdict")
+            if self._request.launch.is_main_job:
+                finish_failover(self._supervisor, self._run)
+            self._stop_locust()
+        except HarnessFailed as error:
+            self._problems.append(str(error))
+            self._stop_locust()
+        except (RuntimeError, MemoryError) as error:
+            if not is_out_of_memory(error):
+                raise
+            self._problems.append(OUT_OF_MEMORY)  # what was seen until then is judged
+            self._stop_locust()
+        fleet.wait_for_workers()
+        fleet.output.show_new()
+        problem = fleet.problem()
+        if problem:
+            self._problems.append(problem)
+
+    def _stop_locust(self, *, ends_early: bool = True) -> None:
+        self._audit.finish(self._fleet, OVERTIME_S + self._request.launch.stop_timeout_s)
+        if ends_early or self._fleet.commander.pid is not None:
+            self._fleet.stop()
+
+    def settle(self) -> None:
+        """Heal the faults, run the final reads, and stop the targets."""
+        self._supervisor.engine.end_load()
+        self.read_back()
+        self._supervisor.stop_targets()
+        self.note_end()
+
+    def tell_settings(self) -> None:
+        """Print the settings from Locust's configuration files and variables that apply, or that the plan overrides."""
+        print_preflight(self._run, self._printer)
+        found = self._fleet.settings()
+        if applied := found.get("applied"):
+            self._printer.say(f"Locust's own settings apply too: {', '.join(applied)}")
+        if ignored := found.get("ignored"):
+            self._printer.say(f"the plan overrides these Locust settings: {', '.join(ignored)}")
+
+    def note(self, facts: dict[str, Any]) -> None:
+        """Add to run.json."""
+        with self._writing(RUN_JSON):
+            self._run.update_json(RUN_JSON, facts)
+
+    @contextmanager
+    def _writing(self, what: str) -> Iterator[None]:
+        """An unreadable or unwritable record is a harness error, and does not prevent the verdict."""
+        try:
+            yield
+        except (HistoryError, RunDirectoryError) as error:
+            self._add_problem(str(error))
+        except OSError as error:
+            self._add_problem(f"cannot write {what} into {self._run.path}: {error.strerror or error}")
+
+    def _add_problem(self, sentence: str) -> None:
+        if sentence not in self._problems:
+            self._problems.append(sentence)
+
+    def read_back(self) -> None:
+        """Run the final reads: one more write, then every key at every node. The faults must be healed."""
+        self._reads: dict[str, Any] = {}
+        self._lost_disks = lost_disks([member for target in self._supervisor.targets for member in target.members])
+        with self._writing("the final reads"):
+            self._reads = read_back(self._supervisor, self._fleet, self._run, self._printer.say, self._audit.late_nodes)
+        print_cleanup(self._run, self._printer)
+
+    def note_end(self) -> None:
+        """Add to run.json how the test ended: its time, final reads, unexpected exits and harness errors."""
+        for sentence in self._supervisor.unwritten:
+            self._add_problem(sentence)
+        self.note(
+            {
+                "end_ns": time.monotonic_ns(),
+                "end_time": time.time(),
+                "interrupted": self._interrupted,
+                "limits": _limits(self._schedule, self._supervisor.targets),
+                "final_reads": self._reads,
+                "unexpected_deaths": [*(sentence for _, sentence in self._supervisor.deaths), *self._lost_disks],
+                "actions": [{"at_ns": at_ns, "what": sentence} for at_ns, sentence in self._supervisor.actions],
+                "harness_problems": self._problems,
+                "locust_settings": self._fleet.settings(),
+            }
+        )
+
+    def conclude(self) -> int:
+        """Check, print, and return the exit code. A violation takes precedence over a harness error."""
+        recovery = {}
+        with self._writing(OUTAGES_CSV), progress_bar([self._run.path], self._printer):
+            recovery = write_outages(self._run)
+        self.note({"recovery": recovery})
+        with progress_bar([self._run.path], self._printer):
+            code, self.contents = report_run(self._run, self._printer, self._problems, self._request.markdown)
+        self.note({"exit": code})
+        return code
+
+    def _follow(self, live: LiveProgress) -> None:
+        began = time.monotonic()
+        run_time_s = self._plan.load.run_time
+        overtime_s = OVERTIME_S + FIRST_PROGRESS_WITHIN_S + self._request.launch.stop_timeout_s
+        while self._locust_is_running():
+            self._read_progress(live)
+            self._check_targets()
+            if self._audit.is_ready:
+                break
+            if not self._supervisor.progress and self._request.launch.expect_workers:
+                began = time.monotonic()  # the user may take any time to start the workers
+            waited_s = time.monotonic() - began
+            if not self._supervisor.progress and waited_s > FIRST_PROGRESS_WITHIN_S:
+                raise HarnessFailed(
+                    f"Locust sent no load within {FIRST_PROGRESS_WITHIN_S:g} s; see {self._fleet.commander.log_path}"
+                )
+            if run_time_s is not None and waited_s > run_time_s * (1 + OVERTIME_SHARE) + overtime_s:
+                raise HarnessFailed(f"Locust did not exit after the run time; see {self._fleet.commander.log_path}")
+        if not self._supervisor.progress and not self._reader.read_new():  # a short run may end between two polls
+            self._fail_without_load()
+
+    def _locust_is_running(self) -> bool:
+        """Wait for one polling interval, and show Locust's output."""
+        is_running = not self._fleet.finished.wait(LOOK_AGAIN_S)
+        self._fleet.output.show_new()
+        if is_running and self._supervisor.ended.is_set():
+            raise KeyboardInterrupt  # `swarmproof down` acts as Ctrl-C
+        return is_running
+
+    def _read_progress(self, live: LiveProgress) -> None:
+        self._leadership.look(time.monotonic_ns())
+        for line in self._reader.read_new():
+            if not self._supervisor.progress:
+                self._begin(int(line.get("start_ns", line["at_ns"])))
+            self._supervisor.progress, self._progress_at = line, time.monotonic()
+            live.show(line)
+        self._audit.poll()
+        live.refresh()
+
+    def _begin(self, start_ns: int) -> None:
+        self.tell_settings()
+        if self._traffic:
+            self._traffic.note_load()
+        self._supervisor.engine.hold = self._audit.why_faults_wait
+        self._supervisor.engine.begin(self._schedule, start_ns)
+
+    def _fail_without_load(self) -> NoReturn:
+        if refusal := self._fleet.refusal():
+            self._fleet.stop()
+            raise LoadRefused(refusal)
+        raise HarnessFailed(f"Locust ended before any load; {self._fleet.last_words()}")
+
+    def _check_targets(self) -> None:
+        """Raise HarnessFailed if the network, or a server without replicas, is gone. A cluster may lose a node."""
+        if self._supervisor.private and (problem := self._supervisor.private.problem()):
+            raise HarnessFailed(problem)
+        clusters = [target for target in self._supervisor.targets if len(target.members) > 1]
+        redundant = {member.process for target in clusters for member in target.members}
+        redundant |= {one.process for target in self._supervisor.targets for one in target.members if one.recovers}
+        for child, sentence in self._supervisor.deaths:
+            if child not in redundant:
+                raise HarnessFailed(sentence)
