@@ -18,8 +18,10 @@ from pathlib import Path
 from typing import Any, Final, NoReturn
 
 from swarmproof.fleet._startup.settings import BUILT_IN, OWN, Settings, install
+from swarmproof.launcher._locustfile_info import LocustfileInfo, remember_info
 from swarmproof.launcher.last_words import last_words, why_not_loaded
 from swarmproof.launcher.locust_arguments import TRANSLATED, Answer, ArgumentMistake, Question, sort_arguments
+from swarmproof.locust_adapter.parsers import actions_by_flag
 from swarmproof.locust_adapter.startup import load_without_working_directory
 from swarmproof.redaction import remember_secret
 from swarmproof.redaction._logs import read_tail
@@ -53,7 +55,9 @@ def check_arguments(question: Question, env: Mapping[str, str] | None = None) ->
         found = json.loads(result.read() or "{}")
         lines = read_tail(log, _TAIL_BYTES).splitlines()
     if "answer" in found:
-        answer = Answer(**found["answer"])
+        answer = Answer(**found["answer"] | {"defines": LocustfileInfo(**found["answer"]["defines"])})
+        files = [Path(file) for file in found["files"]]
+        remember_info(files, (env or {}) if question.locustfiles else None, answer.defines)
         for secret in answer.secrets:
             remember_secret(secret)
         return answer
@@ -76,7 +80,7 @@ class _Settings(Settings):
         raise ArgumentMistake(sentence)
 
 
-def _answer(question: Question) -> Answer:
+def _answer(question: Question) -> dict[str, Any]:
     from locust import argument_parser, log
     from locust import main as locust_main
 
@@ -93,15 +97,18 @@ def _answer(question: Question) -> Answer:
             raise ArgumentMistake(f"-f {name} does not work with `swarmproof run`: it takes local files and folders")
         if not os.path.exists(name):
             raise ArgumentMistake(f"there is no locustfile {name}")
-    user_classes, shapes = locust_main.merge_locustfiles_content(argument_parser.parse_locustfile_paths(names))[:2]
+    files = [os.path.abspath(file) for file in argument_parser.parse_locustfile_paths(names)]
+    user_classes, shapes = locust_main.merge_locustfiles_content(files)[:2]
     parser = argument_parser.get_parser()
     if log.unhandled_greenlet_exception:  # a listener has raised, and its traceback is in the log
         sys.exit(1)
-    answer = sort_arguments(question, parser, user_classes)
+    answer = sort_arguments(question, parser, user_classes) if question.checks_words else Answer()
     answer.locustfiles = ",".join(names)
     answer.follows_rate = all(getattr(one, "follows_rate", False) is True for one in user_classes.values())
     answer.shapes = list(shapes)
-    return answer
+    options = [flag for flag in actions_by_flag(parser) if flag.startswith("--")]
+    answer.defines = LocustfileInfo(list(user_classes), list(shapes), options, answer.follows_rate)
+    return {"answer": asdict(answer), "files": files}
 
 
 def main() -> None:
@@ -112,7 +119,7 @@ def main() -> None:
     sys.argv = ["locust", *question.words]
     found: dict[str, Any] = {}
     try:
-        found["answer"] = asdict(_answer(question))
+        found = _answer(question)
     except ArgumentMistake as mistake:
         found["refused"] = str(mistake)
     except SystemExit as end:

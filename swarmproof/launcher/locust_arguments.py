@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final, NoReturn
 
 from swarmproof.fleet._startup.plan_options import find_flag, fit, key_of, pack, read_options, spelled, takes_one_value
+from swarmproof.launcher._locustfile_info import LocustfileInfo
 from swarmproof.locust_adapter.parsers import (
     actions_by_flag,
     secret_names,
@@ -68,6 +69,8 @@ class Question:
     is_built_in: bool = False
     has_plan: bool = False
     plan_options: dict[str, Any] = field(default_factory=dict)
+    #: False to learn only what the locustfile defines.
+    checks_words: bool = True
 
     @property
     def reads_settings(self) -> bool:
@@ -89,6 +92,7 @@ class Answer:
     follows_rate: bool = False
     #: The names of its load shapes.
     shapes: list[str] = field(default_factory=list)
+    defines: LocustfileInfo = field(default_factory=LocustfileInfo)
 
 
 class ArgumentMistake(Exception):

@@ -173,7 +173,7 @@ class LocustFleet:
             command = ["locust", "-f", "-"]  # the master sends the file
         else:  # it may not import our extension itself
             files = ",".join(os.path.relpath(file) for file in load.locustfiles)
-            command = ["python", "-m", "swarmproof.fleet._startup.with_extension", "-f", files]
+            command = ["python", "-m", "swarmproof.fleet.locust_with_records", "-f", files]
         host = socket.gethostname() if launch.master_bind_host in EVERY_INTERFACE else launch.master_bind_host
         command += ["--worker", "--master-host", host, "--master-port", str(launch.master_port)]
         waiting = "1 worker; start it" if launch.expect_workers == 1 else f"{launch.expect_workers} workers; start each"
