@@ -17,6 +17,7 @@ from swarmproof.judge.run_events import RunEvents, no_events, run_events
 from swarmproof.judge.stale_reads import StaleReads, stale_reads
 from swarmproof.judge.verdict import Examined, plural
 from swarmproof.outages.affected import Clients
+from swarmproof.records._run_info import RunInfo
 from swarmproof.records._traffic import Traffic, read_traffic
 from swarmproof.records.clocks import read_clocks
 from swarmproof.records.faults import FaultPeriod, FaultRecord, read_faults
@@ -117,6 +118,11 @@ class Case:
             claim=claim,
             run=run,
         )
+
+    @property
+    def info(self) -> RunInfo:
+        """run.json with typed fields; `facts` is the same as a dictionary."""
+        return RunInfo.from_json(self.facts)
 
     @property
     def load(self) -> dict[str, Any]:

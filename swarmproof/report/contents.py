@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any, Final, TypeVar
 
 from swarmproof.outages.affected import is_connection_attempt
+from swarmproof.records._run_info import RunInfo
 from swarmproof.records.breakers import Breakers, read_breakers
 from swarmproof.records.faults import FaultRecord, read_faults
 from swarmproof.records.latency import LatencyStore
@@ -90,6 +91,11 @@ class Contents:
         parts.append(f"p99 {times_of(total, [total.p99_us])[0]}")
         outage = [str(one["brief"]) for one in self.checks if one.get("name") == "liveness" and one.get("brief")]
         return "; ".join([", ".join(parts), *outage])
+
+    @property
+    def info(self) -> RunInfo:
+        """run.json with typed fields; `facts` is the same as a dictionary."""
+        return RunInfo.from_json(self.facts)
 
     @property
     def load(self) -> dict[str, Any]:

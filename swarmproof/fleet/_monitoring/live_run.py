@@ -12,6 +12,7 @@ from swarmproof.fleet._monitoring.progress import recent_rate
 from swarmproof.fleet._monitoring.run_files import RunFiles, T  # noqa: F401  (T is a released name)
 from swarmproof.fleet._recording.load_info import user_errors
 from swarmproof.own_options import own_option
+from swarmproof.records._run_info import RunInfo
 from swarmproof.records.faults import FaultRecord, read_faults
 from swarmproof.records.latency import RESPONSE, SERVICE, LatencyStore, Summary
 from swarmproof.records.leadership import Leader, read_leaders
@@ -242,6 +243,10 @@ class Live:
     def violations(self) -> tuple[Counter[tuple[str, str]], list[Violation]]:
         """Counts by (kind, operation), and the kept examples."""
         return self._files.read(self.run, "violations/*", read_violations) if self.run else (Counter(), [])
+
+    def info(self) -> RunInfo:
+        """run.json so far, with typed fields."""
+        return RunInfo.from_json(self.facts())
 
     def facts(self) -> dict[str, Any]:
         """run.json so far."""

@@ -1,0 +1,155 @@
+"""The part `load` of run.json, which Locust's master or only process writes.
+
+Times that end in `_ns` are of the monotonic clock; `start_time` and `end_time` are seconds since the epoch.
+"""
+
+from collections.abc import Mapping, Sequence
+
+from swarmproof.records._json_record import EMPTY, NULL, JsonRecord
+
+
+class WorkerClock(JsonRecord):
+    """The offset of a worker's clock from the master's, and how wrong that estimate may be."""
+
+    offset_s: float = 0.0
+    error_s: float = 0.0
+    #: Whether the worker is on the master's machine.
+    shared: bool = False
+
+
+class LittlesLaw(JsonRecord):
+    """The cross-check of a closed load: rate × (response time + think time) must equal the number of lanes."""
+
+    #: None if the run was too short to decide.
+    holds: bool | None = NULL
+    #: Users × `--depth`, and the same number as the measurements imply it.
+    lanes: float = 0.0
+    found: float | None = None
+    rate: float = 0.0
+    response_ms: float = 0.0
+    think_ms: float = 0.0
+    seconds: float = 0.0
+    text: str = ""
+
+
+class Waiting(JsonRecord):
+    """The requests of one name that had no reply when the users were stopped."""
+
+    count: int = 0
+    longest_s: float = 0.0
+
+
+class Unanswered(JsonRecord):
+    """All requests that had no reply when the users were stopped."""
+
+    count: int = 0
+    longest_s: float = 0.0
+    operations: Mapping[str, Waiting] = EMPTY
+
+
+class RequestError(JsonRecord):
+    """A row of Locust's table of failed requests."""
+
+    type: str = ""
+    operation: str = ""
+    error: str = ""
+    count: int | None = None
+
+
+class UserError(JsonRecord):
+    """An exception that the locustfile raised `count` times at one line."""
+
+    task: str = ""
+    line: str = ""
+    exception: str = ""
+    #: Whether it was a failed `assert`.
+    is_check: bool = False
+    message: str = ""
+    count: int | None = None
+
+
+class UsedUpFeed(JsonRecord):
+    """A feed that ran out of rows."""
+
+    file: str = ""
+    rows: int = 0
+
+
+class LoadInfo(JsonRecord):
+    """What load was asked for, and whether the generator delivered it."""
+
+    # Written when the load starts.
+    locustfile: str = ""
+    users: int | None = NULL
+    spawn_rate: float | None = NULL
+    host: str | None = NULL
+    #: "master" or "standalone".
+    role: str = ""
+    start_ns: int | None = None
+    start_time: float | None = None
+    #: The monotonic and the wall clock at one moment, in nanoseconds.
+    clock: tuple[int, int] | None = None
+    #: `--rate`; "" in a closed load.
+    rate: str = ""
+    versions: Mapping[str, str] = EMPTY
+    arguments: Sequence[str] = ()
+    run_time_s: float | None = NULL
+    #: With `--reset-stats`: when all users were running.
+    warm_up_end_ns: int | None = None
+
+    # Written when it ends.
+    end_ns: int | None = None
+    end_time: float | None = None
+    #: The missed threshold that ended the load early.
+    aborted: str = ""
+    ended_by_script: bool = False
+    #: Why a worker could not reach the targets.
+    unreachable: str = ""
+    #: The exit code that the locustfile set.
+    chosen_exit_code: int | None = None
+
+    # Workers.
+    lost_workers: Sequence[str] = ()
+    returned_workers: Sequence[str] = ()
+    #: Lost workers whose last operations are in no file of the run.
+    unsalvaged_workers: Sequence[str] = ()
+    #: Requests of lost workers that are in the records but not in Locust's table; None if that is unknown.
+    unreported_requests: int | None = NULL
+    unsalvaged_requests_about: int | None = None
+    clocks: Mapping[str, WorkerClock] | None = None
+
+    # Arrivals of an open load.
+    due: int | None = None
+    due_tolerance: int | None = None
+    issued: int | None = None
+    dropped: int | None = None
+    unissued: int | None = None
+    lost_arrivals_about: int | None = None
+
+    # The generator's health. `hub_lag`: how late its event loop woke up. `unread`: how long replies waited for it.
+    hub_lag_p99_s: float | None = None
+    hub_lag_max_s: float | None = None
+    unread_p99_s: float | None = None
+    unread_max_s: float | None = None
+    generator_cpu_share: float | None = None
+    generator_advice: str | None = None
+    #: The seconds of the monotonic clock in which it was overloaded.
+    lagged_seconds: Sequence[int] = ()
+    #: With `--receive-times kernel`: whether the kernel timestamped the replies.
+    kernel_times: bool | None = None
+    little: LittlesLaw | None = None
+    #: How many users never ran, by reason.
+    idle_users: Mapping[str, int] = EMPTY
+    #: How often the machine had no port or descriptor left, by resource.
+    refused_by_this_machine: Mapping[str, int] = EMPTY
+
+    # Requests and the locustfile.
+    errors: Sequence[RequestError] = ()
+    user_errors: Sequence[UserError] = ()
+    unanswered: Unanswered = Unanswered()
+    used_up_feeds: Sequence[UsedUpFeed] = ()
+
+    @property
+    def is_open(self) -> bool:
+        """Whether requests arrived on a schedule instead of following the previous reply."""
+        return bool(self.rate or self.due)
