@@ -1,5 +1,6 @@
-"""`swarmproof`, and `python -m swarmproof`: whether this system can run it is asked before anything is imported."""
+"""The entry point of `swarmproof` and `python -m swarmproof`. It checks the platform before it imports the commands."""
 
+import gc
 import sys
 
 from swarmproof.exit_codes import EXIT_HARNESS
@@ -10,8 +11,12 @@ def main() -> None:
     if not can_supervise():
         print(f"error: {NEEDS_UNIX}", file=sys.stderr)
         sys.exit(EXIT_HARNESS)
+    # Modules are never garbage: looking for it among them, while they load and at exit, is a tenth of `--help`.
+    gc.disable()
     from swarmproof.cli import main as run_command
 
+    gc.freeze()
+    gc.enable()
     run_command()
 
 

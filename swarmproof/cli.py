@@ -5,7 +5,7 @@ and begin with "Usage:". Modules are imported inside the commands: `--help` shou
 """
 
 import sys
-from typing import Annotated
+from typing import Annotated, Any
 
 import typer
 import typer.core
@@ -16,11 +16,25 @@ from swarmproof.commands.faults import faults, proxy
 from swarmproof.commands.plans import RunCommand, plans, run
 from swarmproof.commands.raft import app as raft_app
 from swarmproof.new.commands import app as new_app
+from swarmproof.runtime._home import with_home
 from swarmproof.runtime.program import Errors, run_as_program
 from swarmproof.zoo.commands import app as zoo_app
 
+
+class _Commands(typer.core.TyperGroup):
+    """The top-level group. `swarmproof COMMAND --help` passes through its options first."""
+
+    def get_help_option(self, ctx: Any) -> Any:
+        """Give `--help` the default False: to convert the usual None, typer imports pydantic (0.2 s)."""
+        option = super().get_help_option(ctx)
+        if option is not None:
+            option.default = False
+        return option
+
+
 app = typer.Typer(
     name="swarmproof",
+    cls=_Commands,
     help="Load test a server or a replicated store, inject faults, and check that it behaved correctly.",
     no_args_is_help=True,
     add_completion=False,
@@ -59,7 +73,7 @@ app.command("election-test")(acceptance.election_test)
 
 def _say_version(wanted: bool) -> None:
     if wanted:
-        from swarmproof.fleet._recording.load_info import versions
+        from swarmproof.records._versions import versions
 
         found = versions()
         print(f"swarmproof {found.pop('swarmproof')} ({', '.join(f'{name} {one}' for name, one in found.items())})")
@@ -84,8 +98,6 @@ def _command_line() -> None:
     has_plan = sys.argv[1:2] == ["up"] and any(word.endswith(".toml") for word in sys.argv)
     if (sys.argv[1:2] in (["run"], ["election-test"]) or has_plan) and not {"-h", "--help"} & set(sys.argv):
         import_supervisor()
-    from swarmproof.targets.tables import with_home
-
     app(args=[with_home(word) for word in sys.argv[1:]])
 
 

@@ -7,8 +7,6 @@ from typing import Annotated
 
 import typer
 
-from swarmproof.new.protocol import NewFilesError, write_cluster, write_protocol, write_store
-
 app = typer.Typer(name="new", no_args_is_help=True)
 
 _Name = Annotated[str, typer.Argument(metavar="NAME", help="Lower-case letters, digits and _, such as device_link.")]
@@ -27,6 +25,8 @@ def protocol(name: _Name, directory: _Directory = None) -> None:
 
     Example: `swarmproof new protocol lines`
     """
+    from swarmproof.new.protocol import write_protocol
+
     folder = directory or Path(name)
     _list_files(name, folder, write_protocol(name, folder))
 
@@ -37,6 +37,8 @@ def store(name: _Name, directory: _Directory = None) -> None:
 
     Example: `swarmproof new store orders`
     """
+    from swarmproof.new.protocol import write_store
+
     folder = directory or Path(name)
     _list_files(name, folder, write_store(name, folder))
 
@@ -47,6 +49,8 @@ def cluster(name: _Name = "cluster", directory: _Directory = None) -> None:
 
     Example: `swarmproof new cluster my_raft`
     """
+    from swarmproof.new.protocol import write_cluster
+
     folder = directory or Path(name)
     _list_files(name, folder, write_cluster(name, folder), "only the election: swarmproof election-test plan.toml")
 
@@ -97,6 +101,7 @@ def _write_compose_plan(given: Path | None, command: str | None, host: str | Non
     """False if no compose file applies. A locustfile still gets its plan if the one beside it cannot be used."""
     from swarmproof.new import compose
     from swarmproof.new.plan import write_new
+    from swarmproof.new.protocol import NewFilesError
 
     file: Path | None
     if given is not None and given.suffix in compose.SUFFIXES:

@@ -1,7 +1,5 @@
 """The base classes of [[target]] tables. Each system has its own subclass, found through the registry."""
 
-import os
-import re
 from collections.abc import Iterator, Mapping, Sequence, Set
 from contextlib import AbstractContextManager, nullcontext
 from pathlib import Path
@@ -22,21 +20,12 @@ from pydantic_core import PydanticKnownError
 from swarmproof.network.links import CLIENTS, PEERS
 from swarmproof.records.periods import parse_duration_s
 from swarmproof.registry import PluginError, load_class
+from swarmproof.runtime._home import with_home
 from swarmproof.stores.systems import PEER_LINKS, SYSTEMS
 from swarmproof.targets.base import Context, Target
 from swarmproof.targets.cluster import node_names
 from swarmproof.targets.disks import JOURNAL, Names
 from swarmproof.targets.disks import STRICT as STRICT_NAMES
-
-# `~/runs`, and `--data=~/runs`, which no shell expands.
-_HOME = re.compile(r"((?:[\w.-]+=)*)~(?=/|$)")
-
-
-def with_home(text: str) -> str:
-    """`~/` at the begin of a path, or of the value of an option, as the home folder."""
-    found = _HOME.match(text)
-    return f"{found[1]}{os.path.expanduser('~')}{text[found.end() :]}" if found else text
-
 
 # Every table of a plan rejects unknown keys.
 STRICT = ConfigDict(extra="forbid", frozen=True)

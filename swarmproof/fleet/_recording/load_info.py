@@ -1,15 +1,13 @@
 """What run.json says of a load."""
 
-import contextlib
-import platform
 import sys
 import time
-from importlib import metadata
 from pathlib import Path
 from typing import Any
 
 from swarmproof.fleet._recording.generator_health import Health
 from swarmproof.own_options import own_option
+from swarmproof.records._versions import versions
 from swarmproof.records.evidence import Evidence
 from swarmproof.records.latency import LatencyStore
 from swarmproof.redaction import redact_data
@@ -19,15 +17,6 @@ def scenario_of(options: Any) -> str:
     """The name of the (first) locustfile, without its ending."""
     name = getattr(options, "locustfile", "") or "locust"
     return Path(str(name).split(",", maxsplit=1)[0]).stem
-
-
-def versions() -> dict[str, str]:
-    """Of Python and of what makes the load; a checkout that runs without being installed has none."""
-    found = {"python": platform.python_version()}
-    for name in ("locust", "gevent", "swarmproof"):
-        with contextlib.suppress(metadata.PackageNotFoundError):
-            found[name] = metadata.version(name)
-    return found
 
 
 def describe_load(environment: Any, role: str, start_ns: int, clock: list[int], rate: str) -> dict[str, Any]:
