@@ -39,6 +39,12 @@ def _declared_in_checkout() -> list[EntryPoint]:
     return [EntryPoint(name, value, group) for group, names in groups.items() for name, value in names.items()]
 
 
+def _plugin_of(point: EntryPoint) -> str:
+    """`plugin memplug (entry point nofile in swarmproof.faults)`; "" for a built-in entry point."""
+    package = point.dist.name if point.dist else point.value.partition(".")[0]
+    return "" if package == "swarmproof" else f"plugin {package} (entry point {point.name} in {point.group})"
+
+
 class Registry(Mapping[str, T]):
     """The entry points of one group. Each is imported on first use, so a broken one affects only its own users.
 
@@ -73,6 +79,10 @@ class Registry(Mapping[str, T]):
 
     def __len__(self) -> int:
         return len(self._points)
+
+    def plugin(self, name: str) -> str:
+        """The plugin that registers this name, as messages call it; "" if the name is built in or unknown."""
+        return next(filter(None, map(_plugin_of, self._points.get(name, ()))), "")
 
     def usable(self) -> dict[str, T]:
         """Those that can be loaded, for listings and searches. The others raise their error when they are named."""

@@ -10,12 +10,12 @@ from collections.abc import Callable, Mapping
 from importlib import import_module
 from typing import Any
 
-from swarmproof.aliases.table import ARGUMENTS, ATTRIBUTES, METHODS, NAMES, OVERRIDABLE
+from swarmproof.aliases.table import ADAPTED, ARGUMENTS, ATTRIBUTES, METHODS, NAMES, OVERRIDABLE
 
 
 def _has_aliases(name: str) -> bool:
     key = name.removeprefix("swarmproof.")
-    return any(key in table for table in (NAMES, ATTRIBUTES, METHODS, OVERRIDABLE, ARGUMENTS))
+    return any(key in table for table in (NAMES, ATTRIBUTES, METHODS, ADAPTED, OVERRIDABLE, ARGUMENTS))
 
 
 def keep_released_names(name: str) -> None:
@@ -29,6 +29,9 @@ def keep_released_names(name: str) -> None:
     for owner, renamed in METHODS.get(key, {}).items():
         for old, new in renamed.items():
             setattr(getattr(module, owner), old, getattr(import_module("swarmproof.aliases.adapters"), new))
+    for owner, adapter in ADAPTED.get(key, {}).items():
+        home, _, function = adapter.partition(":")
+        _apply_to_subclasses(getattr(module, owner), getattr(import_module(f"swarmproof.{home}"), function))
     for owner, renamed in OVERRIDABLE.get(key, {}).items():
         _keep_overridable(getattr(module, owner), renamed)
     for path, renamed in ARGUMENTS.get(key, {}).items():
@@ -59,16 +62,25 @@ def _keep_overridable(base: type[Any], renamed: Mapping[str, str]) -> None:
             if not (old in nearest and new in nearest):
                 for name in (old, new):
                     setattr(cls, name, nearest[old if old in nearest else new])
+
+    _apply_to_subclasses(base, link)
+
+
+def _apply_to_subclasses(base: type[Any], adapt: Callable[[type[Any]], None]) -> None:
+    """Call `adapt` with `base`, with its present subclasses, and with each later one when it is defined."""
+
+    def descend(cls: type[Any]) -> None:
+        adapt(cls)
         for subclass in cls.__subclasses__():
-            link(subclass)
+            descend(subclass)
 
     own = vars(base).get("__init_subclass__")
 
     def init_subclass(cls: type[Any], /, **options: Any) -> None:
         (own.__get__(None, cls) if own else super(base, cls).__init_subclass__)(**options)
-        link(cls)
+        adapt(cls)
 
-    link(base)
+    descend(base)
     base.__init_subclass__ = classmethod(init_subclass)  # type: ignore[assignment]
 
 

@@ -6,10 +6,6 @@ from typing import Any, Final
 from swarmproof.aliases import _with_old_keywords
 from swarmproof.stores import systems
 
-FAULT_OPTIONS: Final = (
-    *("mode", "delay", "share", "bytes", "cut_links", "torn"),
-    *("names", "jump", "drift", "command", "check", "heal"),
-)
 _LISTS: Final = {
     "CLUSTER_KINDS": systems.LEADER,
     "CLIENT_LINKS_FIRST": systems.CLIENT_LINKS_FIRST,
@@ -42,7 +38,11 @@ def default_links(kind: str, nodes: int) -> str:
 
 
 def __getattr__(name: str) -> tuple[str, ...]:
-    """The released lists of kinds."""
+    """The released lists of kinds and options."""
+    if name == "FAULT_OPTIONS":
+        from swarmproof.plan.fault_table import FAULT_OPTIONS
+
+        return FAULT_OPTIONS
     if name not in _LISTS:
         raise AttributeError(name)
     return systems.kinds_with(_LISTS[name])

@@ -123,6 +123,7 @@ NAMES: Final[dict[str, Renamed]] = {
         **_in("plan.load_tables", "Option Rate"),
     },
     "report.page": _in("aliases.pages", "PAGE SCRIPT STATIC_PAGE STYLE stacked_table"),
+    "search.explore.recipes": _in("aliases.recipes", "RECIPES Recipe"),
     "report.comparing": {"RECOVERY": "outages.recovery:WORDS"},
     "running.run": {
         **_in("running._session", "FIRST_PROGRESS_WITHIN_S LOOK_AGAIN_S OVERTIME_S OVERTIME_SHARE"),
@@ -193,6 +194,9 @@ METHODS: Final[dict[str, dict[str, Renamed]]] = {
     "users.http.urls": {"Base": {"below": "place_below"}},
     "users.websocket.rpc_engine": {"WebSocketRpcFastPath": {"forget": "forget_forms"}},
 }
+
+#: Classes that get released members from a function ("module:name"), as does each of their subclasses.
+ADAPTED: Final[dict[str, Renamed]] = {"faults.fault": {"Fault": "aliases.faults:keep_released_interface"}}
 
 #: Members of a class that subclasses define.
 OVERRIDABLE: Final[dict[str, dict[str, Renamed]]] = {

@@ -7,6 +7,7 @@ import time
 from collections.abc import Sequence
 from typing import ClassVar
 
+from swarmproof.faults._recipes import Recipe
 from swarmproof.faults.fault import Injection, NoEffect, not_running
 from swarmproof.faults.options import Option
 from swarmproof.faults.processes import EndsTheProcess
@@ -49,6 +50,7 @@ def workers_among(family: Sequence[Child]) -> list[Child]:
 class KillChild(EndsTheProcess):
     name = "kill-child"
     summary = "SIGKILL for one child process, such as a worker; also written `kill child of NAME`"
+    recipes = (Recipe("{parent}", rank=140),)
     selectors: ClassVar[Sequence[str]] = ("leader", "follower", "node")
     accepts = (MATCH,)
     silences = False

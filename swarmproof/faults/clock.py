@@ -4,6 +4,7 @@ import re
 from collections.abc import Sequence
 from typing import Final
 
+from swarmproof.faults._recipes import Recipe
 from swarmproof.faults.fault import Fault, Injection, NoEffect, names_of, not_running
 from swarmproof.faults.options import Option
 from swarmproof.records.periods import parse_duration_s, show_s
@@ -45,6 +46,7 @@ DRIFT: Final = Option("drift", read_drift, example="10%", help="How much faster 
 class Clock(Fault):
     name = CLOCK
     summary = "clock skew: the node's wall clock jumps or drifts; the host's clock is not changed"
+    recipes = (Recipe("{main} jump=60s", optional="a system may assume that its clock is right", rank=550),)
     accepts = (JUMP, DRIFT)
     silences = False
     requires = (systems.CLOCK,)

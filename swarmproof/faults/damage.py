@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import ClassVar, Final
 
+from swarmproof.faults._recipes import BROKEN_DISK, Recipe
 from swarmproof.faults.fault import Fault, Injection, NoEffect, has_caught_up, signal_to
 from swarmproof.faults.options import Option
 from swarmproof.records.periods import show_s
@@ -107,6 +108,7 @@ class _Damage(Fault):
 class LogTruncate(_Damage):
     name = "log-truncate"
     summary = "SIGKILL, and the end of the log is cut off while the node is down"
+    recipes = (Recipe("{follower}", optional=BROKEN_DISK, rank=580),)
     accepts = (BYTES,)
 
     def _damage(self, injection: Injection, path: Path) -> str | None:
@@ -126,6 +128,7 @@ class LogTruncate(_Damage):
 class BitFlip(_Damage):
     name = "bit-flip"
     summary = "SIGKILL, and one bit of the log is flipped while the node is down; the node must notice"
+    recipes = (Recipe("{follower}", optional=BROKEN_DISK, rank=590),)
 
     def _damage(self, injection: Injection, path: Path) -> str | None:
         size = end_of_content(path)

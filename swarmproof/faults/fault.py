@@ -11,8 +11,8 @@ from collections.abc import Callable, Mapping, Sequence, Set
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeVar
 
-from swarmproof.aliases.faults import keep_released_interface
 from swarmproof.disks.disk import Disk
+from swarmproof.faults._recipes import Recipe
 from swarmproof.faults.options import Option
 from swarmproof.faults.selection import Choice
 from swarmproof.network.links import CLIENTS, PEERS, Network
@@ -126,9 +126,11 @@ class Fault:
     hits_members = True
     # Links that it acts on.
     needs_links: str | None = None
+    # How `explore` tries it. Not inherited, because a subclass is another kind.
+    recipes: Sequence[Recipe] | None = None
 
     def __init_subclass__(cls) -> None:
-        keep_released_interface(cls)
+        cls.recipes = vars(cls).get("recipes")
 
     def before_injection(self, injection: Injection) -> None:
         """Slow preparations, which do not count as part of the fault. Errors: NoEffect, TargetError."""
@@ -262,6 +264,3 @@ def not_running(victim: Member) -> str:
 def names_of(members: Sequence[Member]) -> str:
     """`n1 and n2`."""
     return " and ".join(member.name for member in members)
-
-
-keep_released_interface(Fault)

@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import ClassVar
 
+from swarmproof.faults._recipes import Hold, Recipe
 from swarmproof.faults.cuts import count_links, silencing, what_is_lost
 from swarmproof.faults.fault import CLIENT_LINKS, PEER_LINKS, Fault, Injection, NoEffect, implied_links, names_of
 from swarmproof.faults.packets import PacketEffect, clients_of, network_of, peers_of, routes_between
@@ -166,6 +167,13 @@ class _Cut(_LinkFault):
 class Partition(_Cut):
     name = "partition"
     summary = "network partition that isolates the selected nodes; halves and bridge split the cluster"
+    recipes = (
+        Recipe("{main}", rank=30),
+        Recipe("{name} from={caller}", rank=120),
+        Recipe("{follower}", rank=160),
+        Recipe("{bridge}", rank=180),
+        Recipe("{halves}", rank=190),
+    )
     selectors: ClassVar[Sequence[str]] = ("leader", "follower", "node", "halves", "bridge")
 
     def _silenced(self, injection: Injection) -> list[tuple[str, str]]:
@@ -186,6 +194,7 @@ class Partition(_Cut):
 class Reject(Partition):
     name = "reject"
     summary = "partition that refuses traffic: TCP connections are reset, and UDP gets port unreachable"
+    recipes = (Recipe("{main}", rank=220),)
     requires = (systems.PACKETS,)
     impairment = Impairment(reject=True)
 
@@ -193,6 +202,10 @@ class Reject(Partition):
 class PartitionOut(_Cut):
     name = "partition-out"
     summary = "one-way partition: drops the node's traffic to its peers"
+    recipes = (
+        Recipe("{name} from={caller}", rank=70),  # a lost reply provokes retries
+        Recipe("{main}", rank=110),
+    )
     directions = ("down",)
     selectors: ClassVar[Sequence[str]] = ("leader", "follower", "node")
 
@@ -205,6 +218,7 @@ class PartitionOut(_Cut):
 class PartitionIn(_Cut):
     name = "partition-in"
     summary = "one-way partition: drops the node's traffic from its peers"
+    recipes = (Recipe("{main}", rank=100),)
     directions = ("up",)
     selectors: ClassVar[Sequence[str]] = ("leader", "follower", "node")
 
@@ -217,6 +231,10 @@ class PartitionIn(_Cut):
 class Toxics(_LinkFault):
     name = "link"
     summary = "toxics on the links of the selected nodes: latency, jitter, bandwidth, drop, stall, reset, corrupt ..."
+    recipes = (
+        Recipe("{main} latency=200ms", rank=200),
+        Recipe("{main} loss=10%", rank=210),
+    )
     selectors: ClassVar[Sequence[str]] = ("leader", "follower", "node", "all")
     heals_from_injection = True  # its effect may take a while to be seen; it does not last longer for that
 
@@ -321,6 +339,7 @@ class Toxics(_LinkFault):
 class Disconnect(_NetworkFault):
     name = "disconnect"
     summary = "resets all client connections of the selected nodes; clients can reconnect immediately"
+    recipes = (Recipe("{main}", Hold.NONE, rank=130),)
     selectors: ClassVar[Sequence[str]] = ("leader", "follower", "node", "all")
     needs_links = CLIENT_LINKS
     silences = False

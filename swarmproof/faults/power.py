@@ -10,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Final
 
 from swarmproof.disks.disk import Disk, Lost
+from swarmproof.faults._recipes import ALL_DOWN, Recipe
 from swarmproof.faults.fault import Injection, NoEffect, disk_of, names_of, not_running
 from swarmproof.faults.options import Option, read_yes
 from swarmproof.faults.processes import EndsTheProcess
@@ -52,6 +53,10 @@ NAMES: Final = Option(
 class Power(EndsTheProcess):
     name = POWER
     summary = "power failure: kills the processes and discards their unsynced writes"
+    recipes = (
+        Recipe("{main}", rank=60),
+        Recipe("{several}", optional=ALL_DOWN, rank=520),
+    )
     requires = (DATA,)
     accepts = (TORN, NAMES)
 

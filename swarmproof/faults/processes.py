@@ -4,6 +4,7 @@ import signal
 import time
 from collections.abc import Mapping, Sequence
 
+from swarmproof.faults._recipes import ALL_DOWN, MAJORITY_DOWN, Hold, Recipe
 from swarmproof.faults.cuts import cut_off_first, read_cut_s
 from swarmproof.faults.fault import PEER_LINKS, Fault, Injection, NoEffect, names_of, not_running, signal_to
 from swarmproof.faults.options import Option, read_yes
@@ -85,6 +86,15 @@ class EndsTheProcess(Signal):
 class Kill(EndsTheProcess):
     name = "kill"
     summary = "SIGKILL: crashes the process; its data is kept"
+    recipes = (
+        Recipe("{main}", rank=10),  # first of all: it measures how long a failover takes
+        Recipe("{leader} cut_links=300ms", rank=40),
+        Recipe("{follower}", rank=50),
+        Recipe("{leader}", Hold.BRIEF, rank=90),
+        Recipe("{companion}", rank=250),
+        Recipe("{several}", optional=ALL_DOWN, rank=510),
+        Recipe("{majority}", optional=MAJORITY_DOWN, rank=530),
+    )
     accepts = (CUT_LINKS,)
 
     def links_for(self, options: Mapping[str, str]) -> str | None:
@@ -112,6 +122,7 @@ class Kill(EndsTheProcess):
 class Term(EndsTheProcess):
     name = "term"
     summary = "SIGTERM to the whole process group, workers included; with main_only=yes, to the main process alone"
+    recipes = (Recipe("{main} main_only=yes", rank=150),)
     accepts = (SIGNAL, MAIN_ONLY, EXIT_WITHIN)
     effect_within_s = 10.0  # a graceful end is allowed to take its time
     is_gradual = True
@@ -140,6 +151,10 @@ class Term(EndsTheProcess):
 class Pause(Signal):
     name = "pause"
     summary = "SIGSTOP: pauses the process until SIGCONT; its connections stay open"
+    recipes = (
+        Recipe("{main}", rank=20),  # it returns with its connections and an outdated role
+        Recipe("{follower}", rank=170),
+    )
 
     def before_injection(self, injection: Injection) -> None:
         deadline = time.monotonic() + MAX_PAUSE_DELAY_S

@@ -7,6 +7,7 @@ import time
 from collections.abc import Sequence
 from typing import ClassVar
 
+from swarmproof.faults._recipes import MAJORITY_DOWN, Recipe
 from swarmproof.faults.fault import Fault, Injection, NoEffect
 from swarmproof.faults.processes import EndsTheProcess
 from swarmproof.faults.selection import Choice, NotNow
@@ -58,6 +59,7 @@ class RollingKill(EndsTheProcess):
 class KillDuringElection(EndsTheProcess):
     name = "kill-election"
     summary = "SIGKILL for the leader, then for a follower during the election"
+    recipes = (Recipe("{leader}", optional=MAJORITY_DOWN, rank=540),)
     selectors: ClassVar[Sequence[str]] = ("leader",)
     requires = (LEADER,)
     min_nodes = 2

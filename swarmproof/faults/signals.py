@@ -7,6 +7,7 @@ from dataclasses import replace
 from signal import Signals
 from typing import ClassVar
 
+from swarmproof.faults._recipes import Hold, Recipe
 from swarmproof.faults.fault import Fault, Injection, NoEffect, names_of, not_running
 from swarmproof.faults.options import Option
 from swarmproof.faults.processes import EXIT_WITHIN, SIGNAL, EndsTheProcess, signal_for
@@ -113,6 +114,7 @@ class SendSignal(_ToMainProcess):
 class RollingRestart(_ToMainProcess):
     name = "rolling-restart"
     summary = "SIGTERM to the main process of each instance or node in turn, once the previous one is ready again"
+    recipes = (Recipe("{several}", Hold.NONE, rank=80),)
     selectors: ClassVar[Sequence[str]] = ("all",)
     accepts = (SIGNAL, EXIT_WITHIN, INTERVAL)
     has_one_outage = False

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import ClassVar, Final
 
 from swarmproof.disks.disk import Disk
+from swarmproof.faults._recipes import BROKEN_DISK, Recipe
 from swarmproof.faults.fault import Fault, Injection, NoEffect, has_caught_up, names_of, not_running
 from swarmproof.faults.options import Option
 from swarmproof.records.periods import parse_duration_s, show_s
@@ -108,6 +109,7 @@ class _Refusing(_OnDisk):
 class DiskFull(_Refusing):
     name = "disk-full"
     summary = "no file of the node can grow (ENOSPC); it must stop rather than acknowledge, then recover"
+    recipes = (Recipe("{main}", optional=BROKEN_DISK, rank=560),)
     wish = "full"
     error = "No space left on device"
     without_effect = "no file grew"
@@ -117,6 +119,7 @@ class DiskFull(_Refusing):
 class IoError(_Refusing):
     name = "io-error"
     summary = "the node's disk fails with EIO; the node must stop rather than acknowledge, then recover"
+    recipes = (Recipe("{main}", optional=BROKEN_DISK, rank=570),)
     wish = "eio"
     error = "Input/output error"
     without_effect = "nothing was read or written"
@@ -126,6 +129,7 @@ class IoError(_Refusing):
 class SlowFsync(_OnDisk):
     name = "slow-fsync"
     summary = "every fsync of the node takes longer"
+    recipes = (Recipe("{main} delay=200ms", rank=230),)
     accepts = (DELAY,)
     silences = False
     without_effect = "nothing was synced"

@@ -1,17 +1,22 @@
 """The [[fault]] table of a plan."""
 
 from difflib import get_close_matches
-from typing import Annotated, Literal
+from typing import Annotated, Final, Literal
 
 from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, ValidationError, field_validator, model_validator
 
-from swarmproof.aliases.faults import FAULT_OPTIONS
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.commands import COMMAND
 from swarmproof.faults.options import RESERVED
 from swarmproof.faults.schedule import FaultMistake, FaultSpec, canonical, check_kind, fault_spec, option_of
 from swarmproof.records.periods import parse_period_s
 from swarmproof.targets.tables import Duration
+
+#: Part of the format of run.json: every stored fault has these keys, with null for an option that was not given.
+FAULT_OPTIONS: Final = (
+    *("mode", "delay", "share", "bytes", "cut_links", "torn"),
+    *("names", "jump", "drift", "command", "check", "heal"),
+)
 
 # A released name.
 Text = Annotated[str, BeforeValidator(lambda value: str(value) if type(value) in (int, float) else value)]

@@ -13,7 +13,7 @@ from swarmproof.plan.overrides import Overrides
 from swarmproof.plan.schema import load_plan, parse_plan
 from swarmproof.search.explore import candidates
 from swarmproof.search.explore.experiments import Experiment, Order, combinations_of, further_rounds
-from swarmproof.search.explore.recipes import RECIPES
+from swarmproof.search.explore.recipes import ranked_recipes
 from swarmproof.search.explore.timing import Timing, recovered_only_after
 from swarmproof.search.trial import Trial
 from swarmproof.search.variants import BasePlan
@@ -84,7 +84,12 @@ def test_nodes_that_the_plans_own_faults_isolate_stay_isolated_without_them():
 def test_each_kind_of_fault_has_a_recipe_or_a_reason_to_have_none():
     # These need options that only the user knows, or are covered by another kind.
     without = {"command", "signal", "mode", "rpc-errors", "kill-compacting", "rolling-kill"}
-    assert {recipe.fault.split()[0] for recipe in RECIPES} == set(CATALOGUE) - without
+    assert {kind for kind, _ in ranked_recipes()} == set(CATALOGUE) - without
+
+
+def test_no_two_recipes_have_one_rank():
+    ranks = [recipe.rank for _, recipe in ranked_recipes()]
+    assert len(set(ranks)) == len(ranks)
 
 
 def raft_faults():

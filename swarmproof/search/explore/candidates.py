@@ -6,8 +6,8 @@ from dataclasses import dataclass, replace
 from string import Formatter
 
 from swarmproof.disks import disk
+from swarmproof.faults._recipes import Hold, Recipe
 from swarmproof.faults.catalogue import CATALOGUE
-from swarmproof.faults.fault import MEMBER_TARGETS
 from swarmproof.faults.schedule import FaultMistake, FaultSpec, parse_fault
 from swarmproof.plan.aims import Aims
 from swarmproof.plan.errors import PlanError
@@ -15,7 +15,7 @@ from swarmproof.plan.fault_table import FaultTable
 from swarmproof.plan.networks import choose_network, why_isolation_may_break
 from swarmproof.plan.routes import routes_of
 from swarmproof.plan.schema import Plan
-from swarmproof.search.explore.recipes import RECIPES, Hold, Recipe
+from swarmproof.search.explore.recipes import ranked_recipes
 from swarmproof.stores.systems import DATA, LEADER
 from swarmproof.targets.tables import TargetTable
 
@@ -47,12 +47,12 @@ def candidates_of(plan: Plan, parents: Set[str], *, all_faults: bool) -> list[Ca
     tables = sorted(services_of(plan), key=lambda table: not table.cluster_size)
     words = [_words(plan, table, parents) for table in tables]
     found = []
-    for recipe in (*RECIPES, *_of_other_kinds()):
+    for kind, recipe in ranked_recipes():
         for table, values in zip(tables, words, strict=True):
-            for text in _filled(recipe.fault, values):
+            for text in _filled(f"{kind} {recipe.arguments}", values):
                 if (candidate := _candidate(plan, table, text, recipe)) is not None:
-                    is_optional = recipe.beyond and not (all_faults or candidate.excluded)
-                    why = f"{recipe.beyond}; --all-faults includes it" if is_optional else candidate.excluded
+                    is_optional = recipe.optional and not (all_faults or candidate.excluded)
+                    why = f"{recipe.optional}; --all-faults includes it" if is_optional else candidate.excluded
                     found.append(replace(candidate, excluded=why))
     return found
 
@@ -74,17 +74,6 @@ def why_impossible(plan: Plan, specs: Sequence[FaultSpec]) -> str:
         if table.disk_names and not written.disk_names and (why := _why_no_disks()):
             return why
     return ""
-
-
-def _of_other_kinds() -> Iterator[Recipe]:
-    """Faults of plugins. Nothing is known about what they do, so they are optional."""
-    for kind, fault in CATALOGUE.usable().items():
-        is_plugin = not type(fault).__module__.startswith("swarmproof.")
-        if is_plugin and fault.hits_members and set(fault.selectors) & set(MEMBER_TARGETS):
-            options = [f"{option.name}={option.example}" for option in fault.accepts if option.required]
-            hold = Hold.NONE if fault.is_instant else Hold.FAILOVER
-            text = " ".join([kind, "{main}", *(word.replace("{", "{{").replace("}", "}}") for word in options)])
-            yield Recipe(text, hold, "it comes from a plugin")
 
 
 def _words(plan: Plan, table: TargetTable, parents: Set[str]) -> dict[str, list[str]]:

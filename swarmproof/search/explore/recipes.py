@@ -1,74 +1,14 @@
-"""The faults that `explore` tries, the most revealing first. Nothing here is about a particular system or bug.
+"""The faults that `explore` tries, the most revealing first: the recipes of all kinds, and pairs of faults."""
 
-Placeholders: `{main}` is a cluster's leader, or else one node or instance; `{all}` is the whole service; `{caller}` is
-each service that the plan gives its address. A recipe is skipped where one of its placeholders has no value.
-"""
+from dataclasses import replace
+from typing import Final
 
-from enum import Enum
-from typing import Final, NamedTuple
+from swarmproof.faults import _recipes
+from swarmproof.faults._recipes import Hold
+from swarmproof.faults.catalogue import CATALOGUE
+from swarmproof.faults.fault import MEMBER_TARGETS, Fault
 
-
-class Hold(Enum):
-    """How long a fault lasts."""
-
-    #: Until another node has taken over, and clients have timed out.
-    FAILOVER = "failover"
-    #: The process is back before anybody has replaced it.
-    BRIEF = "brief"
-    #: It ends by itself.
-    NONE = "none"
-
-
-class Recipe(NamedTuple):
-    """`beyond`: why a correct system need not survive it, which makes it optional."""
-
-    fault: str
-    hold: Hold = Hold.FAILOVER
-    beyond: str = ""
-
-
-_QUORUM: Final = "it takes down a majority"
-_DISK: Final = "it breaks the disk"
-
-RECIPES: Final = (
-    # A kill comes first: it measures how long a failover takes.
-    Recipe("kill {main}"),
-    # The node returns with its memory, its connections and an outdated role.
-    Recipe("pause {main}"),
-    Recipe("partition {main}"),
-    Recipe("kill {leader} cut_links=300ms"),
-    Recipe("kill {follower}"),
-    Recipe("power {main}"),
-    # The request is applied and its reply is lost, which provokes retries.
-    Recipe("partition-out {name} from={caller}"),
-    Recipe("rolling-restart {several}", Hold.NONE),
-    Recipe("kill {leader}", Hold.BRIEF),
-    Recipe("partition-in {main}"),
-    Recipe("partition-out {main}"),
-    Recipe("partition {name} from={caller}"),
-    Recipe("disconnect {main}", Hold.NONE),
-    Recipe("kill-child {parent}"),
-    Recipe("term {main} main_only=yes"),
-    Recipe("partition {follower}"),
-    Recipe("pause {follower}"),
-    Recipe("partition {bridge}"),
-    Recipe("partition {halves}"),
-    Recipe("link {main} latency=200ms"),
-    Recipe("link {main} loss=10%"),
-    Recipe("reject {main}"),
-    Recipe("slow-fsync {main} delay=200ms"),
-    Recipe("cpu-limit {main} cpus=0.1"),
-    Recipe("kill {companion}"),
-    Recipe("kill {several}", beyond="it takes down all nodes or instances"),
-    Recipe("power {several}", beyond="it takes down all nodes or instances"),
-    Recipe("kill {majority}", beyond=_QUORUM),
-    Recipe("kill-election {leader}", beyond=_QUORUM),
-    Recipe("clock {main} jump=60s", beyond="a system may assume that its clock is right"),
-    Recipe("disk-full {main}", beyond=_DISK),
-    Recipe("io-error {main}", beyond=_DISK),
-    Recipe("log-truncate {follower}", beyond=_DISK),
-    Recipe("bit-flip {follower}", beyond=_DISK),
-)
+_LAST_RANK: Final = 1000
 
 #: Two faults on one cluster. The second is injected as soon as the first is healed, so only one node is ever down.
 SEQUENCES: Final = (
@@ -83,3 +23,22 @@ OVERLAPS: Final = (
     ("link leader latency=200ms", "kill leader"),
     ("slow-fsync leader delay=200ms", "pause leader"),
 )
+
+
+def ranked_recipes() -> list[tuple[str, _recipes.Recipe]]:
+    """The recipes of all installed kinds of fault, each with its kind, in the order in which they are tried."""
+    found = [
+        (kind, replace(recipe, hold=Hold.NONE) if fault.is_instant and CATALOGUE.plugin(kind) else recipe)
+        for kind, fault in CATALOGUE.usable().items()
+        for recipe in (_default_recipes(kind, fault) if fault.recipes is None else fault.recipes)
+    ]
+    return sorted(found, key=lambda pair: pair[1].rank)
+
+
+def _default_recipes(kind: str, fault: Fault) -> list[_recipes.Recipe]:
+    """For a plugin that declares none. Nothing is known about what its fault does, so the recipe is optional."""
+    if not (CATALOGUE.plugin(kind) and fault.hits_members and set(fault.selectors) & set(MEMBER_TARGETS)):
+        return []
+    options = "".join(f" {option.name}={option.example}" for option in fault.accepts if option.required)
+    arguments = "{main}" + options.replace("{", "{{").replace("}", "}}")
+    return [_recipes.Recipe(arguments, optional="it comes from a plugin", rank=_LAST_RANK)]

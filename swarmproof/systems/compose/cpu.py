@@ -6,6 +6,7 @@ from contextlib import ExitStack, suppress
 from typing import Any, Final
 from weakref import WeakKeyDictionary
 
+from swarmproof.faults._recipes import Recipe
 from swarmproof.faults.fault import Fault, Injection, NoEffect, names_of, not_running
 from swarmproof.faults.options import Option
 from swarmproof.stores import systems
@@ -53,6 +54,7 @@ class _Quota:
 class CpuLimit(Fault):
     name = "cpu-limit"
     summary = "limits the CPU time of a container"
+    recipes = (Recipe("{main} cpus=0.1", rank=240),)
     accepts = (CPUS,)
     requires = (systems.CPU_QUOTA,)
     silences = False
