@@ -63,7 +63,11 @@ NAMES: Final[dict[str, Renamed]] = {
         **_in("aliases.faults", "CLUSTER_KINDS CLIENT_LINKS_FIRST default_links"),
         **_in("aliases.faults", "WITH_DATA WITH_PEER_LINKS WITH_FRAMES WITH_FRAMED_PEERS"),
     },
-    "faults.preconditions": {"WITH_IN_FLIGHT": "aliases.faults"},
+    "faults.preconditions": {
+        "WITH_IN_FLIGHT": "aliases.faults",
+        **_in("faults._applicability", "NODES_FOR check_fit"),
+        **_in("faults._needs", "Victim needed_disk needed_links"),
+    },
     "faults.processes": {"KillCompacting": "systems.pysyncobj.compaction"},
     "faults.storage": _in(
         "faults.damage",

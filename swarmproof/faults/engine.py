@@ -10,6 +10,7 @@ import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
 
+from swarmproof.faults._needs import Wiring
 from swarmproof.faults.active import ActiveFault
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.commands import Commands
@@ -22,7 +23,6 @@ from swarmproof.faults.selection import (
     Choice,
     NotNow,
     candidates,
-    check_target,
     choose,
     normal_target,
     split_target,
@@ -64,8 +64,9 @@ class FaultEngine:
         operations: Callable[[], int] = lambda: 0,
         commands: Commands | None = None,
         successes: Callable[[], int] = lambda: 0,
+        wiring: Mapping[str, Wiring] | None = None,
     ) -> None:
-        """`operations`: how many the load has done so far, for faults that are injected after so many."""
+        """`operations` counts the load's operations so far. `wiring` says how the plan connects the targets."""
         self._targets = targets
         self._seed = seed
         self._write = write
@@ -75,6 +76,7 @@ class FaultEngine:
         self._operations = operations
         self._successes = successes
         self._commands = commands
+        self._wiring = wiring
         self._lock = threading.Lock()
         self._deciding = threading.Lock()
         self._active: list[ActiveFault] = []
@@ -104,8 +106,7 @@ class FaultEngine:
         """
         check_spec(spec)
         refuse_command(spec.kind)
-        check_target(self._targets, spec.selection)
-        check_live(spec, self._targets, self._link_control)
+        check_live(spec, self._targets, self._link_control, self._wiring)
         number = next(self._live_ids)
         record = FaultRecord(number, spec.kind, spec.target, requested_ns=time.monotonic_ns(), how=spec.how)
         active = self._start_when_allowed(record, spec, is_live=True)

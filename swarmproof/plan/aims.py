@@ -1,17 +1,14 @@
-"""Which targets of a plan its faults hit, whether that can be done, and what it needs: links, disks, clocks."""
+"""Applies faults to the target tables of a plan: the targets that each selects, and the settings that they need."""
 
 from collections.abc import Sequence
+from functools import cached_property
 from typing import Final
 
-from swarmproof.faults.catalogue import CATALOGUE
-from swarmproof.faults.fault import has_own_network
-from swarmproof.faults.preconditions import Victim, check_fit, needed_disk, needed_links, no_route
-from swarmproof.faults.schedule import FaultMistake, FaultSpec
-from swarmproof.faults.selection import Service, resolve
+from swarmproof.faults._applicability import check_applicable
+from swarmproof.faults._needs import ResolvedFault, TargetProfile, Wiring, resolve_fault
+from swarmproof.faults.schedule import FaultSpec
 from swarmproof.plan.fault_table import FaultTable
 from swarmproof.plan.routes import routes_of
-from swarmproof.runtime.errors import NoSuchTarget
-from swarmproof.stores.systems import CLOCK, LEADER
 from swarmproof.targets.disks import STRICT
 from swarmproof.targets.tables import TargetTable
 
@@ -20,16 +17,39 @@ _MAX_PROCESSES: Final = 1_024
 
 
 class Aims:
-    """The targets of a plan, as its faults see them."""
+    """Resolves and checks faults against a list of target tables. Each fault is resolved once."""
 
     def __init__(self, targets: Sequence[TargetTable]) -> None:
         self._targets = targets
-        self._clusters = [table for table in targets if table.cluster_size]
-        self._services = [self._service(table) for table in targets]
+        self._faults: dict[FaultSpec, ResolvedFault] = {}
+
+    @cached_property
+    def _routes(self) -> dict[str, set[str]]:
+        return routes_of(self._targets)
+
+    @cached_property
+    def _profiles(self) -> list[TargetProfile]:
+        return [self._profile(table) for table in self._targets]
+
+    def _profile(self, table: TargetTable) -> TargetProfile:
+        nodes = table.names_among(self._targets)
+        wiring = Wiring(
+            has_port=bool({"port", "nodes"} & set(table.reference_fields)),
+            networks=table.own_networks,
+            instances=set(table.instance_fields),
+            routes={node: self._routes[node] for node in nodes if node in self._routes},
+        )
+        is_cluster, companions = bool(table.cluster_size), table.companions
+        return TargetProfile(_name(table), table.kind, nodes, is_cluster, table.capabilities, True, companions, wiring)
+
+    def _resolve(self, spec: FaultSpec) -> ResolvedFault:
+        if spec not in self._faults:
+            self._faults[spec] = resolve_fault(spec, self._profiles)
+        return self._faults[spec]
 
     def check_names(self) -> None:
-        """Errors: ValueError if there are too many processes, or two would have the same name."""
-        names = [name for service in self._services for name in (*service.nodes, *service.companions)]
+        """Raise ValueError if there are too many processes, or two would have the same name."""
+        names = [name for table in self._targets for name in (*table.names_among(self._targets), *table.companions)]
         if len(names) > _MAX_PROCESSES:
             raise ValueError(f"the targets have {len(names)} nodes and instances; a plan may have {_MAX_PROCESSES}")
         for name in names:
@@ -37,116 +57,50 @@ class Aims:
                 raise ValueError(f"two targets would have a process {name!r}; give one of them another `name`")
 
     def check(self, fault: FaultTable) -> None:
-        """Errors: FaultMistake if the fault selects nothing, or its targets do not support it."""
-        if not CATALOGUE[fault.kind].hits_members:
-            return
-        if not self._targets:
-            raise FaultMistake(
-                f"{fault.kind} {fault.target}: the plan starts no server; add a [[target]] with its command, as "
-                "`swarmproof new plan` does"
-            )
-        try:
-            _, node = resolve(self._services, fault.spec().selection)
-        except NoSuchTarget as error:
-            raise FaultMistake(f"{fault.kind} {fault.target}: {error}") from error
-        hit = self.hit_by(fault)
-        clusters = [table for table in hit if table.cluster_size] or self._clusters
-        check_fit(fault.spec(), [_victim(table) for table in hit], _victim(clusters[0]) if len(clusters) == 1 else None)
-        if node is not None and node in hit[0].companions:
-            self._check_companion(fault, node)
-        if self.links_for(fault) and all(has_own_network(table.capabilities) for table in hit):
-            self._check_neighbours(fault.spec(), hit, node)
-            return
-        if self.links_for(fault) and not any({"port", "nodes"} & set(table.reference_fields) for table in hit):
-            raise FaultMistake(
-                f"{fault.kind} {fault.target}: {_name(hit[0])} has no known port; for the connections that it makes, "
-                f"name the other service as the target and add from={_name(hit[0])}"
-            )
-        if fault.spec().source:
-            self._check_source(fault.spec(), hit[0], node)
+        """Raise FaultMistake if the fault selects nothing, or its targets do not support it."""
+        check_applicable(self._resolve(fault.spec()), self._profiles)
 
     def hit_by(self, fault: FaultTable) -> Sequence[TargetTable]:
-        """The targets that it selects; none if its `target` is only a label, as for a `command` fault."""
-        try:
-            return [self._targets[place] for place in resolve(self._services, fault.spec().selection)[0]]
-        except NoSuchTarget:
-            return []
-
-    def with_links(self, faults: Sequence[FaultTable]) -> list[TargetTable]:
-        """The targets, those with links that have a fault which needs them. Nobody else pays for a proxy."""
-        needs = [(links, self.hit_by(fault)) for fault in faults if (links := self.links_for(fault))]
-        tables = []
-        for table in self._targets:
-            wanted = table.link_kinds | {links for links, hit in needs if table in hit}
-            tables.append(table.model_copy(update={"links": len(wanted) == 2 or next(iter(wanted), False)}))
-        return tables
-
-    def with_all_needed(self, faults: Sequence[FaultTable]) -> list[TargetTable]:
-        """The same, with disks and clocks where a fault needs them."""
-        hits = [(fault, self.hit_by(fault)) for fault in faults]
-        tables = []
-        for table, linked in zip(self._targets, self.with_links(faults), strict=True):
-            own = [fault for fault, hit in hits if table in hit]
-            disks = {needed_disk(fault.spec(), _victim(table)) for fault in own}
-            disk = {"disk": STRICT if STRICT in disks else True} if any(disks) else {}
-            clock = table.clock or any(CLOCK in CATALOGUE[fault.kind].requires for fault in own)
-            tables.append(linked.model_copy(update={**disk, "clock": clock}))
-        return tables
-
-    def _service(self, table: TargetTable) -> Service:
-        if not table.cluster_size:
-            return Service(_name(table), table.member_names, companions=table.companions)
-        nodes = table.names_among(self._targets)
-        return Service(_name(table), nodes, True, LEADER in table.capabilities, table.companions)
+        """The targets that the fault selects; none if its `target` is only a label, as for a `command` fault."""
+        resolved = self._resolve(fault.spec())
+        return [table for table in self._targets if resolved.affects(_name(table))]
 
     def links_for(self, fault: FaultTable) -> str | None:
-        """Which links a fault acts on; None for most."""
-        return needed_links(fault.spec(), [_victim(table) for table in self.hit_by(fault)])
+        """The links that the fault acts on: "peers", "clients", or None if it does not affect the network."""
+        return self._resolve(fault.spec()).links
 
     def source_of(self, spec: FaultSpec) -> TargetTable:
-        """The target that the `from` of a checked fault names."""
-        return self._targets[resolve(self._services, f"all of {spec.source}")[0][0]]
+        """The target that the option `from` of a checked fault names."""
+        source = self._resolve(spec).source
+        return next(table for table, profile in zip(self._targets, self._profiles, strict=True) if profile is source)
 
-    def _resolve_source(self, spec: FaultSpec) -> tuple[int, str | None]:
-        try:
-            (place, *_), instance = resolve(self._services, f"all of {spec.source}")
-        except NoSuchTarget as error:
-            raise FaultMistake(f"{spec.what}: {error}") from error
-        return place, instance
+    def with_links(self, faults: Sequence[FaultTable]) -> list[TargetTable]:
+        """All targets, with `links` enabled where a fault needs them. The others are spared the cost of a proxy."""
+        resolved = [self._resolve(fault.spec()) for fault in faults]
+        return [
+            _with_links(table, {*table.link_kinds, *(one.links for one in _faults_on(table, resolved) if one.links)})
+            for table in self._targets
+        ]
 
-    def _check_neighbours(self, spec: FaultSpec, hit: Sequence[TargetTable], node: str | None) -> None:
-        """Errors: FaultMistake unless the selected containers share a network with the other side."""
-        others = [table for table in self._targets if hit != [table] or len(table.member_names) > 1]
-        if spec.source:
-            place, instance = self._resolve_source(spec)
-            others = [self._targets[place]]
-            if others == hit and (instance == node or len(hit[0].member_names) == 1):
-                raise FaultMistake(f"{spec.what}: `from` must name another service than {spec.source}")
-        if not any(table.own_networks & other.own_networks for table in hit for other in others):
-            raise FaultMistake(
-                f"{spec.what}: {node or _name(hit[0])} shares no network of its compose file with "
-                f"{spec.source or 'another service'}; network faults act only between such services"
-            )
+    def with_all_needed(self, faults: Sequence[FaultTable]) -> list[TargetTable]:
+        """All targets, with `links`, `disk` and `clock` enabled where a fault needs them."""
+        resolved = [self._resolve(fault.spec()) for fault in faults]
+        tables = []
+        for table in self.with_links(faults):
+            disks = {fault.disks.get(_name(table)) for fault in resolved}
+            disk = {"disk": STRICT if STRICT in disks else True} if any(disks) else {}
+            clock = table.clock or any(fault.needs_clock for fault in _faults_on(table, resolved))
+            tables.append(table.model_copy(update={**disk, "clock": clock}))
+        return tables
 
-    def _check_source(self, spec: FaultSpec, table: TargetTable, node: str | None) -> None:
-        """Errors: FaultMistake unless the source gets the address of `node`, or of any node of `table`."""
-        place, instance = self._resolve_source(spec)
-        if self._targets[place] is table:
-            raise FaultMistake(f"{spec.what}: `from` must name another service than {_name(table)}")
-        referred = routes_of(self._targets).get(instance or self._services[place].nodes[0], set())
-        if referred.isdisjoint([_name(table), *([node] if node else table.instance_fields)]):
-            raise FaultMistake(no_route(spec, _victim(table)))
 
-    def _check_companion(self, fault: FaultTable, name: str) -> None:
-        """Errors: FaultMistake. A companion process has neither the links nor the capabilities of its cluster."""
-        if lacking := ["links"] if self.links_for(fault) else CATALOGUE[fault.kind].requires:
-            raise FaultMistake(f"{fault.kind} {name}: {name} is not a node of the cluster, and has no {lacking[0]}")
+def _faults_on(table: TargetTable, faults: Sequence[ResolvedFault]) -> list[ResolvedFault]:
+    return [fault for fault in faults if fault.affects(_name(table))]
+
+
+def _with_links(table: TargetTable, kinds: set[str]) -> TargetTable:
+    return table.model_copy(update={"links": len(kinds) == 2 or next(iter(kinds), False)})
 
 
 def _name(table: TargetTable) -> str:
     return table.name or table.kind
-
-
-def _victim(table: TargetTable) -> Victim:
-    nodes = table.cluster_size or len(table.member_names)
-    return Victim(table.kind, nodes, name=_name(table), capabilities=table.capabilities)

@@ -4,14 +4,13 @@ import re
 from collections.abc import Callable, Collection, Mapping
 from typing import NamedTuple
 
-from swarmproof.faults.preconditions import needs_packets, needs_proxy
+from swarmproof.faults._needs import needs_packets, needs_proxy
 from swarmproof.fleet._startup.launch import Launch
 from swarmproof.network.links import CLIENTS, PEERS
 from swarmproof.network.namespaces.availability import why_unavailable
 from swarmproof.network.packets import MAX_NAMESPACES
-from swarmproof.plan.aims import Aims
+from swarmproof.plan.aims import _faults_on, _name, _with_links
 from swarmproof.plan.errors import PlanError
-from swarmproof.plan.fault_table import FaultTable
 from swarmproof.plan.outside import LOCAL_HOSTS, assigned_ports, load_addresses, remote_hosts
 from swarmproof.plan.schema import Plan
 from swarmproof.stores.systems import NAMESPACES, PACKETS, kinds_with
@@ -19,7 +18,7 @@ from swarmproof.targets.tables import TargetTable
 
 
 class NetworkChoice(NamedTuple):
-    """`tables`: the targets to start. `isolated`: the names of those in namespaces, each with the reason."""
+    """The targets to start (`tables`), and the names of those in namespaces, each with the reason (`isolated`)."""
 
     tables: list[TargetTable]
     isolated: Mapping[str, str]
@@ -33,7 +32,10 @@ def choose_network(
     by_hand: bool = False,
     probe: Callable[[], str | None] = why_unavailable,
 ) -> NetworkChoice:
-    """`by_hand`: faults may be injected that the plan does not list. Errors: PlanError if no network can serve."""
+    """Decide which targets get network namespaces. Raises PlanError if no network supports the plan's faults.
+
+    `by_hand` means that live faults may be injected too. `probe` returns why this machine has no namespaces.
+    """
     needs = _Needs(plan, by_hand=by_hand)
     tables = plan.targets_to_start()
     wanted = needs.preferred | needs.required
@@ -69,7 +71,7 @@ def why_isolation_may_break(plan: Plan, isolated: Collection[str]) -> str | None
 
 
 def is_all_in_namespaces(plan: Plan) -> bool:
-    """Whether its faults isolate every target that can be, as `network = "namespaces"` does."""
+    """Whether the plan's faults isolate every target that can be, as `network = "namespaces"` does."""
     try:
         isolated = choose_network(plan).isolated
     except PlanError:
@@ -81,7 +83,7 @@ class _Needs:
     """By target, why it cannot do without namespaces (`required`), or is better off with them (`preferred`)."""
 
     def __init__(self, plan: Plan, *, by_hand: bool) -> None:
-        self._plan, self._aims = plan, Aims(plan.target)
+        self._plan, self._faults = plan, plan._resolved_faults()
         self.required: dict[str, str] = {}
         self.preferred: dict[str, str] = {}
         for table in plan.target:
@@ -91,9 +93,9 @@ class _Needs:
             raise PlanError(f'network = "namespaces" needs a target of kind {" or ".join(kinds_with(NAMESPACES))}')
 
     def _consider(self, table: TargetTable, *, by_hand: bool) -> None:
-        name, faults = _name(table), self._faults_on(table)
-        between_nodes = [fault.spec() for fault in faults if self._aims.links_for(fault) == PEERS]
-        reasons = [fault.spec().what for fault in faults if needs_packets(fault.spec())]
+        name, faults = _name(table), _faults_on(table, self._faults)
+        between_nodes = [fault.spec for fault in faults if fault.links == PEERS]
+        reasons = [fault.spec.what for fault in faults if needs_packets(fault.spec)]
         reasons += [] if _proxies_peers(table) else [spec.what for spec in between_nodes]
         reasons += ['network = "namespaces"'] if self._plan.network == "namespaces" else []
         proxied = next(filter(needs_proxy, between_nodes), None)
@@ -117,31 +119,29 @@ class _Needs:
         return None if self.required else why_isolation_may_break(self._plan, self.preferred)
 
     def with_sources(self, wanted: Mapping[str, str]) -> dict[str, str]:
-        """Also the `from` of each fault on an isolated target: only its address distinguishes its packets."""
+        """Add the source of each fault on an isolated target: only a separate address distinguishes its packets."""
         isolated = dict(wanted)
-        pending = [table for table in self._plan.target if _name(table) in wanted]
+        pending = [_name(table) for table in self._plan.target if _name(table) in wanted]
         while pending:
-            for spec in (fault.spec() for fault in self._faults_on(pending.pop())):
-                if not spec.source or needs_proxy(spec) or _name(source := self._aims.source_of(spec)) in isolated:
+            name = pending.pop()
+            for spec, source in ((fault.spec, fault.source) for fault in self._faults if fault.affects(name)):
+                if source is None or needs_proxy(spec) or source.name in isolated:
                     continue
                 if NAMESPACES not in source.capabilities:
                     raise PlanError(f"{spec.what}: a target of kind {source.kind} cannot have a network namespace")
-                isolated[_name(source)] = spec.what
-                pending.append(source)
+                isolated[source.name] = spec.what
+                pending.append(source.name)
         return isolated
 
     def links_beside_packets(self, table: TargetTable) -> set[str]:
         """An isolated target keeps its client links only if the plan asks for them, or a fault needs the proxy."""
         (written,) = (one for one in self._plan.target if _name(one) == _name(table))
-        is_needed = any(needs_proxy(fault.spec()) for fault in self._faults_on(written))
+        is_needed = any(needs_proxy(fault.spec) for fault in _faults_on(written, self._faults))
         return {CLIENTS} if is_needed or CLIENTS in written.link_kinds else set()
-
-    def _faults_on(self, table: TargetTable) -> list[FaultTable]:
-        return [fault for fault in self._plan.fault if table in self._aims.hit_by(fault)]
 
 
 def _obstacle(plan: Plan, launch: Launch, isolated: Mapping[str, str]) -> str | None:
-    """What in the plan or the options rules out a private network."""
+    """The setting of the plan or the command line that rules out namespaces; None if there is none."""
     if plan.network == "proxy":
         return 'the plan has network = "proxy"'
     nodes = sum(len(table.names_among(plan.target)) for table in plan.target if _name(table) in isolated)
@@ -175,11 +175,3 @@ def _metrics_host(plan: Plan, launch: Launch) -> str:
 
 def _proxies_peers(table: TargetTable) -> bool:
     return bool(getattr(table, "proxies_peers", False))
-
-
-def _with_links(table: TargetTable, kinds: set[str]) -> TargetTable:
-    return table.model_copy(update={"links": len(kinds) == 2 or next(iter(kinds), False)})
-
-
-def _name(table: TargetTable) -> str:
-    return table.name or table.kind

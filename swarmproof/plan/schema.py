@@ -19,15 +19,15 @@ from pydantic import (
     model_validator,
 )
 
+from swarmproof.faults._needs import ResolvedFault
 from swarmproof.faults.schedule import FaultMistake, FaultSpec
 from swarmproof.judge.checks.limits import read_limit
 from swarmproof.judge.claims import ESTABLISHED_BY, KEYS, LINEARIZABLE, AnyClaim, known_claims, why_uncheckable
 from swarmproof.plan._redacted import read_values
-from swarmproof.plan.aims import Aims
+from swarmproof.plan._services import Services
 from swarmproof.plan.errors import PlacedError, PlanError, _refuse_booleans_as_numbers, sentence_for
 from swarmproof.plan.fault_table import FaultTable
 from swarmproof.plan.for_locustfile import LOCUSTFILE_SUFFIX, text_for_locustfile
-from swarmproof.plan.graph import Graph
 from swarmproof.plan.load_tables import LoadTable, StageTable
 from swarmproof.plan.text import read_plan_text
 from swarmproof.plan.variables import _Expansion
@@ -87,8 +87,20 @@ class Plan(BaseModel):
     evidence: dict[str, int | float | str | bool] = {}
     """Minimum evidence for a VALID verdict."""
 
-    #: About braces in its text that may be a mistake, each with its line.
+    #: Warnings about braces in its text that may be an error, each with its line.
     _warnings: tuple[str, ...] = PrivateAttr(())
+    _analysis: Services | None = PrivateAttr(None)
+
+    @property
+    def _services(self) -> Services:
+        """The analysis of the targets. A copy of the plan shares it, unless the copy has other targets."""
+        if self._analysis is None or not self._analysis.describes(self.target):
+            self._analysis = Services.of(self.target)
+        return self._analysis
+
+    def _resolved_faults(self) -> list[ResolvedFault]:
+        """Each fault with the targets that it selects, in the order of the plan."""
+        return [self._services.resolve(spec) for spec in self.faults()]
 
     @field_validator("claims")
     @classmethod
@@ -105,7 +117,7 @@ class Plan(BaseModel):
         return thresholds
 
     @model_validator(mode="after")
-    def _names_are_unique(self, info: ValidationInfo) -> "Plan":
+    def _check_as_a_whole(self, info: ValidationInfo) -> "Plan":
         folder = self.folder_from((info.context or {}).get("folder")) or Path()
         if self.folder is not None and not folder.is_dir():
             raise PlacedError(f"there is no folder {folder}", ("folder",))
@@ -121,7 +133,7 @@ class Plan(BaseModel):
                 raise ValueError(f"two targets are called {name!r}; give one of them another `name`")
         self.check_references()
         self._check_commands()
-        aims = Aims(self.target)
+        aims = self._services.aims
         aims.check_names()
         for number, fault in enumerate(self.fault):
             try:
@@ -131,12 +143,12 @@ class Plan(BaseModel):
         return self
 
     def folder_from(self, home: Path | None) -> Path | None:
-        """Where its relative paths start if its file is in `home`. None stands for the working directory."""
+        """The folder that relative paths start from, if the plan's file is in `home`. None is the working directory."""
         return home if self.folder is None else (home or Path()) / self.folder
 
     def check_references(self) -> list[Reference]:
         """Check all references and dependencies; returns the references of the load's host. Errors: PlacedError."""
-        graph = Graph(self.target)
+        graph = self._services.graph
         for variable, text in self.load.env.items():
             graph.references(text, ("load", "env", variable))
         return graph.references(self.load.host or "", ("load", "host"))
@@ -163,33 +175,33 @@ class Plan(BaseModel):
         return self.claims if "claims" in self.model_fields_set else None
 
     def check_claims(self) -> None:
-        """Call it once the options are applied. Errors: PlanError for a claim that the load cannot check."""
+        """Raise PlanError for a claim that the load cannot check. Call this after the overrides are applied."""
         workloads = _workloads_of(self.load)
         if workloads is not None and (why := why_uncheckable(self.stated_claims, workloads)):
             raise PlanError(f"claims: {why}")
 
     def check_fault_targets(self) -> None:
-        """Errors: FaultMistake for a fault that has nothing to hit here."""
+        """Raise FaultMistake for a fault that selects no target, or that its targets do not support."""
         try:
             self._check_commands()
         except PlacedError as error:
             raise FaultMistake(str(error)) from error
-        aims = Aims(self.target)
+        aims = self._services.aims
         aims.check_names()
         for fault in self.fault:
             aims.check(fault)
 
     def kinds_hit_by(self, fault: FaultTable) -> set[str]:
-        """The kinds of the targets that a fault is aimed at."""
-        return {table.kind for table in Aims(self.target).hit_by(fault)}
+        """The kinds of the targets that a fault selects."""
+        return {table.kind for table in self._services.aims.hit_by(fault)}
 
     def targets_with_links(self) -> list[TargetTable]:
-        """The targets, those with links that have a fault which needs them."""
-        return Aims(self.target).with_links(self.fault)
+        """All targets, with `links` enabled where a fault needs them."""
+        return self._services.aims.with_links(self.fault)
 
     def targets_to_start(self) -> list[TargetTable]:
-        """The same, with disks and clocks where a fault needs them."""
-        tables = Aims(self.target).with_all_needed(self.fault)
+        """All targets, with `links`, `disk` and `clock` enabled where a fault needs them."""
+        tables = self._services.aims.with_all_needed(self.fault)
         if not self.check_references():
             return tables
         # A plan that uses references does not rely on the listed order.
@@ -201,7 +213,7 @@ class Plan(BaseModel):
 
 
 def _workloads_of(load: LoadTable) -> list[str] | None:
-    """What the users will record a history of; None when only the run can show it."""
+    """The workloads whose history the users will record; None if only the run can show that."""
     name = load.locustfile
     is_built_in = name.isidentifier() and (resources.files("swarmproof") / "locustfiles" / f"{name}.py").is_file()
     if is_built_in and name not in _SCENARIOS_WITH_HISTORY:
@@ -265,16 +277,17 @@ def load_plan(name_or_path: str) -> tuple[str, Plan, str]:
 
 
 def parse_plan(text: str, where: str, folder: Path | None = None) -> Plan:
-    """A checked plan, whose files are in `folder`. Errors: PlanError with one sentence for the first mistake."""
+    """Parse and validate a plan whose files are in `folder`. Raises PlanError, which starts with `where`."""
     expansion = _Expansion(read_values(text, where, folder), text, where)
     remember(expansion.result)
     plan = check_plan(expansion.result, text, where, folder)
-    doubts = [doubt.located(text, where) for doubt in Graph(plan.target)._doubts()]
+    doubts = [doubt.located(text, where) for doubt in plan._services.graph._doubts()]
     plan._warnings = tuple(dict.fromkeys([*expansion.warnings, *doubts]))
     return plan
 
 
 def check_plan(values: Mapping[str, Any], text: str, where: str, folder: Path | None = None) -> Plan:
+    """Validate the parsed `values` of a plan. Raises PlanError, with `where` and the line in `text`."""
     try:
         plan = Plan.model_validate(values, context={"folder": folder})
     except ValidationError as error:

@@ -1,20 +1,19 @@
-"""What is known to come to nothing before a run begins: faults that its time never reaches, limits that need them."""
+"""Warnings before a run, such as about a fault that is due after its end, or a threshold that needs that fault."""
 
 import resource
 from collections.abc import Sequence
 
 from swarmproof.faults.schedule import FaultSpec, ScheduledFault
 from swarmproof.judge.checks.limits import read_limit
-from swarmproof.plan.aims import Aims
 from swarmproof.plan.schema import Plan
 from swarmproof.records.periods import show_s
 
-#: What a process has open beside the connections of its users: its modules, records and watchers.
+#: The files that a Locust process has open besides its users' connections: modules, records and watchers.
 OTHER_DESCRIPTORS = 32
 
 
 def warnings(plan: Plan, schedule: Sequence[ScheduledFault]) -> list[str]:
-    """One sentence for each thing that cannot come out as the plan asks for."""
+    """One warning for each setting of the plan that cannot have its intended effect."""
     return [
         *_never_reached(plan, schedule),
         *_too_few_descriptors(plan),
@@ -24,10 +23,10 @@ def warnings(plan: Plan, schedule: Sequence[ScheduledFault]) -> list[str]:
 
 
 def _of_systems(plan: Plan) -> list[str]:
-    found, aims = [], Aims(plan.target)
+    found, faults = [], plan._resolved_faults()
     for table in plan.target:
-        faults = [fault for fault in reversed(plan.fault) if table in aims.hit_by(fault)]
-        found += table.warnings({fault.kind: fault.spec().describe() for fault in faults})
+        specs = [fault.spec for fault in reversed(faults) if fault.affects(table.name or table.kind)]
+        found += table.warnings({spec.kind: spec.describe() for spec in specs})
     return list(dict.fromkeys(found))
 
 
@@ -51,7 +50,7 @@ def _never_reached(plan: Plan, schedule: Sequence[ScheduledFault]) -> list[str]:
             continue
         first_s = min(late) if late else _first_s(spec)
         some = f"{len(late)} of its {len(dues)} injections are" if len(late) < len(dues) else "it is first"
-        # What was planned and not done leaves a verdict open; what is only repeated until the end was never promised.
+        # A scheduled fault that is not injected makes the verdict unknown. A repeated one is not scheduled that late.
         so = "the verdict will be unknown" if late else "it is never injected"
         found.append(
             f"{spec.describe()}: {some} due at {show_s(first_s)}, and the run ends at {show_s(run_time_s)}: {so}"

@@ -14,8 +14,9 @@ import pytest
 
 from swarmproof.disks.disk import Disk
 from swarmproof.exit_codes import EXIT_HARNESS
+from swarmproof.faults._applicability import check_fit
+from swarmproof.faults._needs import Victim
 from swarmproof.faults.power import LIMITS
-from swarmproof.faults.preconditions import Victim, check_fit
 from swarmproof.faults.schedule import FaultMistake, ScheduledFault, parse_fault
 from swarmproof.plan.schema import parse_plan
 from swarmproof.protocols.kv import GET, OK, PUT, KvRequest

@@ -9,11 +9,9 @@ from swarmproof.disks import disk
 from swarmproof.faults._recipes import Hold, Recipe
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.schedule import FaultMistake, FaultSpec, parse_fault
-from swarmproof.plan.aims import Aims
 from swarmproof.plan.errors import PlanError
 from swarmproof.plan.fault_table import FaultTable
 from swarmproof.plan.networks import choose_network, why_isolation_may_break
-from swarmproof.plan.routes import routes_of
 from swarmproof.plan.schema import Plan
 from swarmproof.search.explore.recipes import ranked_recipes
 from swarmproof.stores.systems import DATA, LEADER
@@ -84,7 +82,7 @@ def _words(plan: Plan, table: TargetTable, parents: Set[str]) -> dict[str, list[
     roles |= dict.fromkeys(("leader", "follower"), size >= 2 and LEADER in table.capabilities)
     of = f" of {name}" if sum(bool(one.cluster_size) for one in plan.target) > 1 else ""
     words = {role: [f"{role}{of}"] for role, exists in roles.items() if exists}
-    routes = routes_of(plan.target)
+    routes = plan._services.routes
     callers = [
         other.name or other.kind
         for other in services_of(plan)
@@ -112,7 +110,7 @@ def _candidate(plan: Plan, table: TargetTable, text: str, recipe: Recipe) -> Can
     name = table.name or table.kind
     try:
         spec = parse_fault(f"{text} @0s")
-        Aims(plan.target).check(FaultTable.from_spec(spec))
+        plan._services.aims.check(FaultTable.from_spec(spec))
     except FaultMistake:
         return None
     if DATA in CATALOGUE[spec.kind].requires and getattr(table, "data", None) is not None:
