@@ -1,4 +1,4 @@
-"""Everything that a run left behind and the judge needs, read once."""
+"""`Case`: the records of one run, or one bare history, read once for all checks."""
 
 from dataclasses import dataclass, field
 from functools import cached_property
@@ -17,7 +17,7 @@ from swarmproof.judge.run_events import RunEvents, no_events, run_events
 from swarmproof.judge.stale_reads import StaleReads, stale_reads
 from swarmproof.judge.verdict import Examined, plural
 from swarmproof.outages.affected import Clients
-from swarmproof.records._run_info import RunInfo
+from swarmproof.records._run_info import RunInfo, read_run_info
 from swarmproof.records._traffic import Traffic, read_traffic
 from swarmproof.records.clocks import read_clocks
 from swarmproof.records.faults import FaultPeriod, FaultRecord, read_faults
@@ -26,7 +26,7 @@ from swarmproof.records.latency import LatencyStore
 from swarmproof.records.leadership import Leader, read_leaders
 from swarmproof.records.ledgers import LEDGER
 from swarmproof.records.request_names import ADVICE, is_folded
-from swarmproof.records.run_directory import RUN_JSON, RunDirectory
+from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.violations import Violation, read_violations
 from swarmproof.records.workloads import is_declared
 
@@ -34,27 +34,25 @@ NS_PER_S = 1_000_000_000
 
 
 def clock_errors_ns(run: RunDirectory) -> dict[str, int]:
-    """By process on another machine: how wrong its times may be, once they are on the master's clock."""
+    """Return, for each process on another machine, the largest error of its times on the master's clock."""
     return {process: clock.error_ns for process, clock in read_clocks(run).items() if clock.error_ns > 0}
 
 
 def unsalvaged_workers(facts: Any) -> list[str]:
-    """Workers that died with operations that are in no history, as run.json has it."""
-    load = facts.get("load") if isinstance(facts, dict) else None
-    lost = load.get("unsalvaged_workers") if isinstance(load, dict) else None
-    return [str(worker) for worker in lost] if isinstance(lost, list) else []
+    """Return the workers that died with operations that are in no history. `facts` is the parsed run.json."""
+    return list(RunInfo.from_json(facts).load.unsalvaged_workers) if isinstance(facts, dict) else []
 
 
 @dataclass(slots=True)
 class Protocol:
-    """Counts of violations by (kind, operation), and the first examples."""
+    """The wrong replies of a run: their counts by (kind, operation), and the first examples."""
 
     counts: dict[tuple[str, str], int] = field(default_factory=dict)
     examples: list[Violation] = field(default_factory=list)
 
 
 class Case:
-    """One run, or one bare history. ``start_ns`` is the moment that all texts count seconds from."""
+    """The input of every check: one run, or one bare history. Results that checks share are computed once."""
 
     def __init__(
         self,
@@ -74,13 +72,13 @@ class Case:
     ) -> None:
         self._run = run
         self.history = history
-        #: What was done with more than single keys.
+        #: The history of the workloads other than keys, such as queues, transactions and ledgers.
         self.events = events or no_events()
         self.faults = faults or []
         self.fault_periods = [FaultPeriod.of(fault) for fault in self.faults if fault.took_effect]
         self.all_leaders = leaders or []
         self.clients = Clients(facts or {}, ())
-        #: Who led the cluster that the users addressed, by time.
+        #: The leaders of the cluster that the users addressed, in the order of time.
         self.leaders = [leader for leader in leaders or () if leader.cluster not in self.clients.other_clusters]
         self.latency = latency
         self.protocol = protocol
@@ -91,16 +89,15 @@ class Case:
         #: The claim that is asked for, else that of run.json; None when each workload is judged by its default.
         self.stated = claim or stated_in(self.facts)
         self.claims = self.stated or LINEARIZABLE
-        #: The same as far as it is about keys.
+        #: The claim that applies to single keys.
         self.claim: Claim = claim_in(self.claims)
         #: Workers that died with operations that are in no history.
         self.unsalvaged_workers = unsalvaged_workers(self.facts) if unsalvaged is None else unsalvaged
 
     @classmethod
     def of_run(cls, run: RunDirectory, limits: Limits | None = None, claim: AnyClaim | None = None) -> "Case":
-        """Read a run directory; what is missing is empty. Errors: HistoryError, RunDirectoryError."""
-        facts = run.read_json(RUN_JSON)
-        facts = facts if isinstance(facts, dict) else {}
+        """Read a run directory; a missing file counts as empty. Errors: HistoryError, RunDirectoryError."""
+        facts = read_run_info(run).to_json()
         of_keys = claim_in(claim or stated_in(facts))
         counts, examples = read_violations(run)
         errors_ns = clock_errors_ns(run)
@@ -126,32 +123,30 @@ class Case:
 
     @property
     def load(self) -> dict[str, Any]:
-        """What run.json says about the load, {} when nothing."""
-        load = self.facts.get("load")
-        return load if isinstance(load, dict) else {}
+        """`info.load` as a dictionary."""
+        return self.info.load.to_json()
 
     def required(self, name: str, default: float) -> float:
-        """A bound of the evidence rules: the plan's, from its table ``[evidence]``, or the default."""
-        evidence = self.facts.get("evidence")
-        value = evidence.get(name) if isinstance(evidence, dict) else None
+        """Return the number `name` of the plan's ``[evidence]``, or `default` if the plan has none."""
+        value = self.info.evidence.to_json().get(name)
         return value if isinstance(value, int | float) and not isinstance(value, bool) else default
 
     @cached_property
     def start_ns(self) -> int:
-        for facts in (self.load, self.facts):
-            start = facts.get("start_ns")
-            if isinstance(start, int) and not isinstance(start, bool):
-                return start
+        """The moment that all texts count seconds from: the start of the load, or else the first operation."""
+        if (start_ns := self.info.zero_ns) is not None:
+            return start_ns
         calls = (self.history.call, self.events.activity.call)
         return min((int(column.min()) for column in calls if len(column)), default=0)
 
     @cached_property
     def linearizability(self) -> Linearizability:
+        """The result of checking each key for linearizability."""
         return check(self.history, self.limits)
 
     @cached_property
     def sequential(self) -> Sequential:
-        """Needs a history with sessions."""
+        """The result of checking sequential consistency. The history must have been read with sessions."""
         return check_sequential(self.history, self.linearizability)
 
     @cached_property
@@ -161,20 +156,22 @@ class Case:
 
     @cached_property
     def read_back(self) -> ReadBack:
+        """How far the final reads got."""
         return ReadBack.of(self.facts)
 
     @cached_property
     def _traffic(self) -> Traffic | None:
-        """Errors: RunDirectoryError."""
+        """Who exchanged data with each target; None if it was not recorded. Errors: RunDirectoryError."""
         return read_traffic(self._run) if self._run else None
 
     @cached_property
     def node_names(self) -> NodeNames:
+        """The plan's names for the node numbers in the history."""
         return NodeNames(self.facts, self._run)
 
     @property
     def late_replicas(self) -> tuple[list[str], list[int]]:
-        """Those that had not caught up before the final reads, and the nodes whose answers may come from them."""
+        """The replicas that had not caught up before the final reads, and the nodes that may answer from them."""
         return self.read_back.late, self.read_back.outdated
 
     @cached_property
@@ -184,25 +181,27 @@ class Case:
 
     @cached_property
     def lasted_ns(self) -> int:
-        """From the first call to the last call or return."""
+        """The time from `start_ns` to the last call or return of an operation on a key."""
         ends = np.where(self.history.ret == NEVER, self.history.call, self.history.ret)
         return int(ends.max()) - self.start_ns if len(ends) else 0
 
     def seconds(self, at_ns: int) -> float:
+        """Convert a moment of the monotonic clock to seconds since `start_ns`."""
         return (at_ns - self.start_ns) / NS_PER_S
 
     @property
     def operations(self) -> int:
+        """The number of operations in the histories of all workloads."""
         return len(self.history) + len(self.events.activity.call)
 
     @property
     def workloads(self) -> list[str]:
-        """What the users recorded a history of."""
+        """The names of the workloads that have a history, or should have one."""
         found = self.events.workloads
         return [*found, KEYS] if len(self.history) or self.expects_history() else found
 
     def examined(self, rows: Bools, what: str = "operations") -> Examined:
-        """These rows of the history. Final reads add their nodes, but are no operations of the users."""
+        """Summarize these rows of the history for a check. Final reads add their nodes, but are not counted."""
         history = self.history
         nodes = tuple(f"n{node}" for node in np.unique(history.node[rows]).tolist() if node != NONE)
         call, ret = history.call[rows & ~history.final], history.ret[rows & ~history.final]
@@ -212,9 +211,8 @@ class Case:
         return Examined(len(call), what, nodes, round(self.seconds(first), 3), round(self.seconds(last), 3))
 
     def scope_limits(self) -> list[str]:
-        """What no check can cover: the limits of the fault model, and requests beside the history."""
-        written = self.facts.get("limits")
-        limits = [str(limit) for limit in written] if isinstance(written, list) else []
+        """Describe what no check can cover: the limits of the fault model, and requests outside the history."""
+        limits = list(self.info.limits)
         if LEDGER in self.workloads:
             limits.append("writes that no ledger or history records")
         elif self.workloads and self.latency is not None and self.latency.evidence.heard:
@@ -228,22 +226,20 @@ class Case:
         return limits
 
     def refused_cas_of(self, key: int, value: Value) -> int | None:
-        """The row of the cas that was to write this value to this key and was told that it had failed."""
+        """Return the row of a refused compare-and-set that tried to write `value` to `key`, if there is one."""
         wanted = (row for row, (_, written) in self.history.refused_cas.items() if same(written, value))
         return next((row for row in wanted if self.history.key[row] == key), None)
 
     def harness_problems(self) -> list[str]:
-        """What failed in the harness itself, from run.json: what the supervisor wrote down, and lost workers."""
-        written = self.facts.get("harness_problems")
-        problems = [str(problem) for problem in written] if isinstance(written, list) else []
-        lost = self.load.get("lost_workers")
-        if isinstance(lost, list) and lost and not problems:
-            problems.append(f"the load generator lost {plural(len(lost), 'worker')}: {', '.join(map(str, lost))}")
+        """Describe the failures of swarmproof itself: those that the supervisor recorded, or else lost workers."""
+        problems, lost = list(self.info.harness_problems), self.info.load.lost_workers
+        if lost and not problems:
+            problems.append(f"the load generator lost {plural(len(lost), 'worker')}: {', '.join(lost)}")
         return problems
 
     def expects_history(self) -> bool:
         """Whether this run loaded single keys, so that an empty history is a gap and not a matter of course."""
-        if self.facts.get("workloads") == [KEYS]:  # the header of an export
+        if self.info.workloads == (KEYS,):  # the header of an export
             return True
         has_events = not all(map(is_declared, self.events.workloads))
         names = self.latency.operations() if self.latency and not has_events else []

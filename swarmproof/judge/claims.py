@@ -10,6 +10,7 @@ from typing import Any, Final, Literal, get_args
 
 from swarmproof.judge.transactions.levels import LEVELS, SERIALIZABLE
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, NOT_CLAIMED, UNKNOWN, VALID, Check, Claimed, Verdict
+from swarmproof.records._run_info import RunInfo
 from swarmproof.records.workloads import KEYS as KEYS  # noqa: PLC0414
 from swarmproof.records.workloads import installed, is_declared
 
@@ -64,8 +65,9 @@ def claim_in(value: object) -> Claim:
 
 def stated_in(facts: Mapping[str, Any]) -> str | None:
     """The claim that was stated according to run.json. Earlier releases wrote the default there without a mark."""
-    claim = facts.get("claims")
-    return claim if isinstance(claim, str) and facts.get("claims_stated", claim != LINEARIZABLE) else None
+    info = RunInfo.from_json(facts)
+    is_stated = info.claims != LINEARIZABLE if info.claims_stated is None else info.claims_stated
+    return info.claims if is_stated else None
 
 
 def claim_for(workload: str, stated: str | None) -> str:

@@ -16,6 +16,7 @@ from swarmproof.judge.history import read_history
 from swarmproof.judge.judging import checks_of_run, verdict_of
 from swarmproof.judge.run_events import as_judged, as_line, gathered
 from swarmproof.judge.verdict import NOT_APPLICABLE, Check, Verdict, plural
+from swarmproof.records._run_info import RunInfo
 from swarmproof.records.faults import FaultPeriod
 from swarmproof.records.history import user_operations
 from swarmproof.records.jsonl import HEADER, read_jsonl, write_gap, write_jsonl
@@ -31,21 +32,22 @@ _RENUMBERED_FROM: Final = 1 << 40
 def write_export(run: RunDirectory, file: IO[str]) -> int:
     """Gives the number of operations written. Errors: HistoryError, RunDirectoryError, OSError."""
     case = Case.of_run(run)
-    header = {
-        "claims": case.stated,
-        "claims_stated": case.stated is not None,
-        "workloads": case.workloads,
-        "operations": case.operations,
-        "start_ns": case.start_ns,
-        "final_reads": case.facts.get("final_reads", {}),
-        "limits": case.scope_limits(),
-        "harness_problems": case.harness_problems(),
-        "checks": [check.to_result() for check in checks_of_run(case) if check.verdict != NOT_APPLICABLE],
-    }
+    header = RunInfo(
+        claims=case.stated,
+        claims_stated=case.stated is not None,
+        workloads=case.workloads,
+        operations=case.operations,
+        start_ns=case.start_ns,
+        final_reads=case.info.final_reads,
+        limits=case.scope_limits(),
+        harness_problems=case.harness_problems(),
+    ).to_json()
+    header |= case.info.only_final_reads().to_json()  # with its damage, for a reader that ignores `checks`
+    header["checks"] = [check.to_result() for check in checks_of_run(case) if check.verdict != NOT_APPLICABLE]
     if LEDGER in case.workloads:
         header["fault_periods"] = case.fault_periods
     operations = user_operations(run)
-    is_earlier = "plan" in case.facts and "claims_stated" not in case.facts
+    is_earlier = case.info.is_before_stated_claims
     if is_earlier and len(case.history):
         # The export of a run of an earlier release keeps every line that it had; readers skip the probes.
         header["probe_keys"] = sorted({one.key for one in read_operations(run)} - set(case.history.keys))
@@ -78,7 +80,7 @@ def judge_export(path: Path, header: dict[str, Any], claims: str | None) -> Verd
             raise HistoryError(f"{path}: {error}") from error
     case = Case(history, facts=header, events=events, unsalvaged=operations.unsalvaged_workers, claim=claims)
     case.fault_periods = periods
-    if isinstance(written := header.get("operations"), int) and case.operations < written:
+    if (written := case.info.operations) is not None and case.operations < written:
         raise HistoryError(
             f"{path}: it has only {case.operations} of the run's {plural(written, 'operation')}; "
             "export it again, or remove the first line to check this part"

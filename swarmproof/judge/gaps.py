@@ -34,4 +34,5 @@ def unproven(check: Check, lost: Sequence[str]) -> Check:
 
 def _has_no_end(case: Case) -> bool:
     """A load generator writes when it began, and at its end when that was."""
-    return "role" in case.load and "start_ns" in case.load and "end_ns" not in case.load
+    load = case.info.load
+    return bool(load.role) and load.start_ns is not None and load.end_ns is None

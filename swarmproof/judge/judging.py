@@ -7,6 +7,7 @@ from typing import Final
 
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks import (
+    _records,
     _targets,
     beside_keys,
     duplicates,
@@ -27,6 +28,7 @@ from swarmproof.judge.gaps import softened
 from swarmproof.judge.history import read_history
 from swarmproof.judge.order.linearizability import Limits
 from swarmproof.judge.verdict import NOT_APPLICABLE, Check, Verdict
+from swarmproof.records._run_info import RunInfo
 from swarmproof.records.jsonl import JsonLines
 from swarmproof.records.ledgers import LEDGER
 from swarmproof.records.operations import HistoryError, Operation
@@ -42,6 +44,7 @@ _OF_KEYS: Final[tuple[Callable[[Case], Check | None], ...]] = (
 )
 #: Those that need more of a run than its history.
 _OF_RUN: Final[tuple[Callable[[Case], Check | None], ...]] = (
+    _records.check,
     protocol.check,
     _targets.check,
     faults.check,
@@ -110,7 +113,7 @@ def judge_operations(operations: Iterable[Operation], stated: str | None, limits
         if operations.has_other_models:
             raise HistoryError("the export has other workloads: `judge_file` or a plain `check` covers them all")
         case.unsalvaged_workers = list(operations.unsalvaged_workers)
-        case.facts = {"final_reads": operations.header.get("final_reads")}
+        case.facts = RunInfo.from_json(operations.header).only_final_reads().to_json()
     verdict = verdict_of(case, [], needs_final_reads=stated == NO_LOST_WRITES)
     verdict.judged_in_s = time.monotonic() - started
     return verdict
@@ -135,7 +138,11 @@ def verdict_of(case: Case, of_run: list[Check] | None = None, *, needs_final_rea
     if LEDGER in by_workload:  # it covers both, so "not applicable" would mislead
         answered |= {durability.NAME, duplicates.NAME}
     checks = [*verdict.checks, *(check for check in of_keys if check.name not in answered)]
-    checks += checks_of_run(case) if of_run is None else of_run
+    if of_run is None:
+        of_run = checks_of_run(case)
+    elif all(check.name != _records.NAME for check in of_run):  # an export's header can be damaged by itself
+        of_run = [*of_run, *_answers([_records.check], case)]
+    checks += of_run
     if case.protocol is None:  # a history: most questions are not asked at all
         checks = [check for check in checks if check.verdict != NOT_APPLICABLE] or [linearizability.check(case)]
     verdict.checks = sorted(checks, key=lambda check: check.name != protocol.NAME)

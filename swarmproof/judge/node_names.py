@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from functools import cached_property
 from typing import Any
 
-from swarmproof.judge.read_back import field_of
+from swarmproof.records._run_info import RunInfo
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.workloads import KEYS
 from swarmproof.records.writers import written_in
@@ -15,12 +15,12 @@ class NodeNames:
 
     def __init__(self, facts: Mapping[str, Any], run: RunDirectory | None) -> None:
         self._run = run
-        stores = {name: field_of(one, "node_names", dict) for name, one in field_of(facts, "final_reads", dict).items()}
-        clusters = [one for one in field_of(facts, "targets", list) if field_of(one, "name", str) in stores]
+        info = RunInfo.from_json(facts)
+        stores = {name: dict(one.node_names) for name, one in info.final_reads.items()}
+        clusters = [one for one in info.targets if one.name in stores]
         for cluster in clusters if len(clusters) > 1 else ():
-            members = enumerate(field_of(cluster, "members", list), 1)
-            names = {str(number): field_of(member, "name", str) for number, member in members}
-            stores[cluster["name"]] = stores[cluster["name"]] or names
+            names = {str(number): member.name for number, member in enumerate(cluster.members, 1)}
+            stores[cluster.name] = stores[cluster.name] or names
         self._stores: list[dict[str, str]] = list(stores.values())
 
     def __bool__(self) -> bool:

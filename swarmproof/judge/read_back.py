@@ -5,6 +5,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from swarmproof.judge.verdict import NOT_APPLICABLE, UNKNOWN, VALID, Check, plural
+from swarmproof.records._run_info import RunInfo
 from swarmproof.records.workloads import is_declared
 
 
@@ -28,16 +29,16 @@ class ReadBack:
     @classmethod
     def of(cls, facts: Mapping[str, Any]) -> "ReadBack":
         found = cls()
-        for reads in field_of(facts, "final_reads", dict).values():
+        for reads in RunInfo.from_json(facts).final_reads.values():
             found.stores += 1
-            found.names |= {f"n{number}": str(name) for number, name in field_of(reads, "node_names", dict).items()}
-            found.late += map(str, field_of(reads, "late", list))
-            found.outdated += [node for node in field_of(reads, "outdated_nodes", list) if isinstance(node, int)]
-            found.unread |= {node: str(why) for node, why in field_of(reads, "unread", dict).items()}
-            keys, nodes = field_of(reads, "keys", int), field_of(reads, "nodes", dict)
-            found.partial |= {node: (got, keys) for node in nodes if (got := field_of(nodes, node, int)) < keys}
-            found.shared.update(map(str, field_of(reads, "shared_workloads", list)))
-            found.problems += filter(None, [field_of(reads, "problem", str)])
+            found.names |= {f"n{number}": name for number, name in reads.node_names.items()}
+            found.late += reads.late
+            found.outdated += reads.outdated_nodes
+            found.unread |= reads.unread
+            keys = reads.keys or 0
+            found.partial |= {node: (got, keys) for node, got in reads.nodes.items() if got < keys}
+            found.shared.update(reads.shared_workloads)
+            found.problems += filter(None, [reads.problem])
         return found
 
     @property

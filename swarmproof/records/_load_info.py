@@ -4,8 +4,15 @@ Times that end in `_ns` are of the monotonic clock; `start_time` and `end_time` 
 """
 
 from collections.abc import Mapping, Sequence
+from typing import Any, Final
 
 from swarmproof.records._json_record import EMPTY, NULL, JsonRecord
+
+_GENERATOR_FIGURES: Final = (
+    *("hub_lag_max_s", "unread_p99_s", "unread_max_s", "generator_cpu_share", "generator_advice"),
+    *("due", "issued", "unissued", "unreported_requests", "unsalvaged_requests_about", "lost_arrivals_about"),
+    *("clocks", "little"),
+)
 
 
 class WorkerClock(JsonRecord):
@@ -153,3 +160,7 @@ class LoadInfo(JsonRecord):
     def is_open(self) -> bool:
         """Whether requests arrived on a schedule instead of following the previous reply."""
         return bool(self.rate or self.due)
+
+    def generator_figures(self) -> dict[str, Any]:
+        """Return the stored figures that show whether the generator kept up, as evidence for the verdict."""
+        return {key: self._object[key] for key in _GENERATOR_FIGURES if key in self._object}

@@ -225,8 +225,10 @@ class RunInfo(JsonRecord):
     recovery: Mapping[str, Spread] = EMPTY
     exit: int | None = None
 
-    #: Only in the header of an export.
+    # Only in the header of an export.
     workloads: Sequence[str] = ()
+    #: How many operations follow, so that a truncated file is noticed.
+    operations: int | None = None
 
     @property
     def stored_plan(self) -> StoredPlan:
@@ -243,6 +245,15 @@ class RunInfo(JsonRecord):
         """The moment that texts and charts count seconds from: the start of the load, else that of the run."""
         start_ns = self.load.start_ns
         return self.start_ns if start_ns is None else start_ns
+
+    @property
+    def is_before_stated_claims(self) -> bool:
+        """Whether it is a supervised run of a release that did not record `claims_stated`."""
+        return bool(self.plan) and self.claims_stated is None
+
+    def only_final_reads(self) -> "RunInfo":
+        """Return a record with `final_reads` as it is stored, damaged or not, and nothing else."""
+        return RunInfo.from_json({key: value for key, value in self._object.items() if key == "final_reads"})
 
 
 def read_run_info(run: RunDirectory) -> RunInfo:

@@ -19,6 +19,8 @@ from typing import Any
 
 import msgpack
 
+from swarmproof.records._load_info import LoadInfo
+from swarmproof.records._run_info import read_run_info
 from swarmproof.records.clock import Reading, read_clock, shift_ns
 from swarmproof.records.evidence import Evidence
 from swarmproof.records.histogram import Histogram, checked, merge
@@ -40,7 +42,7 @@ from swarmproof.records.latency_recorder import (
 )
 from swarmproof.records.plain_text import write_csv
 from swarmproof.records.request_names import FLEET_FACTOR, OTHER_MESSAGES, OTHER_NAMES, RequestNames
-from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError
+from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
 from swarmproof.records.span import Span
 from swarmproof.records.steps import advance
 from swarmproof.redaction import redact
@@ -139,8 +141,8 @@ class LatencyStore:
         `pause` is called after each delta.
         """
         load = _load_of_run(run)
-        store = cls(_clock_of(load), _moment(load, "start_ns"), _moment(load, "end_ns"))
-        if warm_ns := _moment(load, "warm_up_end_ns"):
+        store = cls(_clock_of(load), load.start_ns, load.end_ns)
+        if warm_ns := load.warm_up_end_ns:
             store.end_warm_up(warm_ns)
         paths = sorted(run.latency_dir.glob("*.msgpack"))
         for done, path in enumerate(paths):
@@ -376,23 +378,13 @@ def clock_of_run(run: RunDirectory) -> Reading | None:
     return _clock_of(_load_of_run(run))
 
 
-def _load_of_run(run: RunDirectory) -> dict[str, Any]:
-    """What run.json says about the load, {} when nothing."""
+def _load_of_run(run: RunDirectory) -> LoadInfo:
+    """The part `load` of run.json; empty if the file cannot be parsed."""
     try:
-        facts = run.read_json(RUN_JSON)
+        return read_run_info(run).load
     except RunDirectoryError:
-        return {}
-    load = facts.get("load") if isinstance(facts, dict) else None
-    return load if isinstance(load, dict) else {}
+        return LoadInfo()
 
 
-def _clock_of(load: dict[str, Any]) -> Reading | None:
-    clock = load.get("clock")
-    if isinstance(clock, list) and len(clock) == 2 and all(type(part) is int for part in clock):
-        return clock
-    return None
-
-
-def _moment(load: dict[str, Any], name: str) -> int | None:
-    moment = load.get(name)
-    return moment if type(moment) is int else None
+def _clock_of(load: LoadInfo) -> Reading | None:
+    return list(load.clock) if load.clock else None

@@ -5,7 +5,8 @@ import os
 from typing import Final
 
 from swarmproof.exit_codes import EXIT_HARNESS
-from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError
+from swarmproof.records._run_info import read_run_info
+from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
 from swarmproof.search.trial import Trial
 
 _NO_SPACE: Final = (os.strerror(errno.ENOSPC), os.strerror(errno.EDQUOT))
@@ -27,12 +28,12 @@ def is_sample(trial: Trial, *, may_not_start: bool) -> bool:
     if trial.exit_code != EXIT_HARNESS:
         return True
     try:
-        facts = RunDirectory(trial.directory).read_json(RUN_JSON)
+        info = read_run_info(RunDirectory(trial.directory))
     except (RunDirectoryError, OSError):
         return False
     if any(text in trial.reason for text in _NO_SPACE):
         return False
-    if facts is None:  # it is written when the services are ready
+    if not info:  # it is written when the services are ready
         return may_not_start
-    problems = set(facts.get("harness_problems", ()))
-    return trial.result is not None and bool(problems) and problems <= set(facts.get("unexpected_deaths", ()))
+    problems = set(info.harness_problems)
+    return trial.result is not None and bool(problems) and problems <= set(info.unexpected_deaths or ())

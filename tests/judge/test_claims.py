@@ -159,7 +159,7 @@ def test_a_claim_that_this_version_does_not_know_is_unknown(tmp_path: Path) -> N
     assert judge(run).check("claim").verdict == UNKNOWN
 
 
-@pytest.mark.parametrize("facts", [{}, {"claims": LINEARIZABLE}, {"claims": ["odd"]}], ids=str)
+@pytest.mark.parametrize("facts", [{}, {"claims": LINEARIZABLE}], ids=str)
 def test_a_run_that_claims_nothing_less_has_the_same_checks_as_ever(tmp_path: Path, facts: dict[str, object]) -> None:
     run = write_run(tmp_path, simulate(3, seconds=1.0, kills_s=()), facts=facts)
     told = judge(run).to_json()

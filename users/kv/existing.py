@@ -21,6 +21,7 @@ from swarmproof.own_options import own_option
 from swarmproof.process_identity import identify
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.host import Host
+from swarmproof.records._run_info import read_run_info
 from swarmproof.records.existing_clusters import (
     KEEP,
     REMOVE,
@@ -29,7 +30,7 @@ from swarmproof.records.existing_clusters import (
     read_clusters,
     write_clusters,
 )
-from swarmproof.records.run_directory import RUN_JSON, RunDirectory
+from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.writers import Writer
 from swarmproof.stores.housekeeping import ClusterError, Housekeeper, NoLeader, Survey, Unreachable
 from swarmproof.stores.run_notes import RENEW_EVERY_S, new_mark
@@ -241,12 +242,12 @@ def _kinds_started_at(host: Host, environment: Any) -> set[str]:
     """The kinds of the supervisor's targets that listen at this host."""
     if not _is_supervised(environment):
         return set()
-    facts = RunDirectory(Path(own_option(environment.parsed_options, "run_dir"))).read_json(RUN_JSON) or {}
-    isolated = " ".join(one["address"] for one in facts.get("targets", ()) if one.get("packet_network"))
+    targets = read_run_info(RunDirectory(Path(own_option(environment.parsed_options, "run_dir")))).targets
+    isolated = " ".join(one.address for one in targets if one.packet_network)
     if not {name for name, _ in host.addresses} <= {*_LOCAL, *re.findall(r"([\d.]+):\d", isolated)}:
         return set()
     ports = {str(port) for _, port in host.addresses}
-    return {one["kind"] for one in facts.get("targets", ()) if ports & set(re.findall(r":(\d+)", one["address"]))}
+    return {one.kind for one in targets if ports & set(re.findall(r":(\d+)", one.address))}
 
 
 def _on_init(environment: Any, **_: Any) -> None:

@@ -6,6 +6,7 @@ from typing import Any, Final
 from swarmproof.judge._reach import Period, Reach, Reached
 from swarmproof.judge.case import Case
 from swarmproof.judge.verdict import NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, plural
+from swarmproof.records._run_info import TargetInfo
 from swarmproof.records._traffic import (
     BY_OTHER_PROCESS,
     BY_UDP,
@@ -38,8 +39,7 @@ def check(case: Case) -> Check | None:
     target_of = {member.name: member.target for member in traffic.members}
     hit = {name for fault in case.faults if fault.took_effect for name in fault.chosen.split(", ")} & target_of.keys()
     hit_targets = {target_of[name] for name in hit}
-    described = [one for one in case.facts.get("targets") or () if isinstance(one, dict)]
-    probed = hit_targets & {one.get("name") for one in described if one.get("cluster")}
+    probed = hit_targets & {one.name for one in case.info.targets if one.cluster}
     destinations = {one: count for one, count in recorded.destinations.items() if one != OTHERS}
     reach = Reach(traffic, destinations, period, probed)
     targets = {member.target: Reached.NO for member in traffic.members}
@@ -65,7 +65,7 @@ def check(case: Case) -> Check | None:
             if members and all(reach.got_only_strays(one, successes // len(members)) for one in members):
                 gaps.append(f"{name} received almost none of the load{_instead(reach, elsewhere)}")
         gaps += _writes_elsewhere(reach, recorded)
-        if not gaps and recorded.acknowledged_by and (apart := _unconnected(described, targets, missed)):
+        if not gaps and recorded.acknowledged_by and (apart := _unconnected(case.info.targets, targets, missed)):
             gaps.append(
                 f"{_listed(apart)} received none of the load, and no loaded target refers to it, so the checked writes "
                 f"may have gone to another server{_instead(reach, elsewhere)}"
@@ -102,23 +102,21 @@ def check(case: Case) -> Check | None:
 
 def _period(case: Case) -> Period | None:
     """None for a load that did not end or made no request, which other checks report."""
-    start_ns, end_ns = case.load.get("start_ns"), case.load.get("end_ns")
+    start_ns, end_ns = case.info.load.start_ns, case.info.load.end_ns
     requests = sum(case.latency.outcomes()[:3]) if case.latency else 0
-    if not (isinstance(start_ns, int) and isinstance(end_ns, int) and (requests or case.operations)):
+    if start_ns is None or end_ns is None or not (requests or case.operations):
         return None
     first_fault_ns = min([end_ns, *(fault.requested_ns for fault in case.faults)])
     return Period(start_ns, end_ns, first_fault_ns, requests or case.operations)
 
 
-def _unconnected(
-    described: Sequence[Mapping[str, Any]], targets: Mapping[str, Reached], missed: Sequence[str]
-) -> list[str]:
+def _unconnected(described: Sequence[TargetInfo], targets: Mapping[str, Reached], missed: Sequence[str]) -> list[str]:
     """The missed targets that no references join to a loaded one, as when a proxy names another server."""
     connected = {name for name, level in targets.items() if level != Reached.NO}
-    connected |= {one.get("name", "") for one in described if one.get("in_load_env")}
+    connected |= {one.name for one in described if one.in_load_env}
     for _ in described:
         for one in described:
-            if connected & (group := {one.get("name", ""), *(one.get("depends_on") or ())}):
+            if connected & (group := {one.name, *one.depends_on}):
                 connected |= group
     return [name for name in missed if name not in connected]
 

@@ -33,23 +33,20 @@ DEADLY = frozenset({"kill", "term", "kill-compacting", "rolling-kill", "kill-ele
 
 
 def check(case: Case) -> Check:
-    planned = case.facts.get("planned_faults")
-    planned = planned if isinstance(planned, int) else len(case.faults)
-    deaths = case.facts.get("unexpected_deaths")
-    deaths = [str(death) for death in deaths] if isinstance(deaths, list) else []
-    faults = case.faults
+    info, faults = case.info, case.faults
+    planned = len(faults) if info.planned_faults is None else info.planned_faults
+    deaths = list(info.unexpected_deaths or ())
     skipped: tuple[str, ...] = ()
-    if case.facts.get("interrupted"):  # stopped by hand: it is judged on what happened
+    if info.interrupted:  # stopped by hand: it is judged on what happened
         faults = [fault for fault in faults if fault.took_effect or fault.chosen]
-        scheduled = case.facts.get("schedule")
-        ids = {one.get("id") for one in scheduled if isinstance(one, dict)} if isinstance(scheduled, list) else set()
+        ids = {one.id for one in info.schedule or ()}
         unreached = max(len(ids - {fault.id for fault in faults}), max(planned, len(case.faults)) - len(faults))
         skipped = (f"{plural(unreached, 'planned fault')}: the run was stopped first",) if unreached else ()
         planned = len(faults)
     if not faults and not planned and not deaths:
         reason = "the run was stopped before any fault" if skipped else "no faults were planned"
         return Check(NAME, NOT_APPLICABLE, reason, not_checked=skipped)
-    gaps: list[str] = [f"unexpectedly, {_in_one_line(str(death))}" for death in deaths]
+    gaps: list[str] = [f"unexpectedly, {_in_one_line(death)}" for death in deaths]
     details: list[dict[str, Any]] = []
     effective = 0
     for fault in faults:

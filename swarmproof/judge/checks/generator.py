@@ -4,6 +4,7 @@ from typing import TYPE_CHECKING, Any
 
 from swarmproof.judge.checks.hidden_waits import blocked_text
 from swarmproof.judge.verdict import UNKNOWN, VALID, Check, Examined, grouped
+from swarmproof.records._load_info import LoadInfo
 
 if TYPE_CHECKING:  # a load that has thresholds needs no histories
     from swarmproof.judge.case import Case
@@ -13,58 +14,38 @@ NAME = "generator"
 #: An event loop that wakes users later than this (p99) is the bottleneck: latencies are then its own, not the server's.
 MAX_HUB_LAG_S = 0.25
 
-#: What else the generator says of itself, for whoever doubts its figures.
-_FACTS = (
-    "hub_lag_max_s",
-    "unread_p99_s",
-    "unread_max_s",
-    "generator_cpu_share",
-    "generator_advice",
-    "due",
-    "issued",
-    "unissued",
-    "unreported_requests",
-    "unsalvaged_requests_about",
-    "lost_arrivals_about",
-    "clocks",
-    "little",
-)
-
 _REASONS_NAMED = 3
 
 
 def check(case: "Case") -> Check | None:
     """The load generator dropped nothing, had what it needed, was not the bottleneck itself, and lost no worker."""
-    load = case.load
+    load = case.info.load
     if not load:
         return None
-    lost = load.get("lost_workers")
-    lost = lost if isinstance(lost, list) else []
-    dropped = load.get("dropped", 0)
-    lag_s = load.get("hub_lag_p99_s")
+    lost, dropped, lag_s = load.lost_workers, load.dropped or 0, load.hub_lag_p99_s
     evidence: dict[str, Any] = {"lost_workers": len(lost), "dropped": dropped, "hub_lag_p99_s": lag_s}
-    evidence |= {name: load[name] for name in _FACTS if name in load}
+    evidence |= load.generator_figures()
     troubles = _shortages(case, evidence)
-    if isinstance(dropped, int) and dropped > 0:
+    if dropped > 0:
         troubles.append(f"the generator dropped {dropped} arrivals that it could not issue in time")
-    if isinstance(lag_s, int | float) and lag_s > MAX_HUB_LAG_S:
+    if lag_s is not None and lag_s > MAX_HUB_LAG_S:
         troubles.append(f"the generator itself was the bottleneck: its event loop woke up to {lag_s:.2f} s late")
     if lost:
         troubles.append(f"{len(lost)} workers were lost; their unsaved samples are missing from the percentiles")
     not_checked = []
     if surplus := _surplus(load):
         evidence["surplus_arrivals"] = surplus
-        counts = f"the workers issued {grouped(load['issued'])} requests where {grouped(load['due'])} were due"
+        counts = f"the workers issued {grouped(load.issued or 0)} requests where {grouped(load.due or 0)} were due"
         if surplus < 0:
             troubles.append(counts)
         else:
-            why = ", and a worker's share was reassigned while it was cut off" if load.get("returned_workers") else ""
+            why = ", and a worker's share was reassigned while it was cut off" if load.returned_workers else ""
             not_checked.append(f"the requested rate, which was exceeded: {counts}{why}")
     if case.latency is not None and (blocked := blocked_text(case.latency.evidence)):
         evidence["blocked_users"] = sum(count for count, _ in case.latency.evidence.blocked.values())
         not_checked.append(blocked)
     reason = "the generator kept up and no worker was lost"
-    if advice := load.get("generator_advice"):
+    if advice := load.generator_advice:
         reason = f"no arrival was dropped and no worker lost, but {advice}"
     verdict, reason = (UNKNOWN, "; ".join(troubles)) if troubles else (VALID, reason)
     return Check(NAME, verdict, reason, evidence, examined=_examined(case), not_checked=tuple(not_checked))
@@ -77,14 +58,13 @@ def _examined(case: "Case") -> Examined:
     return Examined(sum(case.latency.outcomes()[:3]), "requests", from_s=0.0, to_s=round(span.end_s - span.begin_s, 3))
 
 
-def _surplus(load: dict[str, Any]) -> int:
+def _surplus(load: LoadInfo) -> int:
     """How many more arrivals the workers account for than the schedule had; 0 within the tolerance."""
-    numbers: list[Any] = [load.get(name) for name in ("due", "due_tolerance", "issued", "dropped", "unissued")]
-    if not all(isinstance(number, int) for number in numbers):
+    counted = [one for one in (load.issued, load.dropped, load.unissued) if one is not None]
+    if load.due is None or load.due_tolerance is None or len(counted) < 3:
         return 0
-    due, tolerance, *counted = numbers
-    surplus: int = sum(counted) - due
-    return surplus if abs(surplus) > tolerance else 0
+    surplus = sum(counted) - load.due
+    return surplus if abs(surplus) > load.due_tolerance else 0
 
 
 def _shortages(case: "Case", evidence: dict[str, Any]) -> list[str]:

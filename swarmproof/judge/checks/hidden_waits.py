@@ -1,10 +1,11 @@
 """Whether the samples can show that a latency limit was kept, although waiting users sent no further requests."""
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Protocol
 
 from swarmproof.judge.checks.limits import BEFORE, PERCENTILES, Limit, Stretch, find_operation
 from swarmproof.judge.verdict import plural
+from swarmproof.records._run_info import RunInfo
 from swarmproof.records.evidence import BLOCKED_AFTER_S, Evidence
 from swarmproof.records.histogram import merge
 from swarmproof.records.latency import RESPONSE, LatencyStore
@@ -29,7 +30,7 @@ class Measured(Protocol):
     def latency(self) -> LatencyStore | None: ...
 
     @property
-    def load(self) -> dict[str, Any]: ...
+    def info(self) -> RunInfo: ...
 
 
 def why_undecided(case: Measured, limit: Limit) -> str:
@@ -64,7 +65,7 @@ def why_undecided(case: Measured, limit: Limit) -> str:
 
 def hidden_wait(case: "Case", limit: Limit, store: LatencyStore, stretches: Sequence[Stretch]) -> str:
     """For `not_checked`: long waits that ended, but left too few samples to miss this kept limit; "" without any."""
-    is_open_load = case.load.get("rate") or case.load.get("due")  # each request that was due is a sample
+    is_open_load = case.info.load.is_open  # each request that was due is a sample
     if is_open_load or limit.metric not in (*PERCENTILES, "mean") or limit.sign not in ("<", "<="):
         return ""
     name = find_operation(store.operations(), limit.operation) if limit.operation else None
@@ -88,5 +89,5 @@ def hidden_wait(case: "Case", limit: Limit, store: LatencyStore, stretches: Sequ
 
 def _tolerated_s(case: Measured, limit: Limit, period_s: float) -> float:
     """The share of all users' time that the percentile leaves out."""
-    users: int = case.load.get("users") or 1
+    users = case.info.load.users or 1
     return (1 - PERCENTILES.get(limit.metric, 99.0) / 100) * users * period_s

@@ -4,22 +4,21 @@ from typing import Any
 
 from swarmproof.judge.case import Case
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined
-from swarmproof.records.audit import HELD, INVARIANTS, VIOLATED
+from swarmproof.records._run_info import InvariantOutcome
+from swarmproof.records.audit import HELD, VIOLATED
 
 
 def checks(case: Case) -> list[Check]:
-    recorded = case.facts.get(INVARIANTS, [])
-    entries = recorded if isinstance(recorded, list) else [None]
-    return [_check(entry if isinstance(entry, dict) else {}) for entry in entries]
+    return [_check(entry) for entry in case.info.invariants]
 
 
-def _check(entry: dict[str, Any]) -> Check:
-    title, message = entry.get("name", "?"), entry.get("message", "its record is damaged")
+def _check(entry: InvariantOutcome) -> Check:
+    title, message = entry.name, entry.message
     name, evidence = f"invariant {title}", {"invariant": title, "message": message}
     examined = Examined(1, "final states")
-    if entry.get("outcome") == HELD:
+    if entry.outcome == HELD:
         return Check(name, VALID, f"the invariant {title!r} held after the load", evidence, examined=examined)
-    if entry.get("outcome") != VIOLATED:
+    if entry.outcome != VIOLATED:
         return Check(name, UNKNOWN, f"the invariant {title!r} could not be checked: {message}", evidence)
     sentence = f"the invariant {title!r} is violated: {message}"
     example: dict[str, Any] = {"kind": "failed assert", "sentence": sentence, "operations": [], "fault": None}

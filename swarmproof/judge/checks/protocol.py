@@ -51,8 +51,8 @@ def check(case: Case) -> Check | None:
         },
         "informational": told,
     }
-    end_ns = case.load.get("end_ns")
-    end_s = round(case.seconds(end_ns), 3) if isinstance(end_ns, int) else None
+    end_ns = case.info.load.end_ns
+    end_s = round(case.seconds(end_ns), 3) if end_ns is not None else None
     answer = partial(Check, NAME, examined=Examined(came + of_others, "replies", from_s=0.0, to_s=end_s))
     if broken:
         examples = [example for example in case.protocol.examples if example.kind in broken]

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 from swarmproof.judge.checks.hidden_waits import hidden_wait, why_undecided
 from swarmproof.judge.checks.limits import AFTER, BEFORE, RECOVERY, Limit, Stretch, ThresholdError, measure, read_limit
 from swarmproof.judge.verdict import MISSED, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined
+from swarmproof.records._run_info import RunInfo
 from swarmproof.records.faults import FaultRecord
 from swarmproof.records.latency import LatencyStore
 
@@ -27,9 +28,9 @@ _OWN = "the locustfile's own"
 
 def check(case: "Case") -> Check:
     limits = limits_of(case.facts)
-    chosen = case.load.get("chosen_exit_code")
+    chosen = case.info.load.chosen_exit_code
     skipped: tuple[str, ...] = ()
-    if case.facts.get("interrupted") and not any(fault.chosen for fault in case.faults):
+    if case.info.interrupted and not any(fault.chosen for fault in case.faults):
         unreached = [left for left, right in limits.items() if _needs_a_fault(left, right)]
         skipped = tuple(f"threshold {left}: the run was stopped before any fault" for left in unreached)
         limits = {left: right for left, right in limits.items() if left not in unreached}
@@ -57,8 +58,7 @@ def check(case: "Case") -> Check:
         missed.append(f"the locustfile failed the test: it set exit code {chosen}")
         results.append({"limit": _OWN, "measured": chosen, "holds": False, "text": missed[-1]})
     evidence = {"limits": len(results), "missed": len(missed), "results": results}
-    aborted = case.load.get("aborted")
-    if isinstance(aborted, str) and aborted:
+    if aborted := case.info.load.aborted:
         evidence["aborted"] = aborted
         missed.append(f"the run was aborted because {aborted}")
     verdict, reason = VALID, f"{len(limits)} of {len(limits)} thresholds passed"
@@ -80,11 +80,7 @@ def _needs_a_fault(left: str, right: str) -> bool:
 
 def limits_of(facts: dict[str, Any]) -> dict[str, str]:
     """The thresholds in run.json: its own table, or the plan's."""
-    plan = facts.get("plan")
-    for source in (facts.get("thresholds"), plan.get("thresholds") if isinstance(plan, dict) else None):
-        if isinstance(source, dict):
-            return {str(left): str(right) for left, right in source.items()}
-    return {}
+    return dict(RunInfo.from_json(facts).all_thresholds)
 
 
 def evaluate(case: "Case", left: str, right: str) -> tuple[float | None, bool, str]:

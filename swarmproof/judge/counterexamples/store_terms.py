@@ -26,6 +26,7 @@ from swarmproof.judge.findings import LOST, SPLIT_BRAIN, STALE
 from swarmproof.judge.history import NONE
 from swarmproof.judge.transactions.anomalies import LOST_UPDATE
 from swarmproof.judge.verdict import lasting, plural
+from swarmproof.records._run_info import AdviceInfo, RunInfo, TargetInfo
 
 #: Why writes are gone -> the findings whose advice prevents that, the best first.
 _PREVENTED_AS: Final = {
@@ -56,13 +57,13 @@ def explain_losses(case: Case, losses: list[Loss]) -> dict[str, str] | None:
     if not known or 2 * sum(loss.count for loss in known) < sum(loss.count for loss in losses):
         return None
     told = known[:_REASONS_TOLD]
-    words = _of_target(case, "words")
+    words = _words(case)
     sentences = [_sentence(loss, words) for loss in told]
     findings = _PREVENTED_AS.get(told[0].why, ())
     if told[0].why == NOT_SYNCED:
-        if any(target.get("kind") == "command" for target in _targets(case)):
+        if any(target.kind == "command" for target in case.info.targets):
             sentences.append(_UNSEEN_SYNCS)
-        if told[0].leader_after and LOST in _of_target(case, "advice"):
+        if told[0].leader_after and LOST in _advice(case):
             findings = ()  # replication is asynchronous: the successor may never have received them
     return _with_advice(case, " ".join(sentences), *findings)
 
@@ -71,10 +72,10 @@ def explain_stale_reads(case: Case) -> dict[str, str] | None:
     """Which nodes gave them; None when nobody knows, or nothing can be done about it."""
     stale = case.stale
     nodes = Counter(node for node in case.history.node[stale.read].tolist() if node != NONE)
-    if not nodes or case.node_names or STALE not in _of_target(case, "advice"):
+    if not nodes or case.node_names or STALE not in _advice(case):
         return None
     number, oldest = len(stale), lasting(int(stale.age_ns.max()))
-    word = _of_target(case, "words").get("get", "read")
+    word = _words(case).get("get", "read")
     names = _listed([f"n{node}" for node, _ in sorted(nodes.items())])
     lacked = np.unique(stale.newer)
     sentence = (
@@ -100,9 +101,9 @@ def explain_gone(case: Case, sentence: str) -> dict[str, str] | None:
 def explain_behind_application(case: Case, sentence: str) -> dict[str, str] | None:
     """`explain_gone` for writes through an application, which may use any cluster: of the one that failed over."""
     found = []
-    for target in _targets(case):
-        leaders = [leader for leader in case.all_leaders if leader.cluster == target.get("name")]
-        facts = {"targets": [target], "start_ns": case.start_ns}
+    for target in case.info.targets:
+        leaders = [leader for leader in case.all_leaders if leader.cluster == target.name]
+        facts = RunInfo(targets=[target], start_ns=case.start_ns).to_json()
         if explanation := explain_gone(Case(case.history, faults=case.faults, leaders=leaders, facts=facts), sentence):
             found.append(explanation)
     return found[0] if len(found) == 1 else None
@@ -112,7 +113,7 @@ def explain_transactions(
     case: Case, example: Mapping[str, Any], causes: Mapping[str, tuple[str, str]] | None = None
 ) -> dict[str, str] | None:
     """What lies behind this counterexample; None when the records show nothing. `causes`: `Checker.advice`."""
-    advice = _of_target(case, "advice")
+    advice = _advice(case)
     if failover := _failover(case):  # lost commits look like any anomaly, at any isolation level
         return {"sentence": failover}
     if any(fault.took_effect and fault.kind in ("kill", "power") for fault in case.faults):
@@ -191,39 +192,41 @@ def _numbers(operations: Mapping[str, int], words: Mapping[str, str]) -> str:
 
 
 def _with_advice(case: Case, sentence: str, *findings: str, what: str = "it") -> dict[str, str]:
-    advice = _of_target(case, "advice")
+    advice = _advice(case)
     for finding in findings:
-        told: Any = advice.get(finding)
-        if isinstance(told, dict) and isinstance(told.get("setting"), str):
-            faults = told.get("known_bug_with")
+        if (one := advice.get(finding)) and one.setting is not None:
+            faults = one.known_bug_with
             if faults and not any(fault.took_effect and fault.kind in faults for fault in case.faults):
                 continue
-            page = {"page": str(told["page"])} if told.get("page") else {}
-            parts = [sentence, _remedy(told, what), str(told.get("documented", ""))]
-            return {"sentence": " ".join(filter(None, parts)), **page}
+            page = {"page": one.page} if one.page else {}
+            return {"sentence": " ".join(filter(None, [sentence, _remedy(one, what), one.documented])), **page}
     return {"sentence": sentence}
 
 
-def _remedy(advice: Mapping[str, Any], what: str) -> str:
-    setting = f"`{advice['setting']}`"
-    if advice.get("known_bug_with"):
+def _remedy(advice: AdviceInfo, what: str) -> str:
+    setting = f"`{advice.setting}`"
+    if advice.known_bug_with:
         return f"Versions before {setting} have a known bug with this symptom; this run does not confirm the cause."
-    if advice.get("in_force") is True:
+    if advice.in_force:
         return f"{setting} was enabled, but is only best effort."
-    if advice.get("best_effort") is True:
+    if advice.best_effort:
         return f"{setting} is best effort: it makes {what} rarer, but does not rule it out."
     return f"{setting} prevents {what}."
 
 
-def _targets(case: Case) -> list[dict[str, Any]]:
-    targets = case.facts.get("targets")
-    return [target for target in targets if isinstance(target, dict)] if isinstance(targets, list) else []
+def _addressed(case: Case) -> list[TargetInfo]:
+    return [target for target in case.info.targets if target.name not in case.clients.other_clusters]
 
 
-def _of_target(case: Case, name: str) -> dict[str, Any]:
-    """What run.json records for the cluster that the users addressed; {} if nothing, or if there are several."""
-    targets = [target for target in _targets(case) if str(target.get("name")) not in case.clients.other_clusters]
-    found = [value for target in targets if isinstance(value := target.get(name), dict) and value]
+def _words(case: Case) -> Mapping[str, str]:
+    """The words of the store that the users addressed; empty if it has none, or if several stores have some."""
+    found = [target.words for target in _addressed(case) if target.words]
+    return found[0] if len(found) == 1 else {}
+
+
+def _advice(case: Case) -> Mapping[str, AdviceInfo]:
+    """The advice of the store that the users addressed; empty if it has none, or if several stores have some."""
+    found = [target.advice for target in _addressed(case) if target.advice]
     return found[0] if len(found) == 1 else {}
 
 

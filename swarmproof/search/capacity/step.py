@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from swarmproof.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_UNKNOWN
 from swarmproof.judge.checks.hidden_waits import why_undecided
+from swarmproof.records._run_info import Machine
 from swarmproof.records.latency import RESPONSE
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.contents import Contents, read_contents
@@ -133,36 +134,38 @@ def read_step(step: Step, goal: Goal, skipped_s: float, earlier: Sequence[Step])
 
 def _read_verdict(step: Step, contents: Contents) -> None:
     trial = step.trial
-    deaths = contents.facts.get("unexpected_deaths")
+    deaths = contents.info.unexpected_deaths
     if trial.exit_code == EXIT_INVALID:
         step.breaches.insert(0, Breach("correctness", f"INVALID: {trial.reason.partition('; ')[0]}"))
     elif deaths:
-        step.breaches.insert(0, Breach("a service crashed", str(deaths[0]).partition("\n")[0].removesuffix(":")))
+        step.breaches.insert(0, Breach("a service crashed", deaths[0].partition("\n")[0].removesuffix(":")))
     elif step.generator and step.breaches:
         step.doubt = f"the load generator {step.generator}"
     elif trial.exit_code == EXIT_HARNESS or (trial.exit_code == EXIT_UNKNOWN and not step.breaches):
         step.doubt = f"{trial.headline}: {trial.reason}"  # overload, though, explains an unknown verdict
-    elif (chosen := contents.load.get("chosen_exit_code")) and not step.breaches:
+    elif (chosen := contents.info.load.chosen_exit_code) and not step.breaches:
         step.breaches.append(Breach("the locustfile's own", f"the locustfile set exit code {chosen}"))
 
 
 def _read_generator(step: Step, contents: Contents, window: Window, skipped_s: float) -> None:
-    load = contents.load
+    info = contents.info
+    load, lag_s = info.load, info.load.hub_lag_p99_s
     share = _cpu_share(contents, skipped_s)
-    lagged = sum(window.start <= second < window.end for second in load.get("lagged_seconds", ()))
-    if refused := load.get("refused_by_this_machine"):
+    lagged = sum(window.start <= second < window.end for second in load.lagged_seconds)
+    if refused := load.refused_by_this_machine:
         step.generator = f"ran out of {' and '.join(refused)}"
-    elif share > GENERATOR_CPU_SHARE and step.queued_s < QUEUED_LAGS * load.get("hub_lag_p99_s", math.inf):
+    elif share > GENERATOR_CPU_SHARE and (lag_s is None or step.queued_s < QUEUED_LAGS * lag_s):
         step.generator = f"used {min(share, 1):.0%} of a core"
-    elif 2 * lagged > window.end - window.start and load.get("hub_lag_p99_s", 0) > (step.latency_s or 0) / 4:
-        step.generator = f"was up to {load['hub_lag_max_s'] * 1000:.0f} ms late"
-    cores = sum(step.cpu_percent.values()) / 100 + share * max(1, contents.facts["plan"]["load"]["workers"])
-    step.shares_busy_cores = bool(step.cpu_percent) and cores > MACHINE_CPU_SHARE * contents.facts["host"]["cpus"]
+    elif 2 * lagged > window.end - window.start and (lag_s or 0) > (step.latency_s or 0) / 4:
+        step.generator = f"was up to {(load.hub_lag_max_s or 0) * 1000:.0f} ms late"
+    cores = sum(step.cpu_percent.values()) / 100 + share * max(1, info.stored_plan.load.workers)
+    cpus = info.host.cpus if isinstance(info.host, Machine) else None
+    step.shares_busy_cores = bool(step.cpu_percent) and cores > MACHINE_CPU_SHARE * (cpus or math.inf)
 
 
 def _cpu_share(contents: Contents, skipped_s: float) -> float:
     """Progress lines have the mean since the start, which the idle beginning of a step lowers."""
-    mean = float(contents.load.get("generator_cpu_share", 0))
+    mean = contents.info.load.generator_cpu_share or 0.0
     used = [(line["elapsed_s"], line["elapsed_s"] * line.get("generator_cpu_share", 0)) for line in contents.progress]
     measured = [one for one in used if one[0] >= skipped_s - 0.6]
     if len(measured) < 3:

@@ -7,7 +7,8 @@ from typing import Final
 
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.schedule import FaultSpec
-from swarmproof.records.run_directory import RUN_JSON, RunDirectory
+from swarmproof.records._run_info import read_run_info
+from swarmproof.records.run_directory import RunDirectory
 from swarmproof.search.explore.candidates import Candidate
 from swarmproof.search.explore.experiments import Experiment, Order
 from swarmproof.search.explore.recipes import Hold
@@ -82,8 +83,8 @@ class Timing:
 
     def learn_starts(self, trial: Trial) -> None:
         """Of the run without faults."""
-        for target in (RunDirectory(trial.directory).read_json(RUN_JSON) or {}).get("targets", ()):
-            self._services[target["name"]].start_s = target["start_s"]
+        for target in read_run_info(RunDirectory(trial.directory)).targets:
+            self._services[target.name].start_s = target.start_s or 0.0
 
     def learn_restart(self, fault: Candidate, hold_s: float, trial: Trial) -> None:
         """Of a run with one fault."""

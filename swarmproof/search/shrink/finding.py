@@ -1,10 +1,10 @@
 """Reads an invalid run back into a plan that can be run again: with its options, its faults and its secrets."""
 
 import os
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 from pydantic import TypeAdapter
 
@@ -19,12 +19,13 @@ from swarmproof.plan.errors import PlanError
 from swarmproof.plan.fault_table import FaultTable
 from swarmproof.plan.schema import SUFFIX, parse_plan
 from swarmproof.plan.toml import dump_toml, parse_toml
+from swarmproof.records._run_info import Origin, RunInfo, StoredPlan
 from swarmproof.records.faults import FaultRecord
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory, RunDirectoryError
 from swarmproof.redaction import redact_data
 from swarmproof.report.contents import BROKEN, Contents, read_contents
 from swarmproof.search.summary import SUMMARY_JSON
-from swarmproof.search.variants import BasePlan, Values, dump, with_changes
+from swarmproof.search.variants import BasePlan, dump, with_changes
 from swarmproof.search.violations import violations_of
 
 #: Locust's options that write files. The runs of `shrink` must not overwrite those of the original.
@@ -49,7 +50,9 @@ def read_finding(path: Path, plan_file: Path | None) -> Finding:
     contents = read_contents(RunDirectory.open(_worst_run_in(path)))
     if contents.verdict.get("verdict") != "invalid":
         raise PlanError(f"only an invalid run can be shrunk, and {path} is {contents.result.headline}")
-    if not contents.facts.get("plan_text"):
+    if damaged := contents.info.damaged:
+        raise RunDirectoryError(f"the {RUN_JSON} of {path} is damaged: invalid value for {damaged[0]}")
+    if not contents.info.plan_text:
         raise PlanError(f"{path} was not started from a plan; repeat it with `swarmproof run`, and shrink that run")
     if plan_file is not None and not plan_file.is_file():
         raise PlanError(f"there is no plan file {plan_file}")
@@ -85,38 +88,41 @@ def _worst_run_in(path: Path) -> Path:
 
 
 def _base_plan(contents: Contents, given: Path | None) -> BasePlan:
-    facts = contents.facts
-    origin: dict[str, Any] = facts.get("origin") or _origin_of_old_run(facts)
-    file = given or (Path(origin["file"]) if origin.get("file") else None)
-    values, missing = restore_from(parse_toml(facts["plan_text"], RUN_JSON), file)
-    folder = origin.get("folder")
+    info, stored = contents.info, contents.info.stored_plan
+    if not stored.load.locustfile:
+        raise ValueError("the stored plan is incomplete")
+    origin = info.origin or _origin_of_old_run(info)
+    file = given or (Path(origin.file) if origin.file else None)
+    values, missing = restore_from(parse_toml(info.plan_text or "", RUN_JSON), file)
+    folder = origin.folder
     if file is not None and file.suffix == SUFFIX and file.is_file() and (given or not folder):
         _, _, _, beside = open_plan(str(file))
         folder = str(beside.resolve()) if beside else folder
     elif file is not None and (given or not folder):
         folder = str(file.resolve().parent)
     _refuse_redacted(missing)
-    is_built_in = facts["plan"]["load"]["locustfile"] in scenario_names()
-    if folder or (origin.get("cwd") and not is_built_in):
-        values["folder"] = folder or origin["cwd"]
+    is_built_in = stored.load.locustfile in scenario_names()
+    if folder or (origin.cwd and not is_built_in):
+        values["folder"] = folder or origin.cwd
     if not os.path.isdir(values.get("folder", ".")):
         raise PlanError(f"the plan's folder {values['folder']} is gone; name the plan's file with --plan")
-    ran = facts["plan"] | {"claims": facts["plan"].get("claims") if facts.get("claims_stated") else None}
     written = parse_plan(dump_toml(values), RUN_JSON)
-    ran["claims"] = ran["claims"] or written.stated_claims
+    ran = (
+        stored | StoredPlan(claims=(stored.claims if info.claims_stated else None) or written.stated_claims)
+    ).to_json()
     restored, values = values, with_changes(values, redact_data(dump(written)), ran)
-    values["load"]["locustfile"] = _located(values["load"]["locustfile"], values.get("folder"), origin.get("cwd"))
-    launch = {"classes": origin.get("classes", []), "passed": list(_without_outputs(origin.get("passed", [])))}
+    values["load"]["locustfile"] = _located(values["load"]["locustfile"], values.get("folder"), origin.cwd)
+    launch = {"classes": list(origin.classes), "passed": list(_without_outputs(list(origin.passed)))}
     _refuse_redacted(newly_redacted(restored, values | {"arguments": launch["passed"]}))
     plan = parse_plan(dump_toml(values), RUN_JSON)
     find_locustfiles(plan.load.locustfile, plan.folder_from(None))
-    return BasePlan(str(facts.get("name", "plan")), values, plan, file, launch).with_its_network()
+    return BasePlan(info.name or "plan", values, plan, file, launch).with_its_network()
 
 
-def _origin_of_old_run(facts: Mapping[str, Any]) -> dict[str, str]:
+def _origin_of_old_run(info: RunInfo) -> Origin:
     """Earlier releases recorded only the command line, which is right in the directory where it was typed."""
-    names = (word for word in facts.get("arguments", ()) if word.endswith((SUFFIX, ".py")) and os.path.isfile(word))
-    return {"file": next(names, "")}
+    names = (word for word in info.arguments if word.endswith((SUFFIX, ".py")) and os.path.isfile(word))
+    return Origin(file=next(names, None))
 
 
 def _located(locustfiles: str, folder: str | None, cwd: str | None) -> str:
@@ -149,8 +155,7 @@ def _without_outputs(words: list[str]) -> Iterator[str]:
 def _injections(contents: Contents, base: BasePlan) -> Iterator[tuple[int, FaultSpec]]:
     """The faults that were attempted, by number: those of the plan, of --fault, and those injected by hand."""
     specs = base.plan.faults()
-    added: list[Values] = contents.facts["plan"]["fault"][len(specs) :]
-    for table in added:
+    for table in map(dict, contents.info.stored_plan.fault[len(specs) :]):
         every = table.get("every") and f"{table['every'][0]}s ± {table['every'][1]}s"
         specs.append(FaultTable.model_validate(as_json(table | {"every": every}, "fault")).spec())
     due = {one.id: one for one in build_schedule(specs, base.plan.seed, base.plan.load.run_time)}
