@@ -57,8 +57,9 @@ class Unanswered(JsonRecord):
 class RequestError(JsonRecord):
     """A row of Locust's table of failed requests."""
 
-    type: str = ""
-    operation: str = ""
+    #: As the locustfile passed them to Locust's `request` event, which accepts any value.
+    type: Any = NULL
+    operation: Any = NULL
     error: str = ""
     count: int | None = None
 
@@ -87,7 +88,7 @@ class LoadInfo(JsonRecord):
 
     # Written when the load starts.
     locustfile: str = ""
-    users: int | None = NULL
+    users: float | None = NULL
     spawn_rate: float | None = NULL
     host: str | None = NULL
     #: "master" or "standalone".
@@ -112,8 +113,8 @@ class LoadInfo(JsonRecord):
     ended_by_script: bool = False
     #: Why a worker could not reach the targets.
     unreachable: str = ""
-    #: The exit code that the locustfile set.
-    chosen_exit_code: int | None = None
+    #: The exit code that the locustfile set; Locust passes any value on to `sys.exit`.
+    chosen_exit_code: Any = None
 
     # Workers.
     lost_workers: Sequence[str] = ()

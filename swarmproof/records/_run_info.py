@@ -169,9 +169,14 @@ class Spread(JsonRecord):
     min: float | None = None
     median: float | None = None
     max: float | None = None
-    count: int = 0
+    count: int | None = None
     #: How many of the values are only known to a whole second.
     whole_seconds: int | None = None
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether all four figures can be read."""
+        return None not in (self.min, self.median, self.max, self.count) and not self.damaged
 
 
 class RunInfo(JsonRecord):
@@ -250,6 +255,10 @@ class RunInfo(JsonRecord):
     def is_before_stated_claims(self) -> bool:
         """Whether it is a supervised run of a release that did not record `claims_stated`."""
         return bool(self.plan) and self.claims_stated is None
+
+    def setup(self) -> dict[str, Any]:
+        """Return the stored values that two runs of one experiment should have in common, by key."""
+        return {key: self._object.get(key) for key in ("name", "seed", "plan", "versions", "host")}
 
     def only_final_reads(self) -> "RunInfo":
         """Return a record with `final_reads` as it is stored, damaged or not, and nothing else."""

@@ -8,7 +8,7 @@ from swarmproof.outages.recovery import WORDS
 from swarmproof.records.latency import LatencyStore
 from swarmproof.records.ledgers import LEDGER
 from swarmproof.report.contents import Contents
-from swarmproof.report.json_values import is_number, mapping
+from swarmproof.report.json_values import is_number
 from swarmproof.report.ledgers import compared_ledgers
 from swarmproof.report.variation import difference
 
@@ -107,7 +107,7 @@ def identity(contents: Contents) -> dict[str, Any]:
         "name": contents.run.path.name,
         "title": contents.title,
         "plan": plan_name(contents),
-        "seed": contents.facts.get("seed"),
+        "seed": contents.info.seed,
         "start_time": start_time(contents),
         "verdict": contents.verdict.get("verdict") or "not judged",
         "headline": contents.result.headline,
@@ -117,20 +117,21 @@ def identity(contents: Contents) -> dict[str, Any]:
 
 
 def plan_name(contents: Contents) -> str:
-    return str(contents.facts.get("name") or contents.load.get("locustfile") or "?")
+    return contents.info.name or contents.info.load.locustfile or "?"
 
 
 def start_time(contents: Contents) -> float | None:
     """Seconds since the epoch, None when the run does not say."""
-    times = (facts.get("start_time") for facts in (contents.facts, contents.load))
-    return next((float(at_s) for at_s in times if is_number(at_s)), None)
+    times = contents.info.start_time, contents.info.load.start_time
+    return next((float(at_s) for at_s in times if at_s is not None), None)
 
 
 def differences(a: Contents, b: Contents) -> Iterator[Difference]:
     """What the runs were told: plan by key, seed, versions, host. Addresses and times always differ: left out."""
     found = 0
-    for what in ("name", "seed", "plan", "versions", "host"):
-        ours, theirs = _flat(a.facts.get(what)), _flat(b.facts.get(what))
+    of_b = b.info.setup()
+    for what, of_a in a.info.setup().items():
+        ours, theirs = _flat(of_a), _flat(of_b[what])
         for key in sorted({*ours, *theirs}):
             if ours.get(key) != theirs.get(key) and (what, key) not in (("plan", "seed"), ("plan", "private_logs")):
                 found += 1
@@ -186,13 +187,10 @@ def _recovery(a: Contents, b: Contents) -> list[dict[str, Any]]:
 
 def recovery_of(contents: Contents, figure: str) -> dict[str, float] | None:
     """``{"min", "median", "max", "count"}`` in seconds, None when the run has none; and ``whole_seconds`` if it has."""
-    value = mapping(mapping(contents.facts.get("recovery")).get(figure))
-    numbers = {name: value.get(name) for name in ("min", "median", "max", "count")}
-    if not all(map(is_number, numbers.values())):
+    spread = contents.info.recovery.get(figure)
+    if spread is None or not spread.is_complete:
         return None
-    if isinstance(value.get("whole_seconds"), int):
-        numbers["whole_seconds"] = value["whole_seconds"]
-    return {name: float(number) for name, number in numbers.items() if number is not None}
+    return {name: float(number) for name, number in spread.to_json().items() if is_number(number)}
 
 
 def _checks(a: Contents, b: Contents) -> list[dict[str, str]]:

@@ -66,7 +66,7 @@ def report_lines(contents: Contents) -> list[Line]:
         lines.append(("", ""))
     lines += failed_lines(contents.failures)
     lines += [_fault(contents, fault) for fault in contents.faults]
-    lines += outage_lines(contents.facts.get("recovery"))
+    lines += outage_lines({name: spread.to_json() for name, spread in contents.info.recovery.items()})
     lines += [("", labelled("breaker", text)) for text in breaker_lines(contents.breakers, contents.start_ns)]
     lines += [("", labelled("ledger", text)) for text in ledger_lines(contents.verdict)]
     lines += load_lines(contents.load)

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from heapq import nlargest
 from typing import Any, Final
 
-from swarmproof.report.json_values import objects
+from swarmproof.records._load_info import LoadInfo, RequestError
 from swarmproof.report.terminal import printable
 
 #: So many reasons are told where people read; all of them stand in run.json.
@@ -43,36 +43,38 @@ class Failure:
 
 def failures_of(load: dict[str, Any]) -> list[Failure]:
     """Of run.json's `load`, one for each reason, the most frequent first. What cannot be read is left out."""
-    rows = [
-        (_joined(error, " ", "type", "operation"), str(error.get("error", "")), error.get("count"))
-        for error in objects(load.get("errors"))
-    ] + [
-        (_joined(error, ", ", "task", "line"), _joined(error, ": ", "exception", "message"), error.get("count"))
-        for error in objects(load.get("user_errors"))
+    info = LoadInfo.from_json(load)
+    rows = [(_joined(" ", one.type, one.operation), one.error, one.count) for one in info.errors] + [
+        (_joined(", ", one.task, one.line), _joined(": ", one.exception, one.message), one.count)
+        for one in info.user_errors
     ]
-    return folded(Failure(where, text, count) for where, text, count in rows if isinstance(count, int))
+    return folded(Failure(where, text, count) for where, text, count in rows if count is not None)
 
 
-def _joined(error: dict[str, Any], separator: str, *keys: str) -> str:
-    return separator.join(str(error[key]) for key in keys if error.get(key))
+def _joined(separator: str, *parts: object) -> str:
+    return separator.join(str(part) for part in parts if part)
 
 
 def errors_of(runner: Any) -> list[dict[str, Any]]:
     """Locust's table of errors for run.json's `load`, of all workers that have reported."""
+    return [error.to_json() for error in _request_errors(runner)]
+
+
+def _request_errors(runner: Any) -> list[RequestError]:
     errors = list(runner.errors.values())
     kept = nlargest(KEPT_TEXTS, errors, key=lambda error: error.occurrences) if len(errors) > KEPT_TEXTS else errors
     found = [
-        {
-            "type": error.method,
-            "operation": error.name,
+        RequestError(
+            type=error.method,
+            operation=error.name,
             # What Locust's own table says: workers send the `repr` of an exception, a process alone has the exception.
-            "error": error.to_name().removeprefix(f"{error.method} {error.name}: ")[:KEPT_CHARS],
-            "count": error.occurrences,
-        }
+            error=error.to_name().removeprefix(f"{error.method} {error.name}: ")[:KEPT_CHARS],
+            count=error.occurrences,
+        )
         for error in kept
     ]
     rest = sum(error.occurrences for error in errors) - sum(error.occurrences for error in kept)
-    return [*found, {"type": "", "operation": "", "error": OTHERS, "count": rest}] if rest else found
+    return [*found, RequestError(type="", operation="", error=OTHERS, count=rest)] if rest else found
 
 
 def folded(failures: Iterable[Failure]) -> list[Failure]:

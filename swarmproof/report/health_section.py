@@ -3,8 +3,9 @@
 from collections.abc import Iterable
 from typing import Any, Final
 
+from swarmproof.records._load_info import LoadInfo
+from swarmproof.records._run_info import FinalRead, TargetInfo
 from swarmproof.report.contents import Contents
-from swarmproof.report.json_values import mapping, objects, texts
 from swarmproof.report.lines import generator_texts
 from swarmproof.report.numbers import count, some
 from swarmproof.report.page import render
@@ -15,23 +16,21 @@ _MOST_CHANGES: Final = 100
 
 def targets_section(contents: Contents) -> str:
     """The systems under test, "" when nobody started any."""
-    targets = objects(contents.facts.get("targets"))
-    if not targets:
+    info = contents.info
+    if not info.targets:
         return ""
     return render(
         "targets.html",
-        rows=[_target_row(contents, target) for target in targets],
-        monitored="unexpected_deaths" in contents.facts,
-        crashes=texts(contents.facts.get("unexpected_deaths")),
-        problems=texts(contents.facts.get("harness_problems")),
+        rows=[_target_row(contents, target) for target in info.targets],
+        monitored=info.unexpected_deaths is not None,
+        crashes=info.unexpected_deaths or (),
+        problems=info.harness_problems,
     )
 
 
-def _target_row(contents: Contents, target: dict[str, Any]) -> list[str]:
-    name = str(target.get("name", "?"))
-    members = ", ".join(str(member.get("name", "?")) for member in objects(target.get("members")))
-    cells = [name, str(target.get("kind", "")), str(target.get("address", "")), members]
-    return [*cells, _leaders(contents, name), _final_read(mapping(contents.facts.get("final_reads")).get(name))]
+def _target_row(contents: Contents, target: TargetInfo) -> list[str]:
+    cells = [target.name, target.kind, target.address, ", ".join(member.name for member in target.members)]
+    return [*cells, _leaders(contents, target.name), _final_read(contents.info.final_reads.get(target.name))]
 
 
 def _leaders(contents: Contents, cluster: str) -> str:
@@ -42,32 +41,32 @@ def _leaders(contents: Contents, cluster: str) -> str:
     return shown + (f" … {len(led)} in total" if len(led) > 6 else "")
 
 
-def _final_read(read: Any) -> str:
-    if not isinstance(read, dict) or not isinstance(read.get("nodes"), dict):
+def _final_read(read: FinalRead | None) -> str:
+    if not read or read.damaged:
         return "–"
-    answers = ", ".join(f"{name} {number}" for name, number in read["nodes"].items())
-    return f"{read.get('keys', '?')} keys: {answers}"
+    answers = ", ".join(f"{name} {number}" for name, number in read.nodes.items())
+    return f"{'?' if read.keys is None else read.keys} keys: {answers}"
 
 
 def generator_section(contents: Contents) -> str:
     """Whether the load generator kept up, "" when it said nothing."""
     last = contents.progress[-1] if contents.progress else {}
     # Of a run that still goes on, the arrivals so far stand in its progress.
-    load = {name: last[name] for name in ("issued", "dropped", "unissued") if name in last} | contents.load
+    so_far = LoadInfo(issued=last.get("issued"), dropped=last.get("dropped"), unissued=last.get("unissued"))
     rows = list(_generator_rows(contents, last))
-    words = generator_texts(load)
+    words = generator_texts((so_far | contents.info.load).to_json())
     if not rows and not words:
         return ""
     return render("generator.html", rows=rows, lines=words)
 
 
 def _generator_rows(contents: Contents, last: dict[str, Any]) -> Iterable[tuple[str, str]]:
-    users = contents.load.get("users")
+    users = contents.info.load.users
     peak = max((line["users"] for line in contents.progress if isinstance(line.get("users"), int)), default=None)
     workers = max((line["workers"] for line in contents.progress if isinstance(line.get("workers"), int)), default=0)
     if peak is not None:
         where = f" in {workers} worker processes" if workers else " in one process"
-        asked = f" (of {users} requested)" if isinstance(users, int) and users != peak else ""
+        asked = f" (of {users} requested)" if users not in (None, peak) else ""
         yield "users", f"{peak}{asked}{where}"
     cancelled = last.get("cancelled")
     if isinstance(cancelled, int) and cancelled:

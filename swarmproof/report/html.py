@@ -8,6 +8,8 @@ import shlex
 from pathlib import Path
 from typing import Any
 
+from swarmproof.records._load_info import LoadInfo
+from swarmproof.records._run_info import Machine
 from swarmproof.records.ledgers import LEDGER
 from swarmproof.records.run_directory import REPORT_HTML, RunDirectory, write_atomically
 from swarmproof.report.comparing import start_time
@@ -156,12 +158,13 @@ def _counterexample(contents: Contents) -> dict[str, object]:
 
 
 def _about(contents: Contents) -> dict[str, str]:
-    facts, load = contents.facts, contents.load
+    info, load = contents.info, contents.info.load
+    asked = LoadInfo(locustfile=load.locustfile, users=load.users, spawn_rate=load.spawn_rate, host=load.host)
     return {
-        "seed": _text(facts.get("seed")),
-        "host": _text(facts.get("host")),
-        "versions": _text(facts.get("versions") or load.get("versions")),
-        "load": _text({name: load.get(name) for name in ("locustfile", "users", "spawn_rate", "host")}),
+        "seed": _text(info.seed),
+        "host": _text(info.host.to_json() if isinstance(info.host, Machine) else info.host),
+        "versions": _text(dict(info.versions or load.versions)),
+        "load": _text(asked.to_json()),
     }
 
 
@@ -173,12 +176,11 @@ def _text(value: Any) -> str:
 
 def reproduction(contents: Contents) -> str:
     """The command that runs the same plan with the same seed."""
-    facts = contents.facts
-    seed = facts.get("seed")
-    seeded = [] if seed is None else ["--seed", str(seed)]
-    if arguments := texts(facts.get("arguments")):
+    info = contents.info
+    seeded = [] if info.seed is None else ["--seed", str(info.seed)]
+    if arguments := info.arguments:
         return shlex.join(["swarmproof", *arguments, *([] if "--seed" in arguments else seeded)])
-    if arguments := texts(contents.load.get("arguments")):
+    if arguments := info.load.arguments:
         return shlex.join(["locust", *arguments])
-    name = facts.get("plan") if isinstance(facts.get("plan"), str) else facts.get("name")
-    return shlex.join(["swarmproof", "run", str(name), *seeded]) if name else ""
+    name = info.plan if isinstance(info.plan, str) else info.name
+    return shlex.join(["swarmproof", "run", name, *seeded]) if name else ""

@@ -2,9 +2,10 @@
 
 import contextlib
 
+from swarmproof.records._run_info import read_run_info
 from swarmproof.records.faults import read_faults
 from swarmproof.records.latency import LatencyStore
-from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory
+from swarmproof.records.run_directory import VERDICT_JSON, RunDirectory
 from swarmproof.report.contents import BROKEN, Contents
 from swarmproof.report.json_values import mapping
 from swarmproof.report.page import render
@@ -26,11 +27,11 @@ def locust_sections(store: LatencyStore, run: RunDirectory | None, theme: str) -
 def _faults(run: RunDirectory) -> list[str]:
     try:
         faults = read_faults(run)
-        facts = run.read_json(RUN_JSON)
+        info = read_run_info(run)
     except BROKEN:
         return []
-    contents = Contents(run, mapping(facts))
-    has_start = isinstance(contents.load.get("start_ns"), int)
+    contents = Contents(run, info.to_json())
+    has_start = info.load.start_ns is not None
     return [fault_line(fault, contents.fault_at_s(fault) if has_start else fault.elapsed_s) for fault in faults]
 
 

@@ -20,7 +20,7 @@ class RunRow:
     path: str
     name: str
     plan: str
-    seed: Any
+    seed: int | None
     start_time: float | None
     verdict: str
     missed: bool
@@ -78,7 +78,7 @@ def row_of(contents: Contents) -> RunRow:
         path=str(contents.run.path),
         name=contents.run.path.name,
         plan=plan_name(contents),
-        seed=contents.facts.get("seed"),
+        seed=contents.info.seed,
         start_time=start_time(contents),
         verdict=str(contents.verdict.get("verdict") or "not judged"),
         missed=any(check.get("verdict") == "missed" for check in contents.checks),
