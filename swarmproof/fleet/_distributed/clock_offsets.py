@@ -25,7 +25,7 @@ RARELY_S: Final = 10.0
 
 
 class MasterClocks:
-    """The master's side: asks while a run lasts, and keeps ``clocks.json`` up to date."""
+    """The master's side: polls the workers' clocks during a test, and keeps ``clocks.json`` up to date."""
 
     def __init__(self, runner: Any) -> None:
         self._runner = runner
@@ -47,12 +47,12 @@ class MasterClocks:
 
     @property
     def offsets(self) -> dict[str, ClockOffset]:
-        """By process, as far as known."""
+        """The offsets measured so far, by process name. A worker that shares the master's clock has offset 0."""
         shared = dict.fromkeys(sorted(self._shared), ClockOffset(0, 0, shared=True))
         return shared | {process: measured.offset for process, measured in sorted(self._measured.items())}
 
     def facts(self) -> dict[str, Any]:
-        """For run.json: seconds, and how wrong they may be."""
+        """Return the `clocks` entry of run.json: each process's offset and its error bound, in seconds."""
         return {
             "clocks": {
                 process: {
@@ -67,7 +67,7 @@ class MasterClocks:
     def _ask(self) -> None:
         began_ns, wall_ns = read_clock()
         clock = clock_name()
-        rounds: Counter[str] = Counter()  # for each worker: one that joins late is asked often too
+        rounds: Counter[str] = Counter()  # per worker, so that one which joins late is also polled often
         while True:
             clients = self._runner.clients
             for client in clients.ready + clients.spawning + clients.running:
@@ -103,6 +103,7 @@ class MasterClocks:
 
 
 def _on_question(runner: Any, process: Callable[[], str], msg: Any, **_: Any) -> None:
+    """In a worker: adopt the master's wall clock, and reply with the local monotonic time."""
     if wall_ns := msg.data.get("wall_ns"):
         offset_ns = 0 if msg.data["clock"] == clock_name() else msg.data["offset_ns"]
         if offset_ns is not None:
@@ -114,13 +115,16 @@ def _on_question(runner: Any, process: Callable[[], str], msg: Any, **_: Any) ->
 
 
 def _check_by_spawn_message(runner: Any) -> None:
-    """A worker may write its first records before the first question comes."""
+    """Check the wall clock against the spawn message: records may be written before the master's first poll."""
     if sent_s := runner.last_received_spawn_timestamp:
         check_wall_clock(int(sent_s * 1e9))
 
 
 def attach(runner: Any, process: Callable[[], str]) -> MasterClocks | None:
-    """Be ready to ask (a master), or to answer (a worker) as `process`, which names its records ("" between runs)."""
+    """Register the clock messages with `runner`. Returns the master's side on a master, otherwise None.
+
+    In a worker, `process()` returns the name of its record files, or "" before its first test.
+    """
     if isinstance(runner, MasterRunner):
         return MasterClocks(runner)
     if isinstance(runner, WorkerRunner):

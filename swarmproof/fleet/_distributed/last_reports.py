@@ -11,12 +11,12 @@ from locust.runners import STATE_MISSING
 
 logger = logging.getLogger("swarmproof.fleet")
 
-#: Nothing for so long, and whoever is still to report does not.
+#: After this long without any message, the remaining workers are assumed not to report.
 SILENCE_S: Final = 3.0
 LOOK_EVERY_S: Final = 0.01
-#: Together, however much comes.
+#: The limit for all final reports together, even if messages keep arriving.
 WITHIN_S: Final = 60.0
-#: Less than the supervisor waits for the end of a test.
+#: The limit after a stop in the web UI. It is shorter than the supervisor's wait for the end of a test.
 AFTER_STOP_WITHIN_S: Final = 20.0
 
 
@@ -27,6 +27,7 @@ class Outstanding:
         self._heard_at: dict[str, float] = {}
 
     def heard(self, worker: str, *, is_last: bool) -> None:
+        """Note a report from `worker`. `is_last` means that it completes that worker's records."""
         if is_last:
             self._heard_at.pop(worker, None)
         else:
@@ -41,18 +42,19 @@ class Outstanding:
 
 
 def wait_for_last_reports(runner: Any) -> set[str]:
-    """To be called on a master when it quits: tell the workers, and hear what they still have to say.
+    """Tell the workers to quit and process their remaining reports. Call it on a master that is quitting.
 
-    Gives the ids of those that said nothing more: one that died in the last seconds of a run is noticed only here.
+    Returns the ids of the workers that never confirmed. A worker that died in the last seconds of a run is noticed only
+    here.
     """
-    if len(runner.greenlet):  # not headless to its end, but stopped by a signal: nobody has told the workers yet
+    if len(runner.greenlet):  # stopped by a signal, so Locust has not told the workers to quit yet
         runner.quit()
     waited_for = {client.id for client in runner.clients.all if client.state != STATE_MISSING}
     silence_s = SILENCE_S + (runner.environment.stop_timeout or 0.0)
     deadline = time.monotonic() + WITHIN_S + silence_s
     heard = time.monotonic()
     while waited_for and (now := time.monotonic()) < deadline:
-        # Not a read that waits: the master's own reader was stopped in one, and its socket takes that for going on.
+        # Poll first: Locust's reader was killed in a blocking read, which the socket still considers in progress.
         if not runner.server.socket.get(zmq.EVENTS) & zmq.POLLIN:
             if now - heard > silence_s:
                 logger.warning("%d workers did not send a final report", len(waited_for))

@@ -1,4 +1,4 @@
-"""Loopback targets and workers on other machines: there, 127.0.0.1 is not the machine that was meant."""
+"""Detects workers on other machines that would send a loopback target's load to their own 127.0.0.1."""
 
 import ipaddress
 import os
@@ -29,7 +29,7 @@ def loopback_ports(addresses: Iterable[str]) -> list[int]:
 
 
 def this_network() -> str:
-    """Equal in processes that share a loopback interface."""
+    """Return an id that is equal in all processes that share a loopback interface."""
     try:
         return Path("/proc/sys/kernel/random/boot_id").read_text("ascii").strip() + os.readlink("/proc/self/ns/net")
     except OSError:
@@ -48,7 +48,10 @@ def hosts_of(environment: Any) -> list[str]:
 
 
 def unreachable_ports(environment: Any) -> list[int]:
-    """In a worker: the loopback ports of its users, if the master is elsewhere and no tunnel leads to any of them."""
+    """In a worker: return the users' loopback ports if the master is remote and none accepts connections.
+
+    A port that accepts connections is assumed to be a tunnel to the target, and the result is then empty.
+    """
     options = environment.parsed_options
     if getattr(options, "run_network", "") in ("", this_network()):
         return []

@@ -9,12 +9,12 @@ from locust.runners import STATE_RUNNING, MasterRunner
 
 logger = logging.getLogger("swarmproof.fleet")
 
-#: A worker that came back tells its users within its next report (3 s); then the balance can be seen.
+#: How long to watch for surplus users after a worker returns. Its next report (every 3 s) has its user count.
 BALANCE_WITHIN_S: Final = 10.0
 
 
 class LostWorkers:
-    """One run's. In a process without workers it stays empty."""
+    """The ids of the workers that were lost, and that returned, in one run. Empty unless this is a master."""
 
     def __init__(self, runner: Any) -> None:
         self._runner = runner if isinstance(runner, MasterRunner) else None
@@ -28,11 +28,11 @@ class LostWorkers:
         self._balance_until = 0.0
 
     def has_files_here(self, worker: str) -> None:
-        """This worker writes into the run directory itself: what it wrote survives it."""
+        """Note that `worker` writes directly into the run directory, so its records survive its death."""
         self._on_disk.add(worker)
 
     def look(self) -> None:
-        """Once a second: who has gone, and who is back?"""
+        """Update the lost and returned workers from Locust's runner. Call it once a second."""
         if self._runner is None:
             return
         clients = self._runner.clients
@@ -49,7 +49,7 @@ class LostWorkers:
         self._balance()
 
     def _balance(self) -> None:
-        """One who comes back while its users are being given to others keeps them too: Locust overlooks that."""
+        """Remove surplus users. A worker that returns while Locust hands its users to others keeps them too."""
         runner = self._runner
         if runner is None or time.monotonic() > self._balance_until or not runner.rebalancing_enabled():
             return
@@ -60,7 +60,7 @@ class LostWorkers:
             gevent.spawn(runner.start, runner.target_user_count, runner.spawn_rate)
 
     def facts(self) -> dict[str, Any]:
-        """For run.json. `unsalvaged_workers`: what these sent last is in no file of the run."""
+        """Return the entries for run.json. `unsalvaged_workers` are lost workers whose last records are missing."""
         return {
             "lost_workers": sorted(self.lost),
             "returned_workers": sorted(self.returned),
@@ -69,7 +69,7 @@ class LostWorkers:
         }
 
     def _due(self) -> dict[str, int]:
-        """How many arrivals the workers must account for. One can fail to issue its share without being lost."""
+        """In open load, return how many arrivals were due. A worker can miss its share without being lost."""
         environment: Any = self._runner.environment if self._runner else None
         tolerance = getattr(environment, "open_load_tolerance", None)
         return {} if tolerance is None else {"due": environment.open_load_due(), "due_tolerance": tolerance}

@@ -1,8 +1,7 @@
-"""A worker notices that its master has died, and ends: nobody is left to stop its users.
+"""Lets a worker notice that its master has died, so that its users do not keep running.
 
-Locust's own workers wait a minute for a heartbeat, which a worker on another machine must, since it may only be cut
-off for a while. On the master's own machine the process can be looked at: its number and when it began say which
-process is meant, also when the number has been given to another.
+Locust's workers wait a minute for a heartbeat. A remote worker must do so, because it may only be cut off for a while.
+On the master's machine, the worker checks the process itself, by pid and start time because pids are reused.
 """
 
 from swarmproof.process_identity import is_here, this_process
@@ -11,13 +10,13 @@ __all__ = ["MasterWatch", "is_here", "this_process"]
 
 
 class MasterWatch:
-    """Says once that the master was here and is no more."""
+    """Watches the process that `master` identifies, a value of `this_process()`, if it is on this machine."""
 
     def __init__(self, master: str) -> None:
         self._master = master if is_here(master) else ""
 
     def has_died(self) -> bool:
-        """True at the first look that finds the master gone; never for one on another machine."""
+        """Return True once, on the first call after the master has exited. Always False for a remote master."""
         if not self._master or is_here(self._master):
             return False
         self._master = ""

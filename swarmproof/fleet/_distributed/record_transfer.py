@@ -1,7 +1,7 @@
 """How a worker's records reach the master: latency deltas always, whole files when no disk is shared.
 
-A worker on the master's machine writes its files straight into the run directory. One on another machine writes
-into a temporary directory, and what was added to its files travels with each of Locust's reports.
+A worker on the master's machine writes its files straight into the run directory. A remote worker writes into a
+temporary directory, and sends the new bytes of its files with each of Locust's reports.
 """
 
 import re
@@ -18,26 +18,26 @@ from swarmproof.records.run_directory import RunDirectory
 #: The key of our part in Locust's worker reports.
 REPORT_KEY = "swarmproof"
 
-#: Worker to master, when it begins: whether its files are the run directory's own.
+#: Worker to master, at the start of a test: whether the worker is remote, and which ports it cannot reach.
 HELLO = "swarmproof_hello"
 
-#: Master to worker: which files to ship again, and from where on.
+#: Master to worker: the files to send again, each with the offset at which to resume.
 RESEND = "swarmproof_resend"
 
-#: At most this much of the files goes with one report: a report must not hold up heartbeats.
+#: The most file content in one report; a larger one would delay heartbeats.
 SHIP_BYTES_PER_REPORT = 4 << 20
 
 #: Deltas kept for a master that cannot be reached: ten minutes of one a second.
 MAX_UNSHIPPED_DELTAS = 600
 
 _FOLDERS = ("operations", "events", "latency", "violations", "writers")
-#: What lies in the run directory itself; nothing else there is a worker's to write.
+#: The only files at the top level of the run directory that a worker may write.
 _FILES = (BREAKER_FILES,)
 _NAME = re.compile(r"[A-Za-z0-9_.-]{1,200}\Z")
 
 
 class Shipper:
-    """The worker's side."""
+    """The worker's side: collects the latency deltas and new file content for the next report."""
 
     def __init__(self, process: str) -> None:
         self._process = process
@@ -48,17 +48,18 @@ class Shipper:
         self.is_behind = False
 
     def local_directory(self) -> Path:
-        """A directory of this worker's own, removed at ``close``; its files are shipped from now on."""
+        """Create a temporary directory whose files are sent to the master from now on. `close` removes it."""
         self._local = Path(tempfile.mkdtemp(prefix="swarmproof-worker-"))
         return self._local
 
     def add(self, delta: Delta) -> None:
+        """Queue a delta for the next report. Above `MAX_UNSHIPPED_DELTAS`, the oldest are dropped."""
         if delta["operations"] or "evidence" in delta:
             self._deltas.append(delta)
             del self._deltas[:-MAX_UNSHIPPED_DELTAS]
 
     def take(self) -> dict[str, Any]:
-        """What goes with the next report."""
+        """Return and forget the content of the next report: `deltas`, and `files` as [name, offset, bytes]."""
         deltas, self._deltas = self._deltas, []
         return {"process": self._process, "deltas": deltas, "files": self._new_bytes()}
 
@@ -86,11 +87,11 @@ class Shipper:
 
     @property
     def is_remote(self) -> bool:
-        """Whether the files are this worker's own, and only what has been shipped is at the master."""
+        """Whether the worker writes to a local directory, so that the master has only what was sent."""
         return self._local is not None
 
     def rewind(self, lacking: dict[str, int]) -> None:
-        """The master has these files only up to there: a report was lost on its way. Ship again from there."""
+        """Send files again after a lost report. `lacking` maps each name to the size of the master's copy."""
         for name, offset in lacking.items():
             if offset < self._offsets.get(name, 0):
                 self._offsets[name] = offset
@@ -102,15 +103,15 @@ class Shipper:
 
 
 class Receiver:
-    """The master's side: writes shipped bytes where the worker would have, gives the deltas."""
+    """The master's side: writes the file content in workers' reports into the run directory."""
 
     def __init__(self, run: RunDirectory) -> None:
         self._run = run
-        #: Files that something is missing of, and from where on: to be shipped again.
+        #: The files in the last report that would have had a gap, with the offset from which to send them again.
         self.lacking: dict[str, int] = {}
 
     def accept(self, report: dict[str, Any]) -> list[Delta]:
-        """Errors: ValueError for a file name that is not one of a run's records."""
+        """Write a report's files and return its deltas. Raises ValueError for a name that is not a record file."""
         self.lacking = {}
         for name, offset, data in report.get("files", ()):
             self._write(str(name), int(offset), bytes(data))
@@ -125,7 +126,7 @@ class Receiver:
         path = self._run.path / folder / file_name
         path.parent.mkdir(exist_ok=True)
         size = path.stat().st_size if path.exists() else 0
-        if offset > size:  # a hole would be damage; a file that ends early is just shorter
+        if offset > size:  # a gap would corrupt the file, whereas a truncated file can still be read
             self.lacking[name] = size
             return
         with path.open("r+b" if path.exists() else "w+b") as file:

@@ -8,7 +8,7 @@ from swarmproof.judge.checks.limits import Limit, ThresholdError, measure, read_
 from swarmproof.judge.checks.thresholds import limits_of
 from swarmproof.records.latency import LatencyStore
 
-#: A limit on the whole run is not looked at before there is so much of it.
+#: A threshold without a window is first checked after this many seconds of load.
 LEAST_S: Final = 5
 
 #: Locust's workers report every three seconds.
@@ -16,13 +16,13 @@ WORKERS_LAG_S: Final = 4
 
 
 class Watch:
-    """The limits of a run that abort it."""
+    """Checks those thresholds in `facts`, the content of run.json, that abort the run when they are missed."""
 
     def __init__(self, facts: dict[str, Any]) -> None:
         self.limits = [limit for limit in valid_limits(facts) if limit.aborts]
 
     def missed(self, store: LatencyStore, now_ns: int, start_ns: int, *, has_workers: bool) -> str:
-        """Which limit is missed, as a clause; "" when none is."""
+        """Describe the first missed threshold and its measured value, or return "". Times are monotonic."""
         first_s = start_ns // 1_000_000_000 + 1
         end_s = now_ns // 1_000_000_000 - (WORKERS_LAG_S if has_workers else 0)
         for limit in self.limits:

@@ -1,10 +1,10 @@
-"""`--busy-poll`: while there is load, this process's event loop never sleeps.
+"""`--busy-poll`: during the load, this process's event loop never sleeps.
 
-Who sleeps is woken late: on a virtual machine some 50 us at the median and milliseconds at worst, and that is part of
-every response time that is measured then. A loop that asks again and again instead finds what has come within some
-microseconds. It takes a core of its own; on a core that is shared it lets the others go first at every turn.
+A sleeping process wakes late: on a virtual machine by about 50 us at the median and by milliseconds at worst, which
+adds to every measured response time. A loop that polls sees a reply within microseconds. It needs a core to itself; on
+a shared core it yields to other processes in every idle iteration.
 
-The CPU that is spent on asking is counted apart: it says nothing of how close the generator is to its limit.
+The CPU time spent on polling is counted separately, because it does not show how close the generator is to its limit.
 """
 
 import os
@@ -21,8 +21,8 @@ _yield_processor: Callable[[], None] = getattr(os, "sched_yield", lambda: None)
 
 _NEVER: Final = 1_000_000  # percent
 
-#: A round of the loop that found nothing takes less CPU than this, some 3 us. One that takes more has done something
-#: before it looked: a request that was due, a record.
+#: An idle iteration of the loop takes about 3 us of CPU. One that takes more than this has also done work, such as
+#: sending a request that was due.
 _IDLE_ROUND_NS: Final = 20_000
 
 
@@ -39,7 +39,7 @@ def add_options(parser: Any) -> None:
 
 
 class BusyPoll:
-    """Of one process. ``start`` and ``stop`` around a test; both may be called again."""
+    """Keeps this process's event loop polling between `start` and `stop`. Both may be called repeatedly."""
 
     def __init__(self, environment: Any) -> None:
         self._watcher: Any = None
@@ -48,11 +48,11 @@ class BusyPoll:
         self._last_ns = 0
         self._idle_ns = 0
         self._warns_from = runners.CPU_WARNING_THRESHOLD
-        self._told = 0, monotonic_ns()  # when Locust last looked at its CPU: idle CPU until then, the time
+        self._last_sample = 0, monotonic_ns()  # idle CPU and time at Locust's last CPU measurement
         environment.events.usage_monitor.add_listener(self._on_usage)
 
     def idle_ns(self) -> int:
-        """CPU that was spent on nothing but asking, since the process began."""
+        """Return the CPU time spent on idle polling since the process started, in nanoseconds."""
         return self._idle_ns
 
     @property
@@ -74,16 +74,16 @@ class BusyPoll:
             self._watcher = None
 
     def _on_usage(self, environment: Any, cpu_usage: float, **_: Any) -> None:
-        """What Locust tells the master, and its users, is without the asking."""
-        before_ns, since_ns = self._told
-        self._told = self._idle_ns, monotonic_ns()
-        idle = (self._idle_ns - before_ns) / max(1, self._told[1] - since_ns)
+        """Subtract the polling from the CPU usage that Locust shows and reports to the master."""
+        before_ns, since_ns = self._last_sample
+        self._last_sample = self._idle_ns, monotonic_ns()
+        idle = (self._idle_ns - before_ns) / max(1, self._last_sample[1] - since_ns)
         set_cpu_usage(environment.runner, max(0.0, cpu_usage - 100 * idle))
-        if not self.is_on:  # what it looked at just now may have been of the time before the stop
+        if not self.is_on:  # only now: this measurement may still have covered time before the stop
             set_cpu_warning_threshold(self._warns_from)
 
     def _turn(self) -> None:
-        """Called by the loop in every round in which it found nothing."""
+        """Yield the core and count the idle time. The loop calls this in each iteration without events."""
         _yield_processor()
         now_ns = thread_time_ns()
         number = self._loop.iteration

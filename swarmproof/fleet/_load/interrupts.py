@@ -9,7 +9,7 @@ from locust import events
 
 
 def interrupt_in_main_greenlet() -> None:
-    """To be called once, when a locustfile is imported."""
+    """Install the SIGINT handler when Locust fires `init`. Call it once, while the locustfile is imported."""
     events.init.add_listener(_on_init)
 
 

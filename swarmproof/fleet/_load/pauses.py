@@ -1,10 +1,11 @@
-"""Pauses of the load generator that would be measured as the server's: taken before the load begins instead.
+"""Moves two pauses of the load generator before the load, where they cannot be mistaken for the server's latency.
 
-- Locust's `Runner.stop` looks at its caller with `inspect.stack()`. The first call in a process resolves the file of
-  every module there is, 30 to 100 ms during which no reply is read, while the last requests are still under way. Their
-  response times were that much too long. What it finds is kept by `inspect` itself: asked once early, it is quick.
-- A full garbage collection visits every object of Locust, Flask and numpy, which live as long as the process: 30 to
-  110 ms. They are set aside (`gc.freeze`), so that collections under load only see what the load made.
+Locust's `Runner.stop` calls `inspect.stack()`. The first call in a process resolves the file of every module, which
+blocks the event loop for 30 to 100 ms while the last requests are in flight. `inspect` caches the result, so one early
+call avoids this.
+
+A full garbage collection visits every long-lived object of Locust, Flask and numpy, which takes 30 to 110 ms.
+`gc.freeze` excludes them, so that collections under load visit only the objects that the load created.
 """
 
 import gc
@@ -12,8 +13,8 @@ import inspect
 
 
 def take_pauses_now() -> None:
-    """Call at the start of each test, before its users exist; takes some 0.1 s."""
+    """Fill `inspect`'s cache and freeze existing objects. Call it before a test's users exist; it takes about 0.1 s."""
     inspect.stack()
-    gc.unfreeze()  # of an earlier test of this process
+    gc.unfreeze()  # what an earlier test froze may be garbage now
     gc.collect()
     gc.freeze()

@@ -19,12 +19,12 @@ _POLL_S: Final = 0.01
 
 
 class StopFromTask:
-    """Replaces both methods of a runner that has users."""
+    """Wraps `stop` and `quit` of a runner that has users, so that a user's call runs in a separate greenlet."""
 
     def __init__(self, runner: Any) -> None:
         self._runner = runner
         self._one_at_a_time = Semaphore()
-        self._stopping: Any = None  # the greenlet
+        self._stopping: Any = None  # the greenlet that runs the shutdown
         # As in Locust, a user returns from `stop`, so that it can call `quit` next, and does not return from `quit`.
         wrap_shutdown(runner, partial(self._call, user_returns=True), partial(self._call, user_returns=False))
 

@@ -1,4 +1,7 @@
-"""What a load generator does for itself, in parts, between which its event loop reads replies and sends requests."""
+"""Runs the generator's bookkeeping in short slices, between which the event loop reads replies and sends requests.
+
+A job is a generator that yields wherever it may be interrupted. The work between two yields is a part.
+"""
 
 import time
 from collections.abc import Iterator
@@ -6,10 +9,10 @@ from typing import Final
 
 import gevent
 
-#: Parts are run until they have taken so long together: shorter than what anybody could see in a response time.
+#: The length of a slice, short enough not to show in response times.
 TURN_NS: Final = 100_000
 
-#: Not 0, which gevent takes for a callback of the same round of its loop.
+#: The pause between slices. With 0, gevent would resume the job in the same iteration of its loop.
 PAUSE_S: Final = 0.001
 
 
@@ -20,7 +23,7 @@ def at_once(parts: Iterator[None]) -> None:
 
 
 def in_turns(parts: Iterator[None]) -> None:
-    """Run all parts, with pauses."""
+    """Run all parts, and sleep for `PAUSE_S` whenever they have run for `TURN_NS`."""
     end_ns = time.monotonic_ns() + TURN_NS
     for _ in parts:
         if time.monotonic_ns() >= end_ns:

@@ -62,7 +62,7 @@ class Second:
 
 @dataclass(frozen=True, slots=True)
 class Status:
-    """What the supervisor says: its reply, or why there is none."""
+    """The supervisor's reply to a status request, or the `reason` why there is none."""
 
     reply: Reply | None
     reason: str = ""
@@ -94,7 +94,7 @@ class Status:
 
 
 class Live:
-    """The present run of one commanding Locust process (`extension` is its RunExtension)."""
+    """The current run of a master or local runner, read through its `RunExtension`."""
 
     def __init__(self, extension: Any) -> None:
         self._extension = extension
@@ -113,13 +113,13 @@ class Live:
 
     @property
     def run(self) -> RunDirectory | None:
-        """The directory of the run that goes on, or went on last; None before the first."""
+        """The directory of the current or most recent run; None before the first."""
         run: RunDirectory | None = self._extension.run
         return run
 
     @property
     def state(self) -> str:
-        """Locust's word: ready, spawning, running, cleanup, stopping, stopped."""
+        """The state of Locust's runner: ready, spawning, running, cleanup, stopping or stopped."""
         return str(self._extension.environment.runner.state)
 
     @property
@@ -138,7 +138,7 @@ class Live:
 
     @property
     def problem(self) -> str:
-        """Why the last test could not begin, as a sentence; "" when it could."""
+        """The error that kept the last test from starting; "" if it started."""
         return str(self._extension.problem)
 
     @property
@@ -168,32 +168,35 @@ class Live:
     # -- figures -----------------------------------------------------------------------------------------------
 
     def summaries(self) -> list[tuple[str, Summary]]:
-        """(response | service, summary) per operation, and of all together when there are several."""
+        """Return ("response" or "service", summary) for each operation, and for the total of several."""
         store = self.store
         return [(kind, store.summary(name, kind)) for name in names_with_total(store) for kind in (RESPONSE, SERVICE)]
 
     def total(self) -> Summary:
-        """Everything so far, response time."""
+        """Return the summary of all response times so far."""
         return self.store.summary()
 
     def failures(self) -> list[Failure]:
-        """What has failed so far, and why, the most frequent reason first."""
+        """Return the failures so far with their reasons, the most frequent first."""
         errors = errors_of(self._extension.environment.runner)
         return failures_of({"errors": errors, "user_errors": user_errors(self.store.evidence)})
 
     def known_until_s(self, now_ns: int) -> int:
-        """Of the seconds before this one all is known that ended in them: the present one is not over, what ended since
-        the last line of progress is not added up yet, and workers report late."""
+        """Return the first monotonic second whose figures may still be incomplete.
+
+        The current second is not over, requests since the last progress line are not added up yet, and workers report
+        late.
+        """
         lines = self.progress()
         added_up_ns = min(now_ns, int(lines[-1].get("at_ns", now_ns))) if lines and self.is_loading else now_ns
         return added_up_ns // 1_000_000_000 - (WORKERS_LAG_S if self.has_workers else 0)
 
     def rate(self, now_ns: int) -> float:
-        """Operations a second: over the last seconds while there is load, then of the whole run."""
+        """Return operations per second: over the last few seconds during the load, and over the whole run after it."""
         return recent_rate(self.store, self.known_until_s(now_ns)) if self.is_loading else self.total().rate
 
     def seconds(self) -> list[Second]:
-        """Every second in which something ended, in order. Those that are known and complete are not read again."""
+        """Return every second in which a request ended, in order. Unchanged seconds come from a cache."""
         store = self.store
         if store is not self._store:
             self._store, self._seconds = store, {}
@@ -226,7 +229,7 @@ class Live:
             known = self._resources = self.run.path, ResourceReader(self.run, self.start_ns)
         return known[1].read(self.end_ns)
 
-    # -- what was done, and what was seen -------------------------------------------------------------------------
+    # -- the run's files ----------------------------------------------------------------------------------------
 
     def faults(self) -> list[FaultRecord]:
         """Each fault in its last recorded state, in order of time."""
@@ -260,14 +263,14 @@ class Live:
 
     @property
     def supervisor_run(self) -> RunDirectory | None:
-        """Where the supervisor's control socket is; None without a supervisor."""
+        """The directory that holds the supervisor's control socket; None without a supervisor."""
         found = self._supervised
         return found if found is not None and found.file(CONTROL_SOCKET).exists() else None
 
     def status(self, *, fresh: bool = False) -> Status:
-        """What the supervisor sees now, at most STATUS_FRESH_S old (or asked this moment)."""
+        """Return the supervisor's status. It is cached for `STATUS_FRESH_S`, unless `fresh` is set."""
         if fresh or time.monotonic() - self._status_at > STATUS_FRESH_S:
-            self._status_at = time.monotonic()  # before asking: others need not ask meanwhile
+            self._status_at = time.monotonic()  # set first, so that concurrent callers use the cached status
             if (run := self.supervisor_run) is None:
                 self._status = Status(None, NO_SUPERVISOR)
                 return self._status
@@ -278,7 +281,7 @@ class Live:
         return self._status
 
     def command(self, request: dict[str, Any]) -> Reply:
-        """Have the supervisor do something. Errors: ControlError, one sentence."""
+        """Send a request to the supervisor and return its reply. Raises ControlError with a message for the user."""
         run = self.supervisor_run
         if run is None:
             raise ControlError(NO_SUPERVISOR)

@@ -40,7 +40,7 @@ from swarmproof.redaction import redact
 
 logger = logging.getLogger("swarmproof.fleet")
 
-#: From what a loopback takes to what nobody waits for.
+#: The histogram's upper bounds, from a round trip on loopback to a typical timeout.
 BUCKETS_S: Final = (
     *(0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05),
     *(0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0),
@@ -48,21 +48,22 @@ BUCKETS_S: Final = (
 QUANTILES: Final = (0.5, 0.9, 0.95, 0.99, 0.999, 0.9999)
 OUTCOME_NAMES: Final = ("ok", "failed", "unknown", "cancelled")  # in the order of swarmproof.records.latency.OUTCOMES
 VERDICTS: Final = ("pending", "valid", "invalid", "unknown")
-BREAKER_STATES: Final = {"closed": "closes", "open": "opens", "half-open": "half_opens"}  # and what coming into one is
+#: Each state of a circuit breaker, and the name of the counter of transitions to it.
+BREAKER_STATES: Final = {"closed": "closes", "open": "opens", "half-open": "half_opens"}
 WORKER_STATES: Final = ("ready", "spawning", "running", "missing")
 
-#: Texts of errors are of low cardinality; a locustfile of somebody's own may not know that.
+#: Each error message is a series, and a locustfile may put ids into its messages.
 MAX_ERRORS: Final = 100
 
 #: Labels with free text. The others hold fixed words, numbers, or the names of targets and nodes.
 _TEXT_LABELS: Final = frozenset({"operation", "error", "address"})
 
-#: Two Prometheus servers, somebody looking, and room; more wait their turn.
+#: Concurrent connections to the metrics port; further ones wait.
 SCRAPERS: Final = 8
 
 
 class Run(Protocol):
-    """What a scrape looks at: the extension of the commanding process."""
+    """The attributes that a scrape reads from the extension of a master or local runner."""
 
     environment: Any
     run: RunDirectory | None
@@ -86,7 +87,7 @@ class RunCollector(Collector):
         self._files = RunFiles()
 
     def describe(self) -> Iterable[Metric]:
-        """Nothing is known in advance; without this the registry would scrape once to find out."""
+        """Describe no metrics. Without this method, the registry would scrape once to discover them."""
         return ()
 
     def collect(self) -> Iterator[Metric]:
@@ -229,7 +230,7 @@ class RunCollector(Collector):
 
 
 def _publishable(samples: Iterable[Sample]) -> list[Sample]:
-    """With redacted, printable labels. Series that become equal are merged: Prometheus refuses duplicates."""
+    """Redact the labels and make them printable. Series that become equal are merged: Prometheus refuses duplicates."""
     merged: dict[tuple[str, ...], Sample] = {}
     for sample in samples:
         labels = {
@@ -251,7 +252,7 @@ def _counters(name: str, text: str, counts: Mapping[Any, int], *labels: str) -> 
 
 
 def _buckets(histogram: Histogram) -> list[tuple[str, float]]:
-    """Cumulative counts up to each bound; a value counts below a bound when its whole bucket is (three digits)."""
+    """Return the cumulative count for each bound in `BUCKETS_S`, exact to the histogram's three digits."""
     tops_us = highest_equivalent_us(histogram.indices)
     ends = np.searchsorted(tops_us, [round(bound * 1e6) for bound in BUCKETS_S], side="right")
     running = np.concatenate([[0], np.cumsum(histogram.counts)])
@@ -284,7 +285,7 @@ class MetricsServer:
 
 
 def add_options(parser: Any) -> None:
-    """`--metrics-port` and `--metrics-host`: of the process that commands the run."""
+    """Add `--metrics-port` and `--metrics-host`, which a master or local runner uses."""
     group = parser.add_argument_group(
         "swarmproof metrics", "Prometheus metrics for the whole run, served by the master"
     )

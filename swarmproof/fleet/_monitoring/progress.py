@@ -1,4 +1,4 @@
-"""The line of progress.jsonl that the process commanding a load writes once a second."""
+"""The line of progress.jsonl that a master or local runner writes once a second."""
 
 import heapq
 import time
@@ -12,7 +12,7 @@ from swarmproof.fleet._recording.generator_health import Health
 from swarmproof.records.latency import LatencyStore
 from swarmproof.records.offered import Offered
 
-#: The rate now is that of the last whole seconds.
+#: The current rate is averaged over this many whole seconds.
 _RECENT_S: Final = 3
 #: Only the busiest operations are listed: each takes time from the load, and a terminal shows no more.
 MAX_OPERATIONS: Final = 20
@@ -22,7 +22,10 @@ _FIELDS: Final = ("count", "failed", "unknown", "rate", "p50_us", "p99_us")
 def progress_line(
     runner: Any, store: LatencyStore, start_ns: int, *, health: Health, offered: Offered, lost_workers: int
 ) -> Generator[None, None, dict[str, Any]]:
-    """How the load stands; times of the monotonic clock, `rate` per second. In parts: operations may be many."""
+    """Build one progress line, in parts (see `time_slices`); the line is the generator's return value.
+
+    Timestamps are on the monotonic clock, and `rate` is per second.
+    """
     now_ns = time.monotonic_ns()
     elapsed_s = (now_ns - start_ns) / 1e9
     operations, summaries = {}, []
@@ -65,10 +68,10 @@ def progress_line(
 
 
 def recent_rate(store: LatencyStore, known_s: int) -> float:
-    """Over the last seconds that are over and that the load filled: not the newest one, not the first.
+    """Return operations per second over the last complete seconds, leaving out the partial first second.
 
-    All processes have reported the seconds before `known_s`. Of a fleet that has just begun there are none, and what
-    some of its workers have reported is taken.
+    All processes have reported the seconds before `known_s`. If there is no such second yet, the rate is based on what
+    has been reported so far.
     """
     newest_s = store.newest_second()
     if newest_s is None:

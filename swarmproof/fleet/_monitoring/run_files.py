@@ -11,6 +11,8 @@ T = TypeVar("T")
 
 
 class RunFiles:
+    """Caches what is parsed from a run's files until their sizes or modification times change."""
+
     def __init__(self) -> None:
         self._cache: dict[str, tuple[object, object]] = {}
 
@@ -26,7 +28,7 @@ class RunFiles:
         return cast("T", self._cache[pattern][1])
 
     def json(self, run: RunDirectory, name: str) -> dict[str, Any]:
-        """{} if the file is missing or incomplete."""
+        """Return the object in the JSON file `name`, or {} if the file is missing or incomplete."""
         try:
             return mapping(self.read(run, name, lambda run: run.read_json(name)))
         except (RunDirectoryError, OSError):

@@ -1,4 +1,4 @@
-"""Users that were blocked in a client that we cannot see into when they were stopped.
+"""Finds users that were blocked in a third-party client when they were stopped.
 
 Most clients report a request when it ends, so a server that never answers leaves no sample. Once a second each user is
 inspected. It is blocked while it stays in one call of a task, reports no request and does not sleep on purpose.
@@ -22,12 +22,12 @@ from swarmproof.records.recorder import recorder
 
 #: A task that sleeps for this long is thinking. Shorter sleeps without any request are a loop that polls for a result.
 THINKING_FROM_S: Final = 1.0
-#: Greenlets followed from the one that makes a request towards its user.
+#: How far the chain of spawning greenlets is followed from a request to its user.
 _ANCESTORS: Final = 4
 
 
 def lineage(greenlet: Any) -> Iterator[Any]:
-    """A greenlet, the one that spawned it, and so on."""
+    """Yield a greenlet, the one that spawned it, and so on, up to `_ANCESTORS` greenlets."""
     for _ in range(_ANCESTORS):
         yield greenlet
         spawner = getattr(greenlet, "spawning_greenlet", None)
@@ -36,7 +36,7 @@ def lineage(greenlet: Any) -> Iterator[Any]:
 
 
 def note_activity(now_ns: int) -> None:
-    """The current greenlet has reported a request."""
+    """Note that the current greenlet has reported a request, so that its user does not count as blocked."""
     for greenlet in lineage(gevent.getcurrent()):
         greenlet.reported_ns = now_ns
 
@@ -50,7 +50,7 @@ class _Wait:
 
 
 class BlockedUsers:
-    """Of one test in one process."""
+    """Watches the users of one process during one test, and adds the blocked ones to the run's evidence."""
 
     def __init__(self, runner: Any) -> None:
         self._runner = runner
@@ -59,10 +59,10 @@ class BlockedUsers:
         self.users_seen_ns = time.monotonic_ns()
 
     def inspect(self) -> Iterator[None]:
-        """In parts, one for each user."""
+        """Check where each user is waiting. Yields after each user (see `time_slices`)."""
         for greenlet in [greenlet for greenlet in self._waits if greenlet.dead]:
             self._record(greenlet)
-        for waiting in waiting_greenlets():  # recorded by name, also when a task has spawned them
+        for waiting in waiting_greenlets():  # these requests are recorded by name, even if a task spawned them
             for greenlet in lineage(waiting):
                 self._waits.pop(greenlet, None)
             yield
@@ -72,7 +72,7 @@ class BlockedUsers:
             yield
 
     def finish(self) -> None:
-        """The users have been stopped."""
+        """Record the users that were still blocked. Call it after they have been stopped."""
         for greenlet in list(self._waits):
             self._record(greenlet)
 

@@ -19,7 +19,7 @@ _MAX_PENDING: Final = 1000
 
 
 class Destinations:
-    """An audit hook cannot be removed, so a process has one of these for all its tests."""
+    """Counts socket destinations through an audit hook. A hook cannot be removed, so use one instance per process."""
 
     def __init__(self) -> None:
         self._is_installed = self._is_counting = False
@@ -42,6 +42,7 @@ class Destinations:
         self._is_counting = False
 
     def report(self, evidence: Evidence) -> None:
+        """Add the destinations counted since the last call to `evidence`, except the supervisor's socket."""
         pending, self._pending = self._pending, Counter()
         for address, count in list(pending.items()):
             if not (text := spelled(address)).endswith(f"/{CONTROL_SOCKET}"):  # the live page asks the supervisor
@@ -57,7 +58,7 @@ class Destinations:
 
 
 def spelled(address: Any) -> str:
-    """A socket address as `records._traffic` writes it."""
+    """Format a socket address as in `records._traffic`: a host and port, or the path of a Unix socket."""
     if isinstance(address, tuple):
         return address_of(os.fsdecode(address[0]), int(address[1]))
     path = os.fsdecode(address)

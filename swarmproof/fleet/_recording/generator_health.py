@@ -17,13 +17,13 @@ from swarmproof.records.recorder import recorder
 
 PROBE_EVERY_S = 0.05
 
-#: A process that uses more of one core than this has nothing left for punctuality.
+#: A process that uses more than this share of one core can no longer send requests on time.
 CPU_SHARE_LIMIT = 0.9
 
-#: A second in which a user was woken later than this is noted: it is more than timers and a busy turn explain.
+#: A second counts as lagged if the probe woke later than this, which timers and ordinary work do not explain.
 LAGGED_S = 0.05
 
-#: So many seconds with lag are kept by name, the first of a run: an hour of nothing else says enough.
+#: At most this many lagged seconds, the earliest ones, are listed in run.json.
 LAGGED_KEPT = 3_600
 
 _NS_PER_US = 1_000
@@ -31,9 +31,9 @@ _NS_PER_S = 1_000_000_000
 
 
 class HealthProbe:
-    """One process's probe: ``start`` and ``stop`` around a test; ``take`` gives what was seen since the last.
+    """Measures one process's event loop lag and CPU use between `start` and `stop`.
 
-    `idle_cpu_ns`: CPU that the process has spent on waiting (`--busy-poll`), which does not count.
+    `idle_cpu_ns()` returns the CPU time spent on idle polling (`--busy-poll`), which is not counted as use.
     """
 
     def __init__(self, idle_cpu_ns: Callable[[], int] = lambda: 0) -> None:
@@ -64,7 +64,7 @@ class HealthProbe:
             self._lateness.add(late_ns // _NS_PER_US)
             if late_ns > LAGGED_S * _NS_PER_S:
                 self._lagged.update(range(due_ns // _NS_PER_S, (due_ns + late_ns) // _NS_PER_S + 1))
-            if late_ns > period_ns:  # the turns missed meanwhile were as late as they had been due
+            if late_ns > period_ns:  # also record the wake-ups that were skipped, each with its own delay
                 missed = late_ns // period_ns
                 for turn in range(1, missed + 1):
                     self._lateness.add((late_ns - turn * period_ns) // _NS_PER_US)
@@ -74,8 +74,11 @@ class HealthProbe:
         return time.process_time() - self._idle_cpu_ns() / _NS_PER_S
 
     def take(self) -> dict[str, Any]:
-        """Plain data: packed lateness in microseconds, that of reading replies, the share of a core used, the seconds
-        that lagged."""
+        """Return and reset the measurements since the last call, as plain data for `Health.add`.
+
+        `lag` and `unread` are packed histograms, in microseconds, of event loop lag and of how long replies waited in
+        the kernel. `cpu_share` is the share of one core used over `period_s`. `lagged` lists monotonic seconds.
+        """
         cpu_s, wall_s = self._busy_s(), time.monotonic()
         period_s = max(1e-9, wall_s - self._wall_s)
         share = (cpu_s - self._cpu_s) / period_s
@@ -93,17 +96,17 @@ class HealthProbe:
 
 
 class Health:
-    """What all load-generating processes of a run said of themselves."""
+    """The combined measurements of all processes that generate a run's load."""
 
     def __init__(self) -> None:
         self.lagged: set[int] = set()  # seconds of our monotonic clock in which some process lagged
         self._clock = read_clock()
         self._lag: dict[str, Histogram] = {}
         self._unread: dict[str, Histogram] = {}
-        self._cpu: dict[str, tuple[float, float]] = {}  # seconds of CPU, in how many seconds
+        self._cpu: dict[str, tuple[float, float]] = {}  # CPU seconds and elapsed seconds
 
     def add(self, process: str, taken: dict[str, Any]) -> None:
-        """Add one process's ``take``. Errors: ValueError, KeyError when it is not one."""
+        """Add a result of `HealthProbe.take`. Raises ValueError or KeyError if it is malformed."""
         lag, unread = Histogram.unpack(taken["lag"]), Histogram.unpack(taken["unread"])
         self._lag[process] = merge([self._lag.get(process, Histogram()), lag])
         self._unread[process] = merge([self._unread.get(process, Histogram()), unread])
@@ -115,7 +118,7 @@ class Health:
             self.lagged.update(int(second) + shift_s for second in taken["lagged"])
 
     def lag_p99_s(self) -> float:
-        """The p99 lateness of the process that was worst, in seconds."""
+        """Return the p99 event loop lag of the worst process, in seconds."""
         return _worst_p99_s(self._lag)
 
     def lag_max_s(self) -> float:
@@ -123,22 +126,22 @@ class Health:
 
     @property
     def knows_unread(self) -> bool:
-        """Whether the kernel has told when replies came."""
+        """Whether any process has kernel receive times, which the `unread` figures need."""
         return any(histogram.total for histogram in self._unread.values())
 
     def unread_p99_s(self) -> float:
-        """How long replies lay unread in the process that was worst, p99, in seconds."""
+        """Return the p99 time that replies waited in the kernel, for the worst process, in seconds."""
         return _worst_p99_s(self._unread)
 
     def unread_max_s(self) -> float:
         return _worst_s(self._unread)
 
     def cpu_share(self) -> float:
-        """The mean share of one core of the process that used most."""
+        """Return the busiest process's mean CPU use, as a share of one core."""
         return max((cpu_s / wall_s for cpu_s, wall_s in self._cpu.values()), default=0.0)
 
     def facts(self) -> dict[str, Any]:
-        """For run.json and the verdict's evidence."""
+        """Return the entries for run.json, from which the verdict assesses the generator."""
         unread = {"unread_p99_s": round(self.unread_p99_s(), 6), "unread_max_s": round(self.unread_max_s(), 6)}
         return {
             "hub_lag_p99_s": round(self.lag_p99_s(), 6),
@@ -150,7 +153,7 @@ class Health:
         }
 
     def advice(self) -> str:
-        """One sentence when the generator is at its limit, else nothing."""
+        """Return a warning if the generator was at its limit, otherwise ""."""
         limits = []
         if self.cpu_share() > CPU_SHARE_LIMIT:
             limits.append(f"used {self.cpu_share():.0%} of a core")

@@ -12,31 +12,31 @@ from swarmproof.records.run_directory import LATENCY_HLOG, REQUESTS_CSV, REQUEST
 
 
 class Results:
-    """Of one run at a time, in the process that commands it."""
+    """Loads and exports the current run's histograms in a master or local runner, skipping unchanged input."""
 
     def __init__(self) -> None:
-        self._making = RLock()
+        self._lock = RLock()
         self._pause: Callable[[], None] | None = gevent.sleep
         self.forget()
 
     def hurry(self) -> None:
-        """The process ends, and nobody waits for its event loop any more.
+        """Stop yielding to the event loop, because the process is exiting.
 
-        Least of all may Locust's main greenlet have a turn: where a signal ends the process that one would shut
-        everything down a second time, and write its statistics once more, without what was in them.
+        After a signal, yielding would let Locust's main greenlet shut everything down a second time and overwrite its
+        statistics with empty ones.
         """
         self._pause = None
 
     def forget(self) -> None:
-        """A run begins: when what the last one left is written, which this waits for."""
-        with self._making:
+        """Clear the cache for a new run. Waits until the previous run's files are written."""
+        with self._lock:
             self._store = LatencyStore()
             self._read: Any = None
             self._written: Any = None
 
     def store(self, run: RunDirectory, end_ns: int) -> LatencyStore:
-        """What all processes have recorded; the load ended at `end_ns`. Errors: RunDirectoryError."""
-        with self._making:
+        """Return the histograms of all processes, for a load that ended at `end_ns`. Raises RunDirectoryError."""
+        with self._lock:
             # The files only grow, so their sizes show whether anything has arrived.
             found = [(path, path.stat().st_size) for path in sorted(run.latency_dir.glob("*.msgpack"))]
             if found != self._read:
@@ -46,8 +46,8 @@ class Results:
             return self._store
 
     def write(self, run: RunDirectory, end_ns: int, start_time_s: float) -> None:
-        """latency.hlog, requests.csv and requests.json. Errors: RunDirectoryError, OSError."""
-        with self._making:
+        """Write latency.hlog, requests.csv and requests.json. Raises RunDirectoryError or OSError."""
+        with self._lock:
             store = self.store(run, end_ns)
             if self._written == (self._read, end_ns):
                 return

@@ -21,12 +21,15 @@ class ListenerErrors:
         self._write: Callable[[dict[str, Any]], None] | None = None
 
     def write_to(self, write: Callable[[dict[str, Any]], None] | None) -> None:
-        """Where evidence goes from now on; None while the next test is being prepared."""
+        """Set the function that writes evidence. With None, evidence is kept until the next call."""
         self._write = write
         self._flush()
 
     def add(self, error: Exception) -> None:
-        """`error` was caught in `fire`. A failure of our own listeners or of Locust's remains a harness error."""
+        """Record an exception that Locust caught in a listener of the locustfile.
+
+        Exceptions in swarmproof's or Locust's listeners are skipped: they remain harness errors.
+        """
         called = error.__traceback__.tb_next if error.__traceback__ else None
         if called is not None:  # None: the listener does not accept the event's arguments
             frame = called.tb_frame

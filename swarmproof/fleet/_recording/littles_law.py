@@ -12,10 +12,10 @@ from swarmproof.records.histogram import Histogram
 from swarmproof.records.recorder import recorder
 from swarmproof.report.generator import cross_check
 
-#: Responses and think times fill the users' time up to this, and to what may be cut off at both ends.
+#: The relative tolerance. An allowance for requests cut off at the start and the end is added to it.
 WITHIN: Final = 0.02
 
-#: Requests for each user below which too much of the time is such ends.
+#: With fewer requests per lane, the cut-off requests matter too much and the check is undecided.
 LEAST_CYCLES: Final = 50
 
 _CONNECT: Final = " connect"  # part of the request that it was made for
@@ -24,7 +24,10 @@ _US_PER_NS: Final = 1e-3
 
 
 class LittlesLaw:
-    """One process's seconds, or those of all of them. All sums in microseconds; a lane is a place for one request."""
+    """Sums the terms of Little's law, in microseconds, for one process or, with `add`, for all workers.
+
+    A lane holds one request in flight; a user has `--depth` lanes.
+    """
 
     def __init__(self) -> None:
         self.start()
@@ -40,7 +43,7 @@ class LittlesLaw:
         self._waited = (0, 0)
 
     def gather(self, delta: dict[str, Any]) -> None:
-        """What the recorder has given away since the last time."""
+        """Count the requests and response times in a delta from the recorder."""
         count, response_us = self._gathered
         for operation, seconds in delta["operations"].items():
             if not operation.endswith(_CONNECT) and operation not in recorder.unasked:
@@ -54,13 +57,16 @@ class LittlesLaw:
         self._waited = count, waited_us + sum(waited[4] for waited in waits)
 
     def look(self, users: int, lanes: int, think_ns: int, now_ns: int) -> None:
-        """Once a second, after `gather`. `think_ns`: since the run began. Without users since they were told to stop,
-        which is then `now_ns`."""
+        """Add the gathered requests to the sums if the number of users is unchanged. Call it once a second.
+
+        `think_ns` is the total think time since the run began. Once the users have been told to stop, pass 0 for
+        `users` and the time of the stop for `now_ns`.
+        """
         if users and users == self._users:
             spent_us = (now_ns - self._since_ns) * _US_PER_NS
             count, response_us = self._gathered
             self._sums += lanes * spent_us, response_us, (think_ns - self._think_ns) * _US_PER_NS, spent_us, count
-        # Requests that were still unanswered when their users were stopped: they filled the seconds before this one.
+        # Requests that were unanswered when their users stopped also occupied their lanes in earlier seconds.
         waiting, waited_us = self._waited
         self._sums[_RESPONSE] += max(0.0, waited_us - waiting * (now_ns - self._since_ns) * _US_PER_NS)
         self._gathered = self._waited = (0, 0)
@@ -69,17 +75,17 @@ class LittlesLaw:
             self._since_ns = now_ns
 
     def take(self) -> list[float]:
-        """What was added up since the last `take`, for the master."""
+        """Return and reset the sums, for a worker's report to the master."""
         taken, self._sums = self._sums, np.zeros(5)
         return list(taken.tolist())
 
     def add(self, process: str, taken: list[float]) -> None:
-        """What another process took. Errors: ValueError, TypeError when it is not that."""
+        """Add a worker's result of `take`. Raises ValueError or TypeError if it is malformed."""
         self._sums += np.reshape([float(number) for number in taken], 5)
         self._processes = (self._processes | {process}) - {""}
 
     def facts(self) -> dict[str, Any]:
-        """{"little": ...} for run.json, {} when there was nothing to look at."""
+        """Return the `little` entry of run.json, or {} if no request ended while the users were constant."""
         lanes_us, response_us, think_us, watched_us, count = self._sums.tolist()
         if not count or not lanes_us:
             return {}
@@ -104,9 +110,10 @@ class LittlesLaw:
 
 
 def applies(environment: Any, rate: str) -> bool:
-    """In closed load (`rate` is ""), and where all users are those whose every request is recorded."""
+    """Whether the check applies: the load is closed-loop (`rate` is "") and all users have swarmproof's clients."""
     return not rate and all(hasattr(user_class, "client_class") for user_class in environment.user_classes)
 
 
 def lanes_of(environment: Any, users: int) -> int:
+    """Return how many requests this many users can have in flight."""
     return users * int(own_option(environment.parsed_options, "depth", 1) or 1)

@@ -35,7 +35,10 @@ def _positive(text: str) -> int:
 
 
 class NameLimit:
-    """Create it after the run extension listens: the thresholds of a test are then in run.json when it starts."""
+    """Limits the request names of each test, except those that a threshold mentions.
+
+    Create it after the run extension has added its listeners, so that run.json has the thresholds when a test starts.
+    """
 
     def __init__(self, environment: Any) -> None:
         self._environment = environment
@@ -70,7 +73,7 @@ class NameLimit:
 
 
 def renamed_error(error: Any, name: Any, row_name: Any) -> Any:
-    """HTTP errors repeat the URL, which would still give each one a row in the table of failures."""
+    """Replace `name` with `row_name` in an error's text. Otherwise each URL would get its own failure row."""
     if name == row_name or "/" not in str(name):
         return error
     text = StatsError.parse_error(error)

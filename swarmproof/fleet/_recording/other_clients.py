@@ -22,11 +22,11 @@ from swarmproof.records.recorder import Recorded, recorder
 
 _NS_PER_MS: Final = 1e6
 _NS_PER_S: Final = 1e9
-#: What is lost on the way through milliseconds as a float.
+#: The error of a duration that was converted to float milliseconds and back.
 _ROUNDING_NS: Final = 1_000
-#: An event comes when the reply is there, or after the `with` block that looked at it. A start that would put the reply
-#: longer ago than this, or into the future, is of another clock.
-_TOLD_WITHIN_NS: Final = 60_000_000_000
+#: An event is fired when the reply arrives, or at the end of its `with` block. A `start_time` that puts the reply
+#: further back than this, or in the future, must come from another clock and is ignored.
+_MAX_EVENT_DELAY_NS: Final = 60_000_000_000
 #: Callers of Locust's statistics whose requests are recorded elsewhere, and how far up they are looked for: a plugin
 #: may have wrapped the method.
 _RECORDING_CALLERS: Final = frozenset({STATISTICS_LISTENER, "Tally.record_few", "Recording.stray"})
@@ -34,9 +34,9 @@ _CALLERS_SEARCHED: Final = 4
 
 
 class OthersRequests:
-    """A listener of Locust's `request` event."""
+    """A listener of Locust's `request` event that records the requests of clients other than swarmproof's."""
 
-    #: Our own clients need not fire the event for this one (`swarmproof.load.recording.requests`).
+    #: Our clients need not fire the event for this listener (`swarmproof.load.recording.requests`).
     skips_recorded = True
 
     def __call__(
@@ -102,6 +102,7 @@ class LoggedRequests:
             self._errors[f"{method} {row_name}"] += 1
 
     def parts(self) -> Iterator[None]:
+        """Record the pending calls now. The recorder calls this before it flushes."""
         self._record()
         return iter(())
 
@@ -120,6 +121,7 @@ class LoggedRequests:
 
 
 def _is_direct(caller: FrameType | None) -> bool:
+    """Whether a call of Locust's statistics comes from a script, and not from code that records it anyway."""
     for _ in range(_CALLERS_SEARCHED):
         if caller is None:
             break
@@ -130,22 +132,22 @@ def _is_direct(caller: FrameType | None) -> bool:
 
 
 def _was_recorded(operation: str, took_ns: int | None) -> bool:
-    """Whether a scenario has just recorded this very request by itself, before it fired the event."""
+    """Whether the scenario has just recorded this same request itself, before it fired the event."""
     newest, recorder.latency.newest = recorder.latency.newest, None
     return newest is not None and newest[0] == operation and abs(newest[1] - (took_ns or 0)) <= _ROUNDING_NS
 
 
 def _returned_ns(start_time: Any, took_ns: int | None, now_ns: int) -> int:
-    """When the reply was there, on the monotonic clock."""
+    """Return when the reply arrived, on the monotonic clock. `start_time` is in seconds since the epoch."""
     start_ns = _ns(start_time, _NS_PER_S)
     if start_ns is None or took_ns is None:
         return now_ns
     ago_ns = time.time_ns() - start_ns - took_ns
-    return now_ns - ago_ns if 0 <= ago_ns <= _TOLD_WITHIN_NS else now_ns
+    return now_ns - ago_ns if 0 <= ago_ns <= _MAX_EVENT_DELAY_NS else now_ns
 
 
 def _ns(value: Any, ns_per_unit: float) -> int | None:
-    """None for what is no time."""
+    """Convert a time to nanoseconds. Returns None unless it is a finite, nonnegative number."""
     try:
         is_time = math.isfinite(value) and value >= 0  # any number: numpy's, Decimal, Fraction
     except (TypeError, ValueError, OverflowError):
@@ -154,7 +156,7 @@ def _ns(value: Any, ns_per_unit: float) -> int | None:
 
 
 def record_all_requests(environment: Any) -> None:
-    """From now on, in a process that loads."""
+    """Start recording the requests of other clients. Does nothing in a master, which has no users."""
     if not isinstance(environment.runner, MasterRunner):
         environment.events.request.add_listener(OthersRequests())
         LoggedRequests(environment.stats)

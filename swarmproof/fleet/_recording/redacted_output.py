@@ -17,7 +17,7 @@ _parser: Any = None
 
 
 def redact_locust_output() -> None:
-    """Call it once, before Locust fires `init`."""
+    """Start redacting Locust's output. Call it once, before Locust fires `init`."""
     remember_process()
     filter_errors(redact)
     events.init_command_line_parser.add_listener(_keep_parser)
@@ -39,7 +39,7 @@ def _on_init(environment: Any, **_: Any) -> None:
 
 
 def _remember_options(environment: Any, **_: Any) -> None:
-    """They also come from configuration files, the web form and the master."""
+    """Remember the secrets in options and hosts, which may come from a file, the web form or the master."""
     options = getattr(environment.parsed_options, "__dict__", {})
     remember(options)
     remember({"hosts": [environment.host, *(user.host for user in environment.user_classes)]})

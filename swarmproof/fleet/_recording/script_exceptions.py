@@ -32,14 +32,14 @@ _NOT_THE_USERS: Final = (
 
 
 def on_user_error(user_instance: Any = None, exception: Any = None, tb: Any = None, **_: Any) -> None:
-    """A listener of Locust's event."""
+    """Count an exception from Locust's `user_error` event, unless Locust uses it for control flow."""
     if not isinstance(exception, Exception) or isinstance(exception, ENDINGS):
         return
     recorder.evidence.add_raised(place_of(exception, tb), str(exception), _second_of_loss(user_instance))
 
 
 def place_of(exception: Exception, tb: TracebackType | None) -> Place:
-    """Where in the scenario's own code it was raised."""
+    """Return where in the scenario's code the exception was raised, and whether it is a failed check."""
     steps = list(traceback.walk_tb(tb))
     own = [index for index, (frame, _) in enumerate(steps) if is_users(frame)]
     line = task = ""
@@ -56,28 +56,28 @@ def place_of(exception: Exception, tb: TracebackType | None) -> Place:
 
 
 def _second_of_loss(user_instance: Any) -> int | None:
-    """When the last request of this user failed, if none has succeeded since."""
+    """Return the monotonic second of this user's last failed request, or None if one has succeeded since."""
     lost_ns = loss_of(getcurrent())
     pace = getattr(getattr(user_instance, "user", user_instance), "pace", None)
-    ready_ns = getattr(pace, "ready_ns", 0)  # of ours: when the last request had ended, whose success fires no event
+    ready_ns = getattr(pace, "ready_ns", 0)  # our clients fire no event for a success, but note when it ended
     if lost_ns is None or (isinstance(ready_ns, int) and ready_ns > lost_ns):
         return None
     return lost_ns // _NS_PER_S
 
 
 def is_ours(frame: FrameType) -> bool:
-    """Whether it runs code of swarmproof."""
+    """Whether the frame runs swarmproof's code."""
     return frame.f_code.co_filename.startswith(_OURS)
 
 
 def is_users(frame: FrameType) -> bool:
-    """Whether it runs the scenario's own code: neither ours nor a library's."""
+    """Whether the frame runs the scenario's code, and not that of swarmproof, Python or an installed library."""
     name = frame.f_code.co_filename
     return not name.startswith("<") and not name.startswith(_NOT_THE_USERS)
 
 
 def watch_user_code(environment: Any) -> None:
-    """From now on, in this process."""
+    """Start counting this process's exceptions in tasks, and in the users' `__init__` and `on_stop`."""
     environment.events.user_error.add_listener(on_user_error)
     seen: set[type] = set()
     for user_class in environment.user_classes:
@@ -86,7 +86,7 @@ def watch_user_code(environment: Any) -> None:
 
 
 def _watch_stopping(owner: type, environment: Any, seen: set[type]) -> None:
-    """`on_stop` of a user class, and of the task sets in it."""
+    """Report exceptions in the `on_stop` of a user class and of its nested task sets."""
     if owner in seen:
         return
     seen.add(owner)
@@ -108,8 +108,8 @@ def _report_errors(owner: type, name: str, environment: Any) -> None:
         except ENDINGS:
             raise
         except Exception as error:
-            if not getattr(error, "is_told", False):  # by the same method of a class above
-                error.is_told = True  # type: ignore[attr-defined]
+            if not getattr(error, "is_reported", False):  # by the same method of a base class
+                error.is_reported = True  # type: ignore[attr-defined]
                 environment.events.user_error.fire(user_instance=self, exception=error, tb=error.__traceback__)
             raise
 

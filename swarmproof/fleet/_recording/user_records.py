@@ -1,5 +1,4 @@
-"""What a process does for the users that run in it: their records are written down, and it is known how it stands
-itself. A master has no users, and none of this."""
+"""Writes the records of the users in this process, and measures its health. A master has no users and skips this."""
 
 import time
 from collections.abc import Callable, Iterator
@@ -15,12 +14,15 @@ from swarmproof.own_options import own_option
 from swarmproof.records.latency import Delta
 from swarmproof.records.recorder import recorder
 
-#: Takes what was written down to where it is added up, or on its way there.
+#: Receives each delta that was written: a local runner adds it to its totals, a worker queues it for the master.
 Sink = Callable[[Delta], None]
 
 
 class Loading:
-    """Of one test after the other: `start`, `reckon` once a second, `stopping`, a last `reckon`, `stop`."""
+    """Records the users of one process, one test after another.
+
+    For each test, call `start`, then `reckon` once a second, `stopping`, a last `reckon`, and `stop`.
+    """
 
     def __init__(self, environment: Any, add: Sink) -> None:
         self._environment = environment
@@ -28,12 +30,12 @@ class Loading:
         self.busy_poll = BusyPoll(environment)
         self.probe = HealthProbe(self.busy_poll.idle_ns)
         self.little = LittlesLaw()
-        self._written: list[Delta] = []  # and not yet added up
+        self._written: list[Delta] = []  # in the files, but not yet passed to `add`
         self._stopping_ns = 0
         self._destinations = Destinations()
 
     def start(self, directory: Path, process: str) -> None:
-        """Records go to the files named `process` in that run directory."""
+        """Start recording into the run directory `directory`, in files named after `process`."""
         self._stopping_ns = 0
         recorder.start(directory, process)
         if own_option(self._environment.parsed_options, "busy_poll", False):
@@ -44,13 +46,16 @@ class Loading:
         self.little.start()
 
     def stopping(self, now_ns: int) -> None:
-        """The users are told to stop. Those that wait then do not wait for the server any more, but for their end."""
+        """Note when the users were told to stop. Waiting after the stop timeout is not the server's latency."""
         self._stopping_ns = now_ns
         self._destinations.stop()
         recorder.latency.stopped_ns = now_ns + int((self._environment.stop_timeout or 0.0) * 1e9)
 
     def reckon(self) -> Iterator[None]:
-        """In parts. Whoever does not go on to the end loses nothing: the next call does it."""
+        """Write the new records and pass them to the sink, in parts (see `time_slices`).
+
+        If the iterator is abandoned, the next call does the remaining work.
+        """
         yield from recorder.gathering()
         yield
         self._destinations.report(recorder.evidence)
@@ -63,7 +68,7 @@ class Loading:
         self.little.look(users, lanes, recorder.think_ns, self._stopping_ns or time.monotonic_ns())
 
     def hand_on(self) -> None:
-        """What was recorded by now is written down and added up at once."""
+        """Write the records so far and pass them to the sink, without yielding."""
         if recorder.run:
             self._written.append(recorder.flush())
             self._add_up()
