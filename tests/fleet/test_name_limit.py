@@ -14,7 +14,7 @@ from swarmproof.judge import judge
 from swarmproof.records.latency import LatencyStore
 from swarmproof.records.offered import Offered
 from swarmproof.records.request_names import OTHER_NAMES
-from tests.fleet.test_all_requests import pages
+from tests.fleet.test_other_clients import pages
 from tests.locustfiles.runs import LocustRun, run_locust
 
 pytestmark = pytest.mark.extended
