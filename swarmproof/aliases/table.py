@@ -131,7 +131,7 @@ NAMES: Final[dict[str, Renamed]] = {
     "report.comparing": {"RECOVERY": "outages.recovery:WORDS"},
     "running.run": {
         **_in("running._session", "FIRST_PROGRESS_WITHIN_S LOOK_AGAIN_S OVERTIME_S OVERTIME_SHARE"),
-        "DEFAULT_WEB_PORT": "running._load",
+        **_in("running._resolved", "DEFAULT_WEB_PORT started_in"),
         **_in("running.read_back", "ALL_BACK_WITHIN_S LAST_WRITE_WITHIN_S REPLICATED_WITHIN_S"),
         "RECOVERY_WORDS": "outages.recovery:WORDS",
         "TOLD_WITH_THE_FAULT": "outages.recovery:_TOLD_WITH_THE_FAULT",

@@ -7,13 +7,12 @@ from pathlib import Path
 from swarmproof.exit_codes import EXIT_VALID
 from swarmproof.plan._redacted import doubtful_values
 from swarmproof.plan.errors import PlanError
-from swarmproof.plan.networks import choose_network
 from swarmproof.plan.schema import SUFFIX, load_plan
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.redaction._logs import set_logs_private
 from swarmproof.report.printer import Printer, targets_table
+from swarmproof.running._resolved import ResolvedPlan
 from swarmproof.running.building import EVERYTHING, table_for
-from swarmproof.running.private_network import enter_if_chosen
 from swarmproof.running.supervisor import Supervisor
 from swarmproof.runtime.ending import Terminated, undisturbed
 from swarmproof.stores.systems import DATA
@@ -76,14 +75,10 @@ def _for_plan(words: Sequence[str], equip: _Equip, root: Path, printer: Printer)
     if not plan.target:
         raise PlanError(f"{words[0]} has no [[target]] to start")
     plan = plan.model_copy(update={"target": [equip(table) for table in plan.target]})
-    network = choose_network(plan, by_hand=True)
-    for sentence in (*plan._warnings, *network.warnings, *doubtful_values(plan.model_dump(include={"target"}))):
-        printer.warn(sentence)
-    folder = Path(words[0]).parent / (plan.folder or "")
-    tables = [table.relative_to(folder) for table in network.tables]
-    run = RunDirectory.create(root, "up")
-    private = enter_if_chosen(plan, network, printer.warn)
-    return Supervisor(run, tables, seed=plan.seed, say=printer.say, folder=folder, private=private)
+    resolved = ResolvedPlan(plan, Path(words[0]).parent / (plan.folder or ""), is_interactive=True)
+    for warning in (*plan._warnings, *resolved.warnings, *doubtful_values(plan.model_dump(include={"target"}))):
+        printer.warn(warning)
+    return Supervisor._for_plan(RunDirectory.create(root, "up"), resolved, printer)
 
 
 def _with(table: TargetTable, *, links: bool, disks: bool, clocks: bool) -> TargetTable:

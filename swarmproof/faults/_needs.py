@@ -10,7 +10,7 @@ from typing import NamedTuple
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.fault import CLIENT_LINKS, PEER_LINKS, implied_links
 from swarmproof.faults.schedule import FaultSpec
-from swarmproof.faults.selection import Service, resolve
+from swarmproof.faults.selection import LEADER_SELECTORS, Service, resolve, split_target
 from swarmproof.network.packet_toxics import Loss, acts_on_packets, read_toxics
 from swarmproof.runtime.errors import NoSuchTarget
 from swarmproof.stores import systems
@@ -97,6 +97,12 @@ class ResolvedFault:
     @property
     def needs_clock(self) -> bool:
         return systems.CLOCK in CATALOGUE[self.spec.kind].requires
+
+    @property
+    def needs_leader(self) -> bool:
+        """Whether the cluster's leader must be known to inject it."""
+        kind, selector = CATALOGUE[self.spec.kind], split_target(self.spec.selection)[0]
+        return kind.hits_members and (systems.LEADER in kind.requires or selector in LEADER_SELECTORS)
 
     def affects(self, name: str) -> bool:
         """Whether it selects the target with this name."""

@@ -4,21 +4,19 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from swarmproof.launcher.locust_process import Load
-from swarmproof.launcher.scenarios import find_locustfiles, is_built_in
+from swarmproof.launcher.scenarios import is_built_in
 from swarmproof.network.linked_hosts import through_links
 from swarmproof.running._request import RunRequest
+from swarmproof.running._resolved import ResolvedPlan
 from swarmproof.running.load_hosts import _refuse_unrouted_host, environment_for, hosts_for, hosts_for_own
-from swarmproof.runtime.ports import free_ports, is_free
 from swarmproof.targets.base import Target
 from swarmproof.targets.references import expand
-
-DEFAULT_WEB_PORT = 8089
 
 
 def describe_load(request: RunRequest, scenario: Path, targets: Sequence[Target]) -> Load:
     """The load that the request asks for, on these started targets."""
-    load = request.plan.load
-    hosts = choose_hosts(request, scenario, targets)
+    resolved, load = request._resolved, request.plan.load
+    hosts = choose_hosts(resolved, targets)
     links = {port: link for target in targets for port, link in target.links.items()}
     if load.host is not None and "host" in hosts:
         hosts["host"] = through_links(hosts["host"], links)
@@ -36,27 +34,22 @@ def describe_load(request: RunRequest, scenario: Path, targets: Sequence[Target]
         arrivals_seed=request.plan.seed,
         max_lateness_s=load.max_lateness,
         workers=load.workers,
-        web_port=(request.launch.web_port or choose_web_port()) if request.web else None,
+        web_port=resolved.web_port if request.web else None,
         hosts=hosts,
         targets=addresses,
         links=links,
         launch=request.launch,
         options=load.locust_options,
         env=environment_for(load.env, targets),
-        files=find_locustfiles(load.locustfile, request.beside),
+        files=resolved.locustfiles,
     )
 
 
-def choose_hosts(request: RunRequest, scenario: Path, targets: Sequence[Target]) -> dict[str, str]:
-    """Locust's address options, such as `host`, and their values. Errors: TargetError."""
-    load = request.plan.load
+def choose_hosts(resolved: ResolvedPlan, targets: Sequence[Target]) -> dict[str, str]:
+    """Locust's address options, such as `host`, and their values. Raises TargetError."""
+    load, scenario = resolved.plan.load, resolved.scenario
     _refuse_unrouted_host(load.host, load.env, targets)
     host = load.host and expand(load.host, {target.name: target for target in targets})
     if is_built_in(scenario):
         return hosts_for(scenario.stem, targets, host, load.options)
-    return hosts_for_own(scenario, targets, host, load.options)
-
-
-def choose_web_port() -> int:
-    """Locust's usual port for the web UI if it is free, or else any free one."""
-    return DEFAULT_WEB_PORT if is_free(DEFAULT_WEB_PORT) else free_ports(1)[0]
+    return hosts_for_own(scenario, targets, host, load.options, defines=lambda: resolved.defines)

@@ -2,11 +2,13 @@
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from functools import cached_property
 from pathlib import Path
 
 from swarmproof.fleet._startup.launch import Launch
 from swarmproof.plan.schema import Plan
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.running._resolved import ResolvedPlan
 from swarmproof.runtime.errors import TargetError
 
 
@@ -28,6 +30,10 @@ class RunRequest:
     only_summary: bool = False  # no progress
     on_start: Callable[[RunDirectory], None] | None = None  # called when the plan is accepted, before anything starts
     file: Path | None = None  # the plan or locustfile that `text` is from, or is a variant of
+
+    @cached_property
+    def _resolved(self) -> ResolvedPlan:
+        return ResolvedPlan(self.plan, self.beside, self.launch, is_interactive=self.web)
 
 
 class HarnessFailed(Exception):

@@ -1,24 +1,35 @@
-"""What `swarmproof run --dry-run` shows of a plan."""
+"""The output of `swarmproof run --dry-run`: the targets, the load, and when each fault is due."""
 
 from collections.abc import Sequence
 
 from swarmproof.faults.schedule import ScheduledFault
-from swarmproof.plan.graph import Graph
 from swarmproof.plan.networks import NetworkChoice
 from swarmproof.plan.schema import Plan
 from swarmproof.records.periods import show_s
 from swarmproof.report.printer import Printer
+from swarmproof.running._resolved import ResolvedPlan
+
+
+def _print_plan(resolved: ResolvedPlan, printer: Printer) -> None:
+    has_shape = resolved.plan.load.run_time is None and bool(resolved.shapes)
+    print_schedule(resolved.plan, resolved.schedule, printer, resolved.network, has_shape=has_shape)
 
 
 def print_schedule(
-    plan: Plan, schedule: Sequence[ScheduledFault], printer: Printer, network: NetworkChoice | None = None
+    plan: Plan,
+    schedule: Sequence[ScheduledFault],
+    printer: Printer,
+    network: NetworkChoice | None = None,
+    *,
+    has_shape: bool = False,
 ) -> None:
-    """What --dry-run shows: the targets, the load, and when each fault is due."""
-    for name, needed in Graph(plan.target).dependencies.items():
+    """Print one line for each target, each target in namespaces, the load, and each injection of a fault."""
+    for name, needed in plan._services.graph.dependencies.items():
         printer.result(f"target  {name}" + (f", after {', '.join(needed)}" if needed else ""))
     for name, reason in network.isolated.items() if network else ():
         printer.result(f"network {name} in namespaces, for {reason}")
-    run_time = f"for {show_s(plan.load.run_time)}" if plan.load.run_time is not None else "until it is stopped"
+    without_run_time = "until its load shape ends" if has_shape else "until it is stopped"
+    run_time = f"for {show_s(plan.load.run_time)}" if plan.load.run_time is not None else without_run_time
     per_s = plan.load.schedule()
     rate = f" at {per_s} a second" if per_s is not None else ""
     printer.result(f"load    {plan.load.locustfile}, {plan.load.users} users{rate}, {run_time}, seed {plan.seed}")

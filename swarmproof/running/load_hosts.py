@@ -3,9 +3,10 @@
 Those in MULTI_TARGET ignore `--host` and need an option per target; its default could reach a server outside the plan.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
+from swarmproof.launcher._inspection import LocustfileInfo, inspect_locustfile
 from swarmproof.plan.outside import addresses_in
 from swarmproof.redaction import redact, remember
 from swarmproof.runtime.errors import TargetError
@@ -25,16 +26,16 @@ def _kinds_by_scenario() -> tuple[dict[str, tuple[str, ...]], dict[str, dict[str
     return single, several
 
 
-# Scenario -> the kinds of target that its --host means; and scenario -> the same for each of its host options.
+# By scenario: the kinds of target for its --host, and those for each of its several host options.
 HOST_OF_SCENARIO, MULTI_TARGET = _kinds_by_scenario()
 
 
 def hosts_for(
     scenario: str, targets: Sequence[Target], given: str | None, options: Mapping[str, object] | None = None
 ) -> dict[str, str]:
-    """Option name -> address for Locust. `given` is the plan's `host`, `options` are its own options of the scenario.
+    """The address options for a built-in scenario, by name. `given` and `options` are those of the plan's [load].
 
-    Errors: TargetError when the scenario has no target, or `host` says nothing to it.
+    Raises TargetError if the scenario has no target, or does not take a `host`.
     """
     targets = _with_address(targets)
     if scenario in MULTI_TARGET:
@@ -50,17 +51,22 @@ def hosts_for(
 
 
 def hosts_for_own(
-    locustfile: Path, targets: Sequence[Target], given: str | None, options: Mapping[str, object]
+    locustfile: Path,
+    targets: Sequence[Target],
+    given: str | None,
+    options: Mapping[str, object],
+    *,
+    defines: Callable[[], LocustfileInfo] | None = None,
 ) -> dict[str, str]:
-    """As `hosts_for`, of a user's own locustfile: whatever it is called, it talks to the host or the first target.
+    """The address options for a user's locustfile: the plan's `host` (`given`), or else the first target's address.
 
-    Its name only says which target comes first. A copy of a scenario with several targets still has its options.
-    {} where the plan names nothing: its classes may have hosts. The host is empty if theirs must be routed ones.
+    A file with the name of a built-in scenario prefers that scenario's kind of target, and gets its several host
+    options if it defines them all; `defines` returns what it defines. The result is {} if the plan has no address,
+    since the user classes may have hosts. The host is empty if those must be published ports of the run.
     """
-    table = MULTI_TARGET.get(locustfile.stem)
-    if table is not None:
-        text = locustfile.read_text("utf-8", "replace")
-        if all(option.replace("-", "_") in text for option in table):
+    if table := MULTI_TARGET.get(locustfile.stem):
+        defined = (defines() if defines else inspect_locustfile([locustfile])).options
+        if all(f"--{option}" in defined for option in table):
             return hosts_for(locustfile.stem, targets, given, options)
     if given is not None:
         return {"host": given}
@@ -77,7 +83,7 @@ def hosts_for_own(
 
 
 def _refuse_unrouted_host(host: str | None, env: Mapping[str, str], targets: Sequence[Target]) -> None:
-    """Containers are reached only by references and published ports. `host`: as written. Errors: TargetError."""
+    """Raise TargetError if the plan's `host`, as written, has no reference and no port that leads to the run."""
     if not host or not targets or any(target.kind != "compose" for target in targets):
         return
     routed = {address.rpartition(":")[2] for target in targets for address in target._routed_addresses()}
@@ -110,7 +116,7 @@ def _default_host(target: Target) -> str:
 def _hosts_of_each(
     scenario: str, targets: Sequence[Target], given: str | None, options: Mapping[str, object]
 ) -> dict[str, str]:
-    """The addresses of a scenario with several targets; options that the plan has already are left to it."""
+    """The addresses for a scenario with several targets, except for the options that the plan sets itself."""
     table = MULTI_TARGET[scenario]
     if given is not None:
         example = f'{next(iter(table))} = "{given}"'
@@ -118,8 +124,8 @@ def _hosts_of_each(
             f"the scenario {scenario} has several targets and takes no host in [load]; name each in its options "
             f"({', '.join(table)}), such as options = {{ {example} }}"
         )
-    told = {name.replace("_", "-") for name in options}
-    chosen = {option: _first(kinds, targets) for option, kinds in table.items() if option not in told}
+    written = {name.replace("_", "-") for name in options}
+    chosen = {option: _first(kinds, targets) for option, kinds in table.items() if option not in written}
     missing = [table[option] for option, target in chosen.items() if target is None]
     if missing:
         names = ", ".join(" or ".join(kinds) for kinds in missing)
@@ -133,5 +139,5 @@ def _with_address(targets: Sequence[Target]) -> list[Target]:
 
 
 def _first(kinds: Sequence[str], targets: Sequence[Target]) -> Target | None:
-    """The target of the first of these kinds that there is."""
+    """The first target of the most preferred kind; None if no target has one of these kinds."""
     return next((target for kind in kinds for target in targets if target.kind == kind), None)

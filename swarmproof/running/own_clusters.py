@@ -1,28 +1,26 @@
-"""Gives clusters of the user's own programs what they need from the load and the faults to find their leaders."""
+"""Prepares leader detection for clusters that a plan defines by commands or a compose file."""
 
 import json
 from collections.abc import Sequence
-from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
-from swarmproof.faults.catalogue import CATALOGUE
-from swarmproof.faults.selection import LEADER_SELECTORS, hit_by, split_target
 from swarmproof.fleet._startup.launch import Launch
 from swarmproof.launcher.locust_process import Load, LocustFleet
 from swarmproof.launcher.scenarios import is_built_in
 from swarmproof.plan.schema import Plan
 from swarmproof.running.load_hosts import environment_for
 from swarmproof.running.supervisor import Supervisor
-from swarmproof.runtime.errors import NoSuchTarget
 from swarmproof.runtime.node import NodeSpec
-from swarmproof.stores.systems import LEADER
 from swarmproof.targets.own_cluster import OwnCluster
 from swarmproof.targets.role_server import TASK
 
 
 def prepare_own_clusters(supervisor: Supervisor, plan: Plan, files: Sequence[Path], launch: Launch, host: str) -> None:
-    """Call it before the targets start. `files`: the locustfiles. `host`: what the users will get."""
+    """Let each such cluster ask the locustfile's users for its leader, and note which fault needs a leader.
+
+    Call this before the targets start. `files` are the locustfiles, and `host` is the users' `--host`.
+    """
 
     def users_roles(cluster: OwnCluster) -> NodeSpec:
         addresses = cluster.references()["nodes"].split(",")
@@ -40,9 +38,6 @@ def prepare_own_clusters(supervisor: Supervisor, plan: Plan, files: Sequence[Pat
             continue
         if not all(map(is_built_in, files)):
             cluster.users_roles = partial(users_roles, cluster)
-        for spec in plan.faults():
-            fault = CATALOGUE[spec.kind]
-            if fault.hits_members and (LEADER in fault.requires or split_target(spec.selection)[0] in LEADER_SELECTORS):
-                with suppress(NoSuchTarget):
-                    if cluster in hit_by(spec.selection, supervisor.targets):
-                        cluster.leader_needed_by = spec.what
+        for fault in plan._resolved_faults():
+            if fault.needs_leader and fault.affects(cluster.name):
+                cluster.leader_needed_by = fault.spec.what

@@ -1,99 +1,90 @@
-"""`swarmproof run PLAN`: targets up, load on, faults on schedule, everything healed and read back, then the verdict.
-
-    start targets -> load (progress, faults) -> heal -> wait for every node -> final reads -> stop -> judge -> report
+"""A run from top to bottom: `swarmproof run`, `run_plan` and each step of a search call `supervise`.
 
 The first Ctrl-C ends the load early and still gives a verdict; a second one, SIGTERM or SIGHUP only cleans up.
 """
 
-from collections.abc import Sequence
-from dataclasses import replace
-from pathlib import Path
+from collections.abc import Iterator
+from contextlib import contextmanager
 
-from swarmproof.faults.schedule import build_schedule
-from swarmproof.launcher.scenarios import find_locustfiles, find_scenario, is_built_in
-from swarmproof.plan.networks import choose_network
-from swarmproof.plan.warnings import warnings
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.redaction._logs import set_logs_private
 from swarmproof.report.contents import Contents
 from swarmproof.report.printer import Printer, targets_table
-from swarmproof.running._load import choose_hosts, choose_web_port
+from swarmproof.running._load import choose_hosts
 from swarmproof.running._request import HarnessFailed, LoadRefused, RunRequest
+from swarmproof.running._resolved import NO_RUN_TIME, ResolvedPlan
 from swarmproof.running._session import Session
-from swarmproof.running.dry_run import print_schedule
+from swarmproof.running.dry_run import _print_plan
 from swarmproof.running.own_clusters import prepare_own_clusters
-from swarmproof.running.private_network import enter_if_chosen
 from swarmproof.running.supervisor import Supervisor
 from swarmproof.running.web_session import WebSession
 from swarmproof.runtime.ending import undisturbed
 from swarmproof.runtime.errors import TargetError
-from swarmproof.targets.tables import TargetTable
 
 __all__ = ["HarnessFailed", "LoadRefused", "RunRequest", "Session", "run", "supervise"]
 
-# The form of the web UI takes any number of users: the targets have room for so many.
+# The web UI accepts any number of users; the targets' connection limits are set for this many.
 WEB_USERS = 10_000
 
 
 def run(request: RunRequest) -> int:
-    """Run a plan; the exit code. Errors: TargetError, FaultMistake, RunDirectoryError before anything was loaded."""
+    """Run a plan and return the exit code. Raises the same errors as `supervise`."""
     return supervise(request)[0]
 
 
 def supervise(request: RunRequest) -> tuple[int, Contents | None]:
-    """As `run`, and also returns what the report was made from (None for a dry run)."""
-    plan = request.plan
-    set_logs_private(plan.private_logs)
-    scenario = find_scenario(plan.load.locustfile, request.beside)
-    schedule = build_schedule(plan.faults(), plan.seed, plan.load.run_time)
+    """Run a plan. Returns the exit code and the run's records, which are None for a dry run.
+
+    Raises PlanError, FaultMistake, TargetError or RunDirectoryError if the load could not begin.
+    """
     printer = Printer(quiet=request.quiet)
-    network = choose_network(plan, request.launch, by_hand=request.web)
-    for sentence in (*network.warnings, *([] if request.web else warnings(plan, schedule))):
-        printer.warn(sentence)
+    resolved = _resolve(request, printer)  # services, faults, network and locustfile
     if request.dry_run:
-        print_schedule(plan, schedule, printer, network)
+        _print_plan(resolved, printer)
         return 0, None
-    if plan.load.run_time is None and not (request.web or request.launch.is_main_job or _may_have_shape(request)):
-        if not request.launch.may_be_endless:
-            raise TargetError("the plan has no run_time; give it one in [load] or with -t, such as -t 60s")
+    with _start(request, resolved, printer) as session:  # the services, in dependency order
+        session.load()  # Locust, with the faults on schedule
+        session.settle()  # heal, run the final reads, stop the services
+    return session.conclude(), session.contents  # check the records and report
+
+
+def _resolve(request: RunRequest, printer: Printer) -> ResolvedPlan:
+    """Resolve the plan and print its warnings. A plan that cannot run is refused before anything is created."""
+    set_logs_private(request.plan.private_logs)
+    resolved = request._resolved
+    resolved.check()
+    for warning in resolved.warnings:
+        printer.warn(warning)
+    if resolved.lacks_end:
+        if not request.dry_run:
+            raise TargetError(NO_RUN_TIME)
+        printer.warn(NO_RUN_TIME)
+    return resolved
+
+
+@contextmanager
+def _start(request: RunRequest, resolved: ResolvedPlan, printer: Printer) -> Iterator[Session]:
+    """Create the run directory and start the services. Leaving the context stops every process of the run."""
+    plan, launch = resolved.plan, resolved.launch
+    if launch.may_be_endless and plan.load.run_time is None and not request.web:
         printer.say("no run time (-t) is given: the load runs until the script ends it or you press Ctrl-C")
     directory = request.directory or RunDirectory.create(request.root, request.name)
     printer.say(plan.title or request.name)
-    tables = started_in(request.beside, network.tables)
-    if request.web and network.isolated:  # the port must be free on the machine, which is out of sight afterwards
-        request = replace(
-            request, launch=replace(request.launch, web_port=request.launch.web_port or choose_web_port())
-        )
-    private = enter_if_chosen(plan, network, printer.warn)
+    if request.web and resolved.network.isolated:
+        _ = resolved.web_port  # choose it now: inside the namespaces, the machine's ports cannot be probed
     users = max(plan.load.users, WEB_USERS) if request.web else plan.load.users
-    supervisor = Supervisor(
-        directory, tables, seed=plan.seed, say=printer.say, users=users, folder=request.beside, private=private
-    )
+    supervisor = Supervisor._for_plan(directory, resolved, printer, users)
     try:
-        hosts = choose_hosts(request, scenario, supervisor.targets)  # a mistake shows before anything starts
-        files = find_locustfiles(plan.load.locustfile, request.beside)
-        prepare_own_clusters(supervisor, plan, files, request.launch, hosts.get("host", ""))
+        host = choose_hosts(resolved, supervisor.targets).get("host", "")  # refuses a wrong host before any start
+        prepare_own_clusters(supervisor, plan, resolved.locustfiles, launch, host)
         if request.on_start:
             request.on_start(directory)
-        supervisor.start(needs_control=request.web, launch=request.launch)
+        supervisor.start(needs_control=request.web, launch=launch)
         printer.say("")
         if supervisor.targets and not request.quiet:
             printer.table(targets_table(supervisor.rows()))
-        session = (WebSession if request.web else Session)(request, supervisor, schedule, scenario, printer)
-        session.load()
-        session.settle()
+        session_class = WebSession if request.web else Session
+        yield session_class(request, supervisor, resolved.schedule, resolved.scenario, printer)
     finally:
         with undisturbed():
             supervisor.close()
-    return session.conclude(), session.contents
-
-
-def _may_have_shape(request: RunRequest) -> bool:
-    """Whether it could end by itself; if it then has no load shape after all, its process says so."""
-    files = find_locustfiles(request.plan.load.locustfile, request.beside)
-    return any(not is_built_in(file) and "shape" in file.read_text("utf-8", "replace").lower() for file in files)
-
-
-def started_in(folder: Path | None, tables: Sequence[TargetTable]) -> list[TargetTable]:
-    """Commands start in the folder of their plan: a relative `cwd`, or none, is seen from there."""
-    return [table if folder is None else table.relative_to(folder) for table in tables]

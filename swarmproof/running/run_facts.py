@@ -15,7 +15,6 @@ from swarmproof.faults import power
 from swarmproof.faults.schedule import ScheduledFault
 from swarmproof.fleet._startup.launch import Launch
 from swarmproof.plan._redacted import text_without_secrets
-from swarmproof.plan.graph import Graph
 from swarmproof.plan.schema import Plan
 from swarmproof.redaction import redact_data
 from swarmproof.running.services import start_time_s
@@ -33,7 +32,7 @@ def facts_at_start(
     name: str, plan: Plan, text: str, schedule: Sequence[ScheduledFault], targets: Sequence[Target]
 ) -> dict[str, Any]:
     """The part of run.json that is known before the load begins."""
-    graph = Graph(plan.target)
+    graph = plan._services.graph
     dependencies = graph.dependencies
     in_load_env = {graph.owner(one) for text in plan.load.env.values() for one in graph.references(text, ("load",))}
     facts = {

@@ -1,7 +1,7 @@
-"""The supervisor: owns targets, fault engine and control socket of one run directory, from start to cleanup.
+"""The supervisor starts and stops the targets, the fault engine and the control socket of one run directory.
 
-`swarmproof up` is a supervisor that stays; `swarmproof run` (run.py) drives load and judgement through one. Whatever
-ends it, `close` or its guard stops every process that it started.
+`swarmproof up` keeps one running; `swarmproof run` (run.py) applies a load to its targets. However it ends, `close` or
+its guard process stops every process that it started.
 """
 
 import os
@@ -20,12 +20,14 @@ from swarmproof.faults.schedule import parse_fault
 from swarmproof.fleet._startup.launch import Launch
 from swarmproof.network.links import LinkControl, NetworkFactory, is_client_link
 from swarmproof.outages.affected import is_connection_attempt
-from swarmproof.plan.graph import Graph
+from swarmproof.plan._services import Services
 from swarmproof.plan.outside import assigned_ports
 from swarmproof.records.faults import FaultRecord, append_fault
 from swarmproof.records.run_directory import FAULTS_JSONL, RunDirectory
+from swarmproof.report.printer import Printer
+from swarmproof.running._resolved import ResolvedPlan
 from swarmproof.running.building import build_targets
-from swarmproof.running.private_network import ADDRESS_NOTE, PrivateNetwork
+from swarmproof.running.private_network import ADDRESS_NOTE, PrivateNetwork, enter_if_chosen
 from swarmproof.running.sampler import Sampler
 from swarmproof.running.services import start_all, stop_all
 from swarmproof.runtime.control import ControlError, ControlServer, Reply, Request
@@ -43,9 +45,9 @@ def _membership(target: Target) -> dict[str, Any]:
 
 
 class Supervisor(AbstractContextManager["Supervisor"]):
-    """Use as a context manager: leaving it stops everything.
+    """Runs a set of targets and injects faults into them. As a context manager, it stops everything on exit.
 
-    `say(text)` gets one line for a person at a time, from any thread. The targets have room for `users`.
+    `say` prints a line for the user, and is called from any thread. The targets' connection limits allow for `users`.
     """
 
     def __init__(
@@ -59,26 +61,31 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         folder: Path | None = None,
         network: NetworkFactory = LinkControl,
         private: PrivateNetwork | None = None,
+        resolved: ResolvedPlan | None = None,
     ) -> None:
-        """`folder`: where the plan's commands run. `network` is only called if a target needs links."""
+        """Create the targets without starting them. `resolved` is the plan that `tables` come from, if any.
+
+        Commands run in `folder`. `network` creates the proxy, and is only called if a target needs links.
+        """
         self.run = run
         self.say = say
         self.private = private
         self._tables = tables
-        self._graph = Graph(tables)
+        self._services = resolved.services if resolved else Services.of(tables)
+        self._start_order = resolved.start_order if resolved else self._services.graph.start_order()
         self._has_fault_record = False
         self.guard = Guard()
         self.deaths: list[tuple[Node, str]] = []
-        # What targets did by themselves, such as to replace a leader: when (monotonic ns), and a sentence.
+        # What targets did by themselves, such as replacing a leader: the time (monotonic ns) and a description.
         self.actions: list[tuple[int, str]] = []
-        # Set by `swarmproof down`, and by whoever wants the end; the main thread waits for it.
+        # Set to end the run, as `swarmproof down` does; the main thread waits for it.
         self.ended = threading.Event()
         self.progress: dict[str, Any] = {}
-        # loading | settling | judging | judged, for whoever asks for the status.
+        # loading | settling | judging | judged, as reported by the command `status`.
         self.stage = "loading"
-        # Makes the run directory of a test that is started again in the web UI; None where there is but one.
+        # Creates the run directory for a further test in the web UI; None without the web UI.
         self.next_run: Callable[[], RunDirectory] | None = None
-        # What could not be written, a sentence each: the run goes on, and is judged by what there is.
+        # A message for each record that could not be written. The run continues, and is checked without it.
         self.unwritten: list[str] = []
         self.sampler = Sampler(lambda: bool(self.progress), say)
         self._records = run
@@ -90,11 +97,11 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         try:
             needs_links = any(table.link_kinds and not table.own_networks for table in tables)
             self.link_control = network(self.guard, run.nodes_dir, self._on_death) if needs_links else None
-            around = Context(self.guard, run.nodes_dir, self._on_death, self.link_control, users, self._on_action)
-            around = around._replace(has_had_fault=self._has_had_fault)
-            self._hub = private.create_hub(around) if private else None
+            context = Context(self.guard, run.nodes_dir, self._on_death, self.link_control, users, self._on_action)
+            context = context._replace(has_had_fault=self._has_had_fault)
+            self._hub = private.create_hub(context) if private else None
             isolated = private.isolated if private else ()
-            self.targets: list[Target] = build_targets(tables, around._replace(hub=self._hub), isolated)
+            self.targets: list[Target] = build_targets(tables, context._replace(hub=self._hub), isolated)
             if private is not None:
                 private.bypass_http_proxies()
             self.history = SupervisorHistory(run)
@@ -105,6 +112,14 @@ class Supervisor(AbstractContextManager["Supervisor"]):
             self.guard.close()
             raise
         self.engine = self._new_engine(PROBE_KEY)
+
+    @classmethod
+    def _for_plan(cls, run: RunDirectory, resolved: ResolvedPlan, printer: Printer, users: int = 0) -> "Supervisor":
+        """A supervisor for a plan's targets. If they get namespaces, this process enters a private network for good."""
+        tables, plan = resolved.tables, resolved.plan
+        private = enter_if_chosen(plan, resolved.network, printer.warn)
+        folder, say = resolved.folder, printer.say
+        return cls(run, tables, seed=plan.seed, say=say, users=users, folder=folder, private=private, resolved=resolved)
 
     def _new_engine(self, probe_key: str) -> FaultEngine:
         self._probes = {cluster.name: Probe(cluster, self.history, probe_key) for cluster in self.clusters}
@@ -118,6 +133,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
             operations=lambda: int(self.progress.get("count", 0)),
             commands=self._commands,
             successes=self._successes,
+            wiring=self._services.wiring,
         )
 
     def _successes(self) -> int:
@@ -128,7 +144,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         )
 
     def begin_records(self, run: RunDirectory) -> None:
-        """From now on faults and the supervisor's own operations belong to `run`; everything before is healed."""
+        """Heal all faults, and record later faults and probe operations in `run`."""
         self.engine.end_load()
         self.history.close()
         self.history = SupervisorHistory(run)
@@ -150,7 +166,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
     def start(self, *, needs_control: bool = True, launch: Launch | None = None) -> None:
         """Listen for commands, start all targets, and wait until each answers. Errors: TargetError, ControlError.
 
-        Unless it `needs_control`, it also starts on a machine that cannot have a control socket.
+        Without `needs_control`, a control socket that cannot be created is only reported.
         """
         self._route_ports(launch or Launch())
         try:
@@ -160,7 +176,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
                 raise
             self.say(f"`swarmproof status`, `fault`, `heal` and `down` will not reach this run: {error}")
         share = self.private.share_listeners if self.private else None
-        start_all(self.targets, self.say, self._graph.start_order(), share)
+        start_all(self.targets, self.say, self._start_order, share)
         if self.private is not None:
             self.private.publish(self.targets)
             self.say(ADDRESS_NOTE)
@@ -180,10 +196,10 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         return self._has_fault_record or bool(self.engine.active())
 
     def stop_targets(self) -> None:
-        """Continue what is paused, stop everything. Idempotent."""
+        """Resume paused processes, then stop the targets, the proxy and the namespaces. Idempotent."""
         self.engine.abandon()
         self.sampler.stop()
-        for problem in stop_all(self.targets, self._graph.dependencies):
+        for problem in stop_all(self.targets, self._services.graph.dependencies):
             self.say(problem)
         if self.link_control is not None:
             self.link_control.stop()
@@ -191,7 +207,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
             self._hub.stop()
 
     def close(self) -> None:
-        """Stop everything and give back every process, socket and temporary file. Idempotent."""
+        """Stop all processes, and remove the sockets and temporary files. Idempotent."""
         if self._closed:
             return
         self._closed = True
@@ -217,14 +233,14 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         return any(not is_client_link(name) for name in names)
 
     def last_write(self, cluster: ClusterTarget, within_s: float) -> bool:
-        """One write after everything is healed: whether the cluster still takes any. It stands in the history."""
+        """Whether the cluster acknowledges a probe write within this time. The write is recorded in the history."""
         probe = self._probes[cluster.name]
         return probe.first_acknowledged_ns(within_s, avoid=set, give_up=lambda: False) is not None
 
     # Commands over the control socket.
 
     def handle(self, request: Request) -> Reply:
-        """Answer one command; an exception becomes its error."""
+        """Execute a command from the control socket. The client receives any exception as an error."""
         command = request.get("command")
         if command == "status":
             return self.status()
@@ -252,7 +268,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         raise ValueError(f"there is no command {command!r}; there are: status, fault, heal, down")
 
     def rows(self) -> list[dict[str, Any]]:
-        """One for each member. `forwarded` is its address for programs outside the run, where that differs."""
+        """A status row for each node. `forwarded` is its address for programs outside the run, if that differs."""
         rows = [row._asdict() | _membership(target) for target in self.targets for row in target.rows()]
         for row in rows:
             if self.private and (outer := self.private.seen_from_machine(row["address"])) != row["address"]:
@@ -260,6 +276,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         return rows
 
     def status(self) -> Reply:
+        """The reply to `swarmproof status`: the nodes, the active faults and the load's progress."""
         return {
             "run": str(self.run.path),
             "pid": os.getpid(),
@@ -276,15 +293,15 @@ class Supervisor(AbstractContextManager["Supervisor"]):
 
     # Called from other threads.
 
-    def _on_death(self, child: Node, sentence: str) -> None:
+    def _on_death(self, child: Node, message: str) -> None:
         if self.engine.explains_death(child):
             return
-        self.deaths.append((child, sentence))
-        self.say(sentence)
+        self.deaths.append((child, message))
+        self.say(message)
 
-    def _on_action(self, sentence: str) -> None:
-        self.actions.append((time.monotonic_ns(), sentence))
-        self.say(sentence)
+    def _on_action(self, message: str) -> None:
+        self.actions.append((time.monotonic_ns(), message))
+        self.say(message)
 
     def _write_fault(self, record: FaultRecord) -> None:
         self._has_fault_record = True
@@ -296,6 +313,6 @@ class Supervisor(AbstractContextManager["Supervisor"]):
                 self._note_unwritten(FAULTS_JSONL, error)
 
     def _note_unwritten(self, what: str, error: OSError) -> None:
-        sentence = f"cannot write {what} into {self._records.path}: {error.strerror or error}"
-        if sentence not in self.unwritten:
-            self.unwritten.append(sentence)
+        message = f"cannot write {what} into {self._records.path}: {error.strerror or error}"
+        if message not in self.unwritten:
+            self.unwritten.append(message)

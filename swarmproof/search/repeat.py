@@ -2,11 +2,14 @@
 
 import math
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 from swarmproof.exit_codes import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.plan.errors import PlanError
 from swarmproof.report.numbers import some
 from swarmproof.report.result import headline_of
+from swarmproof.running._resolved import NO_RUN_TIME
 from swarmproof.search.intervals import confidence_interval, share_text
 from swarmproof.search.series import Series, Settings
 from swarmproof.search.summary import COST_COLUMNS, Row, Summary, cost_cells, reasons_of
@@ -23,6 +26,10 @@ def repeat(base: BasePlan, source: str, options: Mapping[str, Any], runs: int, s
     )
 
     def search() -> None:
+        if base._resolved.lacks_end:
+            raise PlanError(NO_RUN_TIME)
+        if base._resolved.needs_shape and base._resolved.shapes:  # spares each run the import that finds the shape
+            series.base = replace(base, launch={**base.launch, "may_be_endless": True})
         for number in range(runs):
             series.say_verdict(series.run_as_given(source, options, base.plan.seed + number))
 

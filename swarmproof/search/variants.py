@@ -3,6 +3,7 @@
 import copy
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from pathlib import Path
 from typing import Any
 
@@ -10,12 +11,14 @@ from swarmproof.api.execution import open_plan, plan_file
 from swarmproof.api.options import as_json
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.schedule import FaultSpec
+from swarmproof.fleet._startup.launch import Launch
 from swarmproof.judge.checks.limits import read_limit
 from swarmproof.outages.impact import RECOVERY_BOUND_S
 from swarmproof.plan._redacted import read_values
 from swarmproof.plan.networks import is_all_in_namespaces
 from swarmproof.plan.overrides import Overrides, override
 from swarmproof.plan.schema import Plan
+from swarmproof.running._resolved import ResolvedPlan
 
 Values = dict[str, Any]
 
@@ -51,6 +54,10 @@ class BasePlan:
     @property
     def folder(self) -> Path | None:
         return Path(self.values["folder"]) if "folder" in self.values else None
+
+    @cached_property
+    def _resolved(self) -> ResolvedPlan:
+        return ResolvedPlan(self.plan, self.folder, Launch(**self.launch))
 
     @property
     def ramp_up_s(self) -> float:

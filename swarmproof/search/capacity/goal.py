@@ -12,7 +12,6 @@ from swarmproof.plan.errors import PlanError
 from swarmproof.plan.overrides import Overrides, override, parsed
 from swarmproof.records.periods import parse_duration_s
 from swarmproof.records.rates import MAX_RATE_PER_S, parse_stages
-from swarmproof.search._locustfile import inspect_locustfile
 from swarmproof.search.variants import BasePlan
 
 #: A server that sheds load answers quickly, and would meet any limit on latency.
@@ -88,7 +87,7 @@ def read_goal(base: BasePlan, wishes: Wishes) -> Goal:
         hold_s=max(hold_s, *(one.window_s or 0 for one in limits)),
         notes=tuple(notes),
     )
-    script = inspect_locustfile(base)
+    script = base._resolved.checked_defines
     if script.shapes:
         raise PlanError(f"the load shape {script.shapes[0]} would override the search; set `abstract = True` in it")
     by_rate = script.follows_rate and wishes.by != "users"
