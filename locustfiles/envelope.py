@@ -10,10 +10,11 @@ from swarmproof.users.envelope.user import EnvelopeUser
 
 
 class Echo(EnvelopeUser):
-    """One connection, `--depth` requests in flight on it."""
+    """A user that echoes random payloads without think time, with `--depth` requests in flight on one connection."""
 
     wait_time = constant(0)
 
     @task
     def echo(self) -> None:
+        """Send one random payload and check its echo."""
         self.client.echo(self.random_payload())

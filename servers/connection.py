@@ -56,7 +56,10 @@ RECEIVED_VIEW = memoryview(RECEIVED)
 
 
 class Connection:
-    """One client. Subclasses override `received`, and `ended` or `stopping` where they need to."""
+    """The server's side of one client connection. Subclasses override `received`, and optionally `ended` or `stopping`.
+
+    The methods run in gevent's event loop and must not block.
+    """
 
     __slots__ = (
         "_deadline_s",
@@ -102,52 +105,53 @@ class Connection:
 
     @property
     def peer(self) -> str:
+        """The client's address as `host:port`."""
         return address_text(self.address)
 
     @property
     def pending_bytes(self) -> int:
-        """Of replies that the client has not taken yet."""
+        """The number of bytes passed to `send` that are still buffered because the client reads slowly."""
         return len(self._pending)
 
     # What a server overrides.
 
     def received(self, count: int) -> None:
-        """`count` bytes have arrived in RECEIVED[:count]; whoever keeps them copies them.
+        """Handle the `count` bytes in `RECEIVED_VIEW[:count]`. All connections share that buffer: copy what you keep.
 
-        Sets `last_message_s` when a message is complete: bytes alone do not count as life, or a peer that sends
-        one now and then would hold its place for ever.
+        Set `last_message_s` to `time.monotonic()` whenever a message is complete, to reset the idle timeout. Partial
+        messages should not reset it, or a client could hold its connection forever by sending single bytes.
         """
         raise NotImplementedError
 
     def inside_message(self) -> bool:
-        """Whether the beginning of a message is here and its end is not."""
+        """Override this to return whether a message has been received only in part."""
         return False
 
     def end_of_stream(self) -> None:
-        """The client has closed its sending side and everything it sent has been handled."""
+        """Called when the client has closed its sending side. By default the connection finishes."""
         self.finish(CLOSED_INSIDE_MESSAGE if self.inside_message() else CLIENT_CLOSED)
 
     def stopping(self) -> None:
-        """The server ends: answer what has arrived, then close."""
+        """Called when the server shuts down. By default it handles what has arrived and finishes."""
         self.read_once()
         if self.state == OPEN:
             self.finish(SERVER_STOPPING)
 
     def idle(self, now_s: float) -> None:
-        """No complete message for the idle timeout."""
+        """Called when no complete message has arrived within the idle timeout. By default it finishes."""
         self.finish(IDLE_TIMEOUT)
 
     def under_way(self) -> bool:
-        """Whether a reply is still to come for a request already received."""
+        """Override this to return whether a received request still awaits its reply, which delays closing."""
         return False
 
     def ended(self) -> None:
-        """The connection is closed, `reason` says why. Called once."""
+        """Called once after the connection has closed; `reason` says why."""
 
     # What a server calls.
 
     def send(self, data: bytes | bytearray | memoryview) -> None:
-        """Send now what the kernel takes, keep a copy of the rest and stop reading until it has left."""
+        """Send `data` without blocking. The unsent rest is buffered, and reading pauses until it has been sent."""
         if self._pending:
             self._keep(data)
             return
@@ -162,9 +166,9 @@ class Connection:
             self._keep(memoryview(data)[sent:])
 
     def finish(self, reason: str, detail: str = "") -> None:
-        """Close after what was sent has left, without a reset that would destroy it on the way.
+        """Close gracefully after the buffered data is sent, avoiding a reset that could discard it.
 
-        `reason` is stable text (a metric label), `detail` the particulars for the log.
+        `reason` is a fixed text, used as a metric label. `detail` is only logged.
         """
         if self.state != OPEN:
             return
@@ -174,12 +178,12 @@ class Connection:
         self.linger_when_done()
 
     def linger_when_done(self) -> None:
-        """To be called when the last reply under way has been sent."""
+        """Continue closing a finished connection. Call it after sending the last reply that `under_way` reported."""
         if self.state == FLUSHING and not self._pending and not self.under_way():
             self._linger()
 
     def abort(self, reason: str) -> None:
-        """Close at once."""
+        """Close at once and discard buffered data. `reason` is a fixed text, used as a metric label."""
         if self.state == CLOSED:
             return
         if self.state == OPEN:
@@ -199,12 +203,12 @@ class Connection:
         self.ended()
 
     def read_once(self) -> None:
-        """Handle what has arrived already, if it may be read now."""
+        """Read and handle the bytes that have already arrived, unless the connection is closing or has unsent data."""
         if self.state == OPEN and not self._pending:
             self._readable()
 
     def failed(self, error: Exception) -> None:
-        """Our own bug: say where (never what the message held), give up this connection and no other."""
+        """Log where the server's code raised `error`, without any message content, and abort this connection."""
         trace = error.__traceback__
         while trace is not None and trace.tb_next is not None:
             trace = trace.tb_next
@@ -213,7 +217,7 @@ class Connection:
         self.abort(INTERNAL_ERROR)
 
     def check_deadlines(self, now_s: float) -> None:
-        """Called by the group's sweep."""
+        """Apply the write, linger and idle timeouts. The group calls this periodically, with the monotonic time."""
         if self._deadline_s and now_s > self._deadline_s:
             if self.state == FLUSHING:  # it was to end anyway, but did not even take its last reply
                 self.reason = WRITE_TIMEOUT

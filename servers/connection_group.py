@@ -23,7 +23,13 @@ DRAIN_POLL_S = 0.01
 
 @dataclass(frozen=True, slots=True)
 class Limits:
-    """What one server allows its clients. Seconds and bytes."""
+    """A server's limits on its clients, in seconds and bytes.
+
+    Clients beyond `max_clients` are refused. A connection is closed after `idle_timeout_s` without a complete message,
+    if its buffered replies are not read within `write_timeout_s`, or if they exceed `max_pending_bytes`. `linger_s` is
+    the wait for a client to close. `max_held_bytes` is a budget for the buffers of all connections, which the server
+    itself must enforce.
+    """
 
     max_clients: int
     idle_timeout_s: float = IDLE_TIMEOUT_S
@@ -34,11 +40,11 @@ class Limits:
 
 
 class ConnectionGroup:
-    """The connections of one server: admits them, sweeps their deadlines, counts them, drains them at the end.
+    """All connections of one server: it admits them, applies their timeouts and closes them at shutdown.
 
-    `connect(group, sock, address)` makes a connection of the server's own kind. `refusal` is what a client beyond
-    `max_clients` is told before its connection is closed (nothing when empty); with `refuse_requests` it is told so
-    in answer to its first bytes, because an HTTP client takes no answer to a request that it has not made yet.
+    `connect(group, sock, address)` creates a connection, and is usually a subclass of `Connection`. A client beyond
+    `max_clients` is sent `refusal` and disconnected. With `refuse_requests`, that happens only after its first bytes,
+    because an HTTP client accepts no response before its request.
     """
 
     def __init__(
@@ -65,7 +71,7 @@ class ConnectionGroup:
         self._timer.start(self._sweep)
 
     def accept(self, sock: socket.socket, address: Any) -> None:
-        """For an Acceptor: serve the new connection, or refuse it when the server is full."""
+        """Serve a new connection, or refuse it if the server is full. Pass this method to an `Acceptor`."""
         if len(self.connections) >= self.limits.max_clients:
             self.refused += 1
             refused = Refused(self, sock, address)
@@ -78,16 +84,14 @@ class ConnectionGroup:
         self._connect(self, sock, address)
 
     def drain(self) -> None:
-        """Let every connection say its last (see `Connection.stopping`) and wait until all are closed.
-
-        Blocks a greenlet; the caller bounds it. `abort_all` ends what is left.
-        """
+        """Call `stopping` on every connection and wait, without a time limit, until all have closed."""
         for connection in list(self.connections):
             connection.stopping()
         while self.connections or self.lingering:
             gevent.sleep(DRAIN_POLL_S)
 
     def abort_all(self) -> None:
+        """Close all remaining connections at once and stop checking timeouts."""
         self._timer.stop()
         for connection in [*self.connections, *self.lingering]:
             connection.abort(SERVER_STOPPING)

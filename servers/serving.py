@@ -99,6 +99,7 @@ class Acceptor:
         self._pause = gevent.get_hub().loop.timer(ACCEPT_PAUSE_S)
 
     def start(self) -> None:
+        """Start accepting connections in gevent's event loop."""
         self._watcher = gevent.get_hub().loop.io(self.sock.fileno(), READ)
         self._watcher.start(self._accept)
 
@@ -225,7 +226,7 @@ def raise_descriptor_limit() -> None:
 
 
 def run(main: Callable[[], int]) -> NoReturn:
-    """Run a server's `main` as this process: exit codes, and one sentence for what a user can mend."""
+    """Raise the descriptor limit, call `main` and exit with its result. CannotServe is printed and exits with 3."""
     try:
         raise_descriptor_limit()
         code = main()

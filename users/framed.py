@@ -41,21 +41,25 @@ options.offer("payload_bytes", "depth", "timeout", "connect_deadline", "engine")
 
 
 class Reply(NamedTuple):
-    """What a codec's `receive_data` gives: the id of the request that it answers (or None), and its content."""
+    """One decoded reply, as a codec's `receive_data` returns it.
+
+    `request_id` is the id that `encode` was given for the request, or None to answer the oldest waiting request.
+    `payload` is passed to the user's `check` and returned by `client.request`.
+    """
 
     request_id: Any
     payload: Any
 
 
 class FrameCodec(Protocol):
-    """What a codec of one's own has. Optional: `error`, `receive_eof()`, `matches_by_id`."""
+    """The methods of a custom codec. It may also have `error`, `receive_eof()` and `matches_by_id`."""
 
     def encode(self, request_id: int, payload: Any) -> bytes:
-        """The bytes of one request. `request_id` is a unique number below 2**53: JSON carries it."""
+        """Return the bytes of one request. `request_id` is unique and below 2**53, so that it is exact in JSON."""
         ...
 
     def receive_data(self, data: bytes) -> Sequence[Any]:
-        """Replies that `data` completes, each with `request_id` and `payload`."""
+        """Return a `Reply` for each reply that `data` completes, and keep any incomplete rest for the next call."""
         ...
 
 
@@ -93,7 +97,7 @@ class FramedSession(CodecSession):
 
 
 class FramedClient(Client):
-    """`request` sends a payload and checks what comes back."""
+    """`self.client` of a `FramedUser`: `request` sends a payload through the codec and checks the reply."""
 
     ids = json_request_ids
 
@@ -102,7 +106,10 @@ class FramedClient(Client):
         super().__init__(user, endpoint)
 
     def request(self, payload: Any, name: str = "request") -> Any | None:
-        """One checked round trip: the reply's payload, or None when it failed. `name` is its row in the tables."""
+        """Send `payload` and return the reply's payload, or None if the request or the user's `check` failed.
+
+        `name` is the request's name in the statistics. A failure is recorded, not raised.
+        """
         reply = self.perform(name, payload, len(payload) if isinstance(payload, (bytes, str)) else 0)
         return None if reply is None else reply.payload
 
@@ -133,7 +140,18 @@ class FramedEngineConnection(EngineConnection):
 
 
 class FramedUser(ProtocolUser):
-    """Abstract. Set `codec`, `host` and, for the tables, `protocol_name`; override `check` for other rules."""
+    """An abstract user for a custom TCP protocol. Set `codec` and `host`, and call `self.client.request` in tasks.
+
+        class LineUser(FramedUser):
+            codec = LineCodec  # has encode(request_id, payload) and receive_data(data)
+            host = "tcp://127.0.0.1:7000"
+
+            @task
+            def ask(self):
+                self.client.request(b"hello")
+
+    By default a reply must equal its request's payload; override `check` for another rule.
+    """
 
     abstract = True
     client_class: ClassVar[type[Client]] = FramedClient
@@ -141,20 +159,24 @@ class FramedUser(ProtocolUser):
 
     #: Class (or factory) of a FrameCodec; called for each connection.
     codec: ClassVar[Any]
-    #: The operation's name in engine mode.
+    #: The requests' name in the statistics with `--engine`.
     request_name: ClassVar[str] = "request"
     #: Locust's "type" column and the first word of the operations' names.
     protocol_name: ClassVar[str] = "framed"
 
     def next_payload(self) -> Any:
-        """What to send next in engine mode (`--engine`), where tasks are not run. Without one, tasks are."""
+        """Override this to support `--engine`: return the next payload, which is sent instead of running tasks."""
         raise NotImplementedError
 
     def engine_connection_class(self) -> type[EngineConnection] | None:
         return None if type(self).next_payload is FramedUser.next_payload else FramedEngineConnection
 
     def check(self, sent: Any, received: Any) -> str:
-        """What is wrong with a reply, in a few words for the record, or "". An `assert` that fails says so too."""
+        """Return "" if the payload `received` is a correct reply to `sent`, otherwise a short description of the error.
+
+        A description is recorded as a protocol violation. A failed `assert` also fails the request. Both make the run
+        invalid. By default the two payloads must be equal.
+        """
         if sent == received:
             return ""
         return first_difference(_bytes(sent), _bytes(received))

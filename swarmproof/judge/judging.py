@@ -59,14 +59,14 @@ CHECKS: Final = (*_OF_KEYS, *_OF_RUN)
 def judge(
     run: RunDirectory | Path | str, *, limits: Limits | None = None, write: bool = True, claims: AnyClaim | None = None
 ) -> Verdict:
-    """Judge a run from the files in its directory, with every check; `check_history` judges a history alone.
+    """Run every check on the files in a run directory and return the `Verdict`. `check_history` takes a history.
 
-    It is judged by what its plan claims, or by `claims`: "linearizable", "sequential" or "no lost writes" for keys,
-    for transactions an isolation level such as "snapshot isolation".
+    `claims` replaces the plan's claim: "linearizable", "sequential" or "no lost writes" for keys, or an isolation level
+    such as "snapshot isolation" for transactions. `limits` bounds the search for an order of the operations. With
+    `write`, the result is saved as verdict.json, and any counterexample as counterexample.json.
 
-    With ``write`` the answer is in its verdict.json too, and in counterexample.json when it is invalid.
-    Errors: RunDirectoryError when there is no such directory, HistoryError when its history is damaged, OSError when
-    it cannot be written.
+    Raises RunDirectoryError if there is no such run, HistoryError if its history is damaged, and OSError if the result
+    cannot be written.
     """
     started = time.monotonic()
     run = run if isinstance(run, RunDirectory) else RunDirectory.open(run)
@@ -90,16 +90,18 @@ def write_verdict(run: RunDirectory, verdict: Verdict) -> None:
 def check_history(
     operations: Iterable[Operation], *, limits: Limits | None = None, claims: Claim = LINEARIZABLE
 ) -> Verdict:
-    """Judge a history alone: linearizability, duplicates, and durability when it has final reads.
+    """Check a history of key-value operations for linearizability, duplicates and, given final reads, durability.
 
         from swarmproof import check_history, read_jsonl
         verdict = check_history(read_jsonl("history.jsonl"))
         print(verdict.verdict, verdict.counterexample)
 
-    The operations may come in any order. ``verdict.verdict`` is "valid", "invalid" or "unknown"; ``limits`` bound the
-    search, in steps and bytes for each key; ``claims`` is what the store promises. ``verdict.counterexample`` is None
-    or a dict with a ``sentence`` and the few ``operations`` that contradict one another. Errors: HistoryError for what
-    is no history. `judge_file` also takes the claim and the run's own checks from an export.
+    The operations may come in any order. `claims` is "linearizable", "sequential" or "no lost writes". `limits` bounds
+    the search, in steps and bytes for each key.
+
+    In the returned `Verdict`, `verdict` is "valid", "invalid" or "unknown". `counterexample` is None, or a dict with a
+    `sentence` and the few `operations` that contradict one another. Raises HistoryError for a malformed history.
+    `judge_file` also uses the claim and the results stored in an export.
     """
     return judge_operations(operations, None if claims == LINEARIZABLE else claims, limits)
 

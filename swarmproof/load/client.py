@@ -51,7 +51,7 @@ class Busy(ServerRefused):
 
 
 class BaseClient:
-    """What every protocol's client has: its user's options, a clock, and where its requests are recorded.
+    """The base of a user's `client`: it holds the timeouts, the request schedule and the recording.
 
     Subclasses set `request_type`, and define `_session`, `connect` and `close`.
     """
@@ -89,7 +89,7 @@ class BaseClient:
         )
 
     def for_lane(self, user: Any) -> Self:
-        """A client of the same connection for another greenlet."""
+        """Return a copy of this client, sharing its connections, for another lane of the user (`--depth`)."""
         lane = copy.copy(self)
         lane.user = user
         lane.pace = open_load.new_pace(user)
@@ -105,7 +105,7 @@ class BaseClient:
         raise NotImplementedError
 
     def close(self) -> None:
-        """The user is stopped."""
+        """Close the client's connections. Called when its user stops."""
         raise NotImplementedError
 
 
@@ -124,7 +124,7 @@ class Client(BaseClient):
             pass
 
     def close(self) -> None:
-        """Close the connection, listening a moment longer for what the server may still say."""
+        """Close the connection, after a short wait that detects duplicate or unexpected replies."""
         self.connection.close()
 
     # -- what a protocol defines ---------------------------------------------------------------------------------
@@ -140,9 +140,10 @@ class Client(BaseClient):
     # -- one request -----------------------------------------------------------------------------------------------
 
     def perform(self, name: str, request: Any, length: int = 0) -> Any | None:
-        """One checked round trip of operation `name`: the reply, or None when it failed.
+        """Send `request`, wait for its reply and check it. Returns the reply, or None after recording a failure.
 
-        `length` is what Locust shows as the response's size, in bytes.
+        `name` is the request's name in the statistics, and `length` its response size there, in bytes. The client
+        connects if necessary. If the server answers that it is busy, the request is retried up to five times.
         """
         pace, call, connection = self.pace, self._call, self.connection
         intended_ns = pace.intended()
@@ -187,7 +188,7 @@ class Client(BaseClient):
         return None
 
     def post(self, name: str, request: Any) -> bool:
-        """Send a request that the protocol does not answer: success is that it could be sent."""
+        """Send a request that gets no reply, and record it as `name`. Returns whether it could be sent."""
         pace, connection = self.pace, self.connection
         intended_ns = call_ns = pace.intended()
         if self.recording.refuses():

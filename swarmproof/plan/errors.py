@@ -16,7 +16,7 @@ Place = tuple[int | str, ...]
 
 
 class PlanError(Exception):
-    """A plan that cannot be used. The text is one sentence for the person who wrote it."""
+    """A plan is invalid or cannot be read. The message says what to change; secrets in it are redacted."""
 
     def __str__(self) -> str:
         text, half = redact(super().__str__()), _MAX_MESSAGE_CHARS // 2

@@ -97,9 +97,9 @@ class JsonLines(Iterable[Operation]):
 
 
 def read_jsonl(path: Path | str) -> JsonLines:
-    """The operations of a history as JSON lines (docs/reference/history.md), also another tool's; read lazily.
+    """Return an iterable of the `Operation`s in a JSON lines history (docs/reference/history.md).
 
-    Errors, while reading: HistoryError with file and line.
+    The file is read during iteration, which raises HistoryError, with the file and line, for malformed input.
     """
     return JsonLines(path)
 

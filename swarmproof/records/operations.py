@@ -51,16 +51,21 @@ OURS: Final = frozenset({"supervisor", "final-reads"})
 
 @dataclass(slots=True)
 class Operation:
-    """One operation of one client on one key.
-
-    ``op`` is put, get, cas, append or delete; ``id`` is unique in its history. ``call_ns`` and ``return_ns`` are in ns
-    on one clock for all clients. ``status`` is ``ok`` (answered: needs ``return_ns``), ``fail`` (surely not applied) or
-    ``info`` (nobody knows; what an operation is until somebody says otherwise). A get tells in ``out`` what it read,
-    None for an absent key. A cas wants ``expect`` and writes ``value``; ``ok`` says whether it did, ``out`` what it saw
-    if not.
+    """One operation of one client on one key, as an element of a history for `check_history`.
 
         Operation(1, 0, "put", "k", value="v", call_ns=10, return_ns=20, status="ok")
         Operation(2, 1, "get", "k", out="v", call_ns=30, return_ns=40, status="ok")
+
+    ``id`` is unique in the history. ``op`` is put, get, cas, append or delete. ``call_ns`` and ``return_ns`` are
+    nanoseconds on one clock for all clients. ``status`` is "ok" (answered; needs ``return_ns``), "fail" (certainly not
+    applied) or "info" (unknown, the default).
+
+    ``out`` is the value that a get read, None for an absent key. A cas writes ``value`` if the key holds ``expect``;
+    ``ok`` says whether it did, and if not, ``out`` is the value that it saw.
+
+    The other fields are optional: the key's ``version`` and the ``node`` that answered, the number of ``attempts``, the
+    ``error`` of a failure and the ``process`` that recorded it. ``final`` marks a read after the load, and ``stale``
+    one that is exempt from the checks.
     """
 
     id: int
@@ -81,7 +86,7 @@ class Operation:
     stale: bool = False
     error: str = ""
     process: str = ""
-    #: Of a cas that failed: nobody said what it saw, only that it was not what it demanded.
+    #: Set for a cas mismatch whose reply did not include the value that it saw.
     untold: bool = False
 
 

@@ -48,7 +48,7 @@ class EnvelopeSession(CodecSession):
 
 
 class EnvelopeClient(Client):
-    """`echo`, a checked round trip, and `log`, which goes one way."""
+    """`self.client` of an `EnvelopeUser`: `echo` is a checked round trip, and `log` gets no reply."""
 
     request_type = "envelope"
 
@@ -59,12 +59,12 @@ class EnvelopeClient(Client):
         super().__init__(user, endpoint)
 
     def echo(self, payload: bytes) -> bytes | None:
-        """Send `payload` and have it come back unchanged. None when it failed."""
+        """Send `payload` and check that it comes back unchanged. Returns it, or None after recording a failure."""
         reply = self.perform("echo", (_ECHO, payload), len(payload))
         return None if reply is None else reply.payload
 
     def log(self, payload: bytes) -> bool:
-        """Send `payload` for the server's log, which is not answered. False when it could not be sent."""
+        """Send `payload` to the server's log, without a reply. Returns whether it could be sent."""
         return self.post("log", (_LOG, payload))
 
     def _session(self) -> Session:
@@ -96,7 +96,7 @@ class EnvelopeClient(Client):
 
 
 class EnvelopeUser(ProtocolUser):
-    """Abstract user with an `EnvelopeClient` as `client`."""
+    """An abstract user for the envelope protocol. Tasks call `self.client.echo` or `self.client.log`."""
 
     abstract = True
     client_class: ClassVar[type[Client]] = EnvelopeClient
@@ -111,7 +111,7 @@ class EnvelopeUser(ProtocolUser):
         return EnvelopeEngineConnection
 
     def random_payload(self) -> bytes:
-        """Random bytes, as many as `--payload-bytes` says."""
+        """Return `--payload-bytes` random bytes."""
         return self._payloads.next()
 
 

@@ -124,7 +124,7 @@ _SESSIONS: Final[dict[str, Callable[[], Session]]] = {
 
 
 class F00DClient(Client):
-    """`toggle`: one command, acknowledged, in as many attempts as it takes and is allowed."""
+    """`self.client` of an `F00DUser`: sends toggle commands for one device and retries unanswered ones."""
 
     request_type = "f00d"
     timeout_option = "f00d_timeout"
@@ -163,11 +163,16 @@ class F00DClient(Client):
 
     @property
     def reuses_connections(self) -> bool:
+        """Whether packets share a connection (`--f00d-connections reuse`) instead of each attempt opening one."""
         reuses: bool = self._reuses
         return reuses
 
     def toggle(self, state: bool) -> bool:
-        """Switch the device. True when it acknowledged."""
+        """Switch the device on (True) or off. Returns whether it acknowledged; a failure is recorded, not raised.
+
+        An unanswered command is sent up to `--attempts` times, which count as one request. A wrong acknowledgement
+        fails at once.
+        """
         intended_ns = self.pace.intended()
         if self.recording.refuses():
             self.pace.refused()
@@ -252,7 +257,7 @@ class F00DClient(Client):
 
 
 class F00DUser(ProtocolUser):
-    """Abstract user with an `F00DClient` as `client`; each user is one device."""
+    """An abstract user that controls one F00D device, with a random `device_id`. Tasks call `self.toggle()`."""
 
     abstract = True
     client_class: ClassVar[type[Client]] = F00DClient
@@ -274,7 +279,7 @@ class F00DUser(ProtocolUser):
         return _reuses_connections(parsed_options)
 
     def toggle(self) -> bool:
-        """Switch the device over. True when it acknowledged."""
+        """Invert `is_on` and send the new state to the device. Returns whether it acknowledged."""
         self.is_on = not self.is_on
         return self.client.toggle(self.is_on)
 

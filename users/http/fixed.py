@@ -27,7 +27,13 @@ from swarmproof.users.http.round_trips import Trip
 
 
 class FixedRequest:
-    """One of a user's `engine_mix`. Arguments as those of `client.request`."""
+    """A request in a `FastHttpUser`'s `engine_mix`, which `--engine` sends repeatedly.
+
+        engine_mix = {"/": 10, FixedRequest("POST", "/orders", json={"item": 7}, expect=201): 1}
+
+    The arguments are those of `FastHttpSession.request`. The URL must be on the user's host. Raises TypeError for the
+    method HEAD and for an invalid `expect`.
+    """
 
     def __init__(
         self,

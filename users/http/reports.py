@@ -114,7 +114,7 @@ class CaughtResponse:
 
     @property
     def request_meta(self) -> dict[str, Any]:
-        """What Locust is told of the request; may be changed until the end of the block."""
+        """The arguments of Locust's request event, such as `name`. They can be changed until the block ends."""
         return self._full_report().meta(self)
 
     def __enter__(self) -> Any:
@@ -142,18 +142,19 @@ class CaughtResponse:
         return False
 
     def success(self) -> None:
-        """Count the request as a success, whatever the server said."""
+        """Record the request as a success, whatever its status. Raises LocustError outside a with-block."""
         if not self._entered:
             raise LocustError(_WITHOUT_BLOCK.format("success()"))
         self._manual_result = True
 
     def failure(self, exc: Any) -> None:
-        """Count the request as a failure, for this reason."""
+        """Record the request as failed with `exc`, a message or exception. Raises LocustError outside a with-block."""
         if not self._entered:
             raise LocustError(_WITHOUT_BLOCK.format("failure(...)"))
         self._manual_result = exc if isinstance(exc, Exception) else CatchResponseError(exc)
 
     def raise_for_status(self) -> None:
+        """Raise the exception set by `failure`, or else `error`, unless `success` was called."""
         if isinstance(self._manual_result, Exception):
             raise self._manual_result
         if self._manual_result is None and self.error is not None:

@@ -1,4 +1,4 @@
-"""What `self.client.get(...)` gives: Locust's FastResponse, its properties worked out when somebody asks."""
+"""The result of `self.client.get(...)`: the API of Locust's FastResponse, with properties computed on demand."""
 
 import codecs
 import json as jsonlib
@@ -56,7 +56,7 @@ def _guess_charset(content: bytes) -> str | None:
 
 
 class Request:
-    """What was sent."""
+    """The request behind a response: its `method`, `url`, `headers` and `body`."""
 
     def __init__(self, template: Template, body: Body) -> None:
         self.method = template.method
@@ -66,14 +66,20 @@ class Request:
 
     @property
     def url_split(self) -> URL:
+        """The URL as a geventhttpclient `URL`, with `host`, `path` and `query`."""
         return URL(self.url)
 
     def get_header(self, name: str, default: Any = None) -> Any:
+        """Return the value of a request header, whatever the case of `name`, or `default`."""
         return self.headers.get(name, default)
 
 
 class Response:
-    """A response, or why there is none: then `status_code` is 0, `content` None, and `error` tells."""
+    """The result of an HTTP request. `error` is the exception that made it fail, or None.
+
+    If no response arrived, `status_code` is 0, and `content`, `text` and `headers` are None. Assign to `encoding` to
+    choose the charset of `text`.
+    """
 
     encoding: str | None = None
     error: Exception | None = None
@@ -88,7 +94,7 @@ class Response:
 
     @classmethod
     def of(cls, template: Template, head: Head | None, data: bytes | None, start: int, elapsed_ns: int) -> Self:
-        """The body is what `data` has from `start` on."""
+        """Build a response whose body is `data[start:]`. `head` and `data` are None if nothing arrived."""
         response = cls()
         response._template = template
         response._head = head
@@ -100,30 +106,35 @@ class Response:
 
     @property
     def content(self) -> bytes | None:
+        """The body as bytes, decompressed; None if no response arrived."""
         return self._data
 
     @property
     def status_code(self) -> int:
+        """The HTTP status, or 0 if no response arrived."""
         return 0 if self._head is None else self._head.status
 
     @cached_property
     def history(self) -> list["Response"]:
-        """The redirects that led here."""
+        """The redirect responses that led to this one, oldest first."""
         return []
 
     @property
     def status(self) -> str:
+        """The status code as text, such as "200"."""
         return str(self.status_code)
 
     @property
     def data(self) -> bytes | None:
+        """The same as `content`."""
         return self.content
 
     def info(self) -> Any:
+        """Return `headers`, as urllib's responses do."""
         return self.headers
 
     def __len__(self) -> int:
-        """Its Content-Length, if it has one."""
+        """Return the Content-Length if there is one, otherwise the size of the body."""
         return self._head.size if self._head is not None and self._head.size >= 0 else self.length
 
     def __bool__(self) -> bool:
@@ -131,21 +142,22 @@ class Response:
 
     @property
     def length(self) -> int:
-        """What Locust shows as its size."""
+        """The size of `content` in bytes, which is the response size in Locust's statistics."""
         return len(self.content or b"")
 
     @property
     def ok(self) -> bool:
-        """As Locust's: also when nothing came."""
+        """Whether the status is below 400. As in Locust, it is also True if no response arrived: check `error`."""
         return self.status_code < 400
 
     @property
     def reason(self) -> str:
+        """The reason phrase of the status line, such as "Not Found"; "" if no response arrived."""
         return "" if self._head is None else self._head.reason
 
     @property
     def headers(self) -> Any:
-        """Like a dict, whatever the case of the names."""
+        """The headers as a case-insensitive mapping; None if no response arrived."""
         if self._headers is None and self._head is not None:
             fields = self._head.fields
             # Headers stores each field under its lower-case name. Filling it directly saves a call per field.
@@ -159,6 +171,10 @@ class Response:
 
     @property
     def text(self) -> str | None:
+        """The body decoded with `encoding`, by default the declared or detected charset.
+
+        It is None if no response arrived, or if no charset could be determined.
+        """
         content = self.content
         if content is None:
             return None
@@ -167,7 +183,10 @@ class Response:
         return None if self.encoding is None else str(content, self.encoding, "replace")
 
     def json(self, **options: Any) -> Any:
-        """`json.loads` of the text. Without a declared charset UTF-8 is tried first (RFC 8259)."""
+        """Parse the body as `json.loads(text, **options)` does. Without a declared charset, UTF-8 is tried first.
+
+        Raises JSONDecodeError for invalid JSON, and TypeError if `text` is None.
+        """
         content, encoding = self.content, self.encoding
         if content and not options:
             if encoding is None and self._head is not None:
@@ -181,7 +200,7 @@ class Response:
 
     @property
     def cookies(self) -> RequestsCookieJar:
-        """Those that this response sets."""
+        """The cookies that this response sets."""
         jar = RequestsCookieJar()
         if self._head is not None:
             for cookie in cookies_of(self._template.url, self._head.fields):
@@ -190,25 +209,26 @@ class Response:
 
     @property
     def elapsed(self) -> timedelta:
-        """From the first byte sent to the response; with `stream=True` to its head."""
+        """The time from sending the first byte to the end of the response; with `stream=True`, to its headers."""
         return timedelta(microseconds=self._elapsed_ns / 1_000)
 
     @property
     def request(self) -> Request:
+        """The request that this response answers; after redirects, the last one."""
         return Request(self._template, self._body)
 
     @property
     def url(self) -> str:
-        """Where it came from: after redirects the last URL."""
+        """The URL of this response; after redirects, the last one."""
         return self._template.url
 
     @property
     def asked_url(self) -> str:
-        """What the script asked for."""
+        """The URL of the original request, before any redirect."""
         return self.history[0].url if self.__dict__.get("history") else self.url
 
     def raise_for_status(self) -> None:
-        """Raise what went wrong, if anything did."""
+        """Raise `error` if the request failed: by its status, a failed check or a network error."""
         if self.error is not None:
             raise self.error
 
@@ -216,16 +236,18 @@ class Response:
 
     @cached_property
     def stream(self) -> Stream:
-        """The body as something to `read`."""
+        """The body as a file-like object, with `read` and `readline`."""
         stream = Stream("")
         stream.feed(self.content or b"")
         stream.end()
         return stream
 
     def read(self, n: int | None = None) -> bytes:
+        """Read the next `n` bytes of the body, by default all the rest. Returns b"" at the end."""
         return self.stream.read(n)
 
     def readline(self) -> bytes:
+        """Read the body up to and including the next CRLF. Returns b"" at the end."""
         return self.stream.readline()
 
     def __iter__(self) -> Iterator[bytes]:
@@ -238,6 +260,7 @@ class Response:
     close = release
 
     def isclosed(self) -> bool:
+        """Whether the body has been received completely, has failed or was released."""
         return self.stream.is_over
 
     def _pieces(self, size_bytes: int) -> Iterator[bytes]:
@@ -254,9 +277,10 @@ class Response:
     def iter_content(
         self, chunk_size: int | None = 1024, decode_content: bool = True, *, decode_unicode: bool | None = None
     ) -> Iterator[str | bytes]:
-        """The body in pieces; as text where that is UTF-8, unless `decode_content` is False.
+        """Yield the body in pieces of at most `chunk_size` bytes.
 
-        `decode_unicode` is the argument of requests: always text, or always bytes.
+        As in Locust, a piece that is valid UTF-8 becomes a str, unless `decode_content` is False. As in requests,
+        `decode_unicode` makes every piece a str (True) or bytes (False).
         """
         pieces = self._pieces(chunk_size or MAX_UNREAD_BYTES)
         if decode_unicode:
@@ -266,7 +290,7 @@ class Response:
     def iter_lines(
         self, chunk_size: int | None = 512, decode_unicode: bool = False, delimiter: str | bytes | None = None
     ) -> Iterator[str | bytes]:
-        """The lines of the body without their ends, as in requests."""
+        """Yield the body's lines without their endings: bytes, or str with `decode_unicode`, as in requests."""
         separator = delimiter.encode() if isinstance(delimiter, str) else delimiter
         encoding = self._stream_encoding()
         for line in split_lines(self._pieces(chunk_size or MAX_UNREAD_BYTES), separator or b"\n"):
@@ -274,9 +298,11 @@ class Response:
             yield bare.decode(encoding, "replace") if decode_unicode else bare
 
     def success(self) -> None:
+        """Raise LocustError: only a request with `catch_response=True` can be marked as a success."""
         raise LocustError(_WITHOUT_CATCH)
 
     def failure(self, *_: Any, **__: Any) -> None:
+        """Raise LocustError: only a request with `catch_response=True` can be marked as a failure."""
         raise LocustError(_WITHOUT_CATCH)
 
     def __enter__(self) -> Any:
@@ -297,22 +323,23 @@ def _as_text(piece: bytes, wanted: bool) -> str | bytes:
 
 
 class StreamedResponse(Response):
-    """One whose body is read while it comes."""
+    """The response to a request with `stream=True`, whose body is read as it arrives."""
 
     _stream: Stream
 
     @cached_property
     def stream(self) -> Stream:
+        """The body as a file-like object, whose reads wait for data and may raise RequestFailure."""
         return self._stream
 
     @property
     def length(self) -> int:
-        """What its head says: the rest has not come."""
+        """The Content-Length in bytes, or 0 without one, because the body may not have arrived yet."""
         return max(0, self._head.size) if self._head is not None else 0
 
     @property
     def content(self) -> bytes:
-        """All of it; waits until it has come."""
+        """The unread part of the body. Waits until it has arrived, and raises RequestFailure if that fails."""
         if "_whole" not in self.__dict__:
             self._whole = self._stream.read()
         return self._whole
@@ -329,8 +356,8 @@ class StreamedResponse(Response):
 
 
 class ResponseContextManager(CaughtResponse, Response):
-    """A whole response whose outcome the task decides."""
+    """The response with `catch_response=True`. The request is recorded when its with-block ends."""
 
 
 class StreamedContextManager(CaughtResponse, StreamedResponse):
-    """The same with `stream=True`."""
+    """The response with both `catch_response=True` and `stream=True`."""

@@ -37,7 +37,7 @@ _BREAKER_OPEN: Final = "refused by the circuit breaker"
 
 
 class Manner(NamedTuple):
-    """How a request is told of, and what is expected of its response. Without `recording` nobody is told."""
+    """How a request is recorded, and what is expected of its response. Without `recording` it is not recorded."""
 
     recording: HttpRecording | None
     name: str
@@ -47,12 +47,16 @@ class Manner(NamedTuple):
 
 
 class FastHttpSession(SessionState):
-    """Sends requests, checks what comes back, and tells Locust. One for each user; its cookies are the user's."""
+    """`self.client` of a `FastHttpUser`: sends HTTP requests, checks the responses and records them.
+
+    Each user has one session with its own cookies (`cookiejar`). `headers` are added to all its requests. `auth` can be
+    set to (user, password) for basic authentication.
+    """
 
     def get(
         self, url: str, name: str | None = None, catch_response: bool = False, *, headers: Any = None, **arguments: Any
     ) -> Any:
-        """As `request`."""
+        """Send a GET request and return its `Response`. See `request` for the arguments."""
         # Forwarding keywords is slow, but scripts that wrap `request` expect them.
         if not arguments and getattr(self.request, "__func__", None) is _REQUEST:
             return _REQUEST(self, "GET", url, name, None, catch_response, False, headers)
@@ -69,7 +73,7 @@ class FastHttpSession(SessionState):
         headers: Any = None,
         **arguments: Any,
     ) -> Any:
-        """As `request`."""
+        """Send a POST request and return its `Response`. See `request` for the arguments."""
         if not arguments and getattr(self.request, "__func__", None) is _REQUEST:
             return _REQUEST(self, "POST", url, name, data, catch_response, False, headers, None, json)
         return self.request("POST", url, data=data, json=json, **_given(arguments, name, catch_response, headers))
@@ -95,9 +99,21 @@ class FastHttpSession(SessionState):
         max_retries: int | None = None,
         **others: Any,
     ) -> Any:
-        """One request, as in FastHttpSession; `expect` says what the response must be (docs/guides/http.md).
+        """Send a request, record it and return its `Response`. `url` is absolute, or a path on the user's host.
 
-        A request that fails is recorded and gives a response with `status_code` 0 and the `error`.
+            name            its name in the statistics; by default the URL as given
+            data            the body: text, bytes, a file, an iterable, or a dict or pairs for a form
+            json, files     a JSON body, if there is no `data`; files for a multipart body
+            params          query parameters to add to the URL
+            auth            (user, password) for basic authentication
+            catch_response  decide the outcome in a with-block, with `response.success()` or `response.failure()`
+            stream          return after the headers, and read the body as it arrives
+            context         values to add to the context of Locust's request event
+            expect          a status, a set of them, JSON fields by path, a function of the response, or a tuple
+
+        A failure is recorded and stored in `response.error`, not raised. Without a response, `status_code` is 0. A
+        status of 400 or above fails unless it is expected. A mismatch with `expect` also makes the run invalid, except
+        for 429, 500, 502, 503 and 504. Raises TypeError for unsupported arguments, such as `timeout`.
         """
         if others:
             refuse(others)
@@ -200,7 +216,7 @@ class FastHttpSession(SessionState):
         return content
 
     def _conclude(self, manner: Manner, intended_ns: int, trip: Trip, begun: Answer | RequestFailure | None) -> Any:
-        """Make the trip, or the rest of it after the outcome `begun` of its first request, and record it."""
+        """Complete the request, with its redirects and retries, and record it. `begun`: its first attempt, if any."""
         recording = manner.recording
         assert recording is not None
         response: Response | None = None
@@ -233,7 +249,7 @@ class FastHttpSession(SessionState):
         return self._tell(manner, (intended_ns, trip.call_ns or intended_ns, return_ns), response)
 
     def _tell(self, manner: Manner, times: tuple[int, int, int], response: Response) -> Any:
-        """Locust is told now, or when the with-block ends that this response is for."""
+        """Record the request and return its response. With `catch_response`, it is recorded when its block ends."""
         recording, name, is_caught, context, _ = manner
         if not is_caught and response.error is None and recording and recording.count(name, *times, response.length):
             return response
@@ -269,19 +285,19 @@ class FastHttpSession(SessionState):
         return response
 
     def _nowhere(self, method: str, url: str) -> Template:
-        """That of a request that cannot be sent."""
+        """Return a placeholder template, without an address, for a request whose URL is invalid."""
         return Template(method, self.encoder.full_url(url), None, b"", Fields(b"", Headers()))
 
     @staticmethod
     def _without_answer(trip: Trip, failure: RequestFailure) -> Response:
-        """What a request gives that had no response."""
+        """Return the `Response` of a request that got none: its status is 0, and `error` is the failure."""
         response = Response.of(trip.template, None, None, 0, 0)
         response._body, response.error = trip.body, failure
         return response
 
 
 def _given(arguments: dict[str, Any], name: str | None, catch_response: bool, headers: Any) -> dict[str, Any]:
-    """Add to `arguments` those of the others that the script has passed."""
+    """Add `name`, `catch_response` and `headers` to `arguments`, if the script passed them."""
     if name is not None:
         arguments["name"] = name
     if catch_response:
@@ -292,7 +308,7 @@ def _given(arguments: dict[str, Any], name: str | None, catch_response: bool, he
 
 
 def _both(of_user: Callable[[], dict[str, Any]], given: Mapping[str, Any]) -> dict[str, Any]:
-    """The context of a request."""
+    """Return a request's context: the user's, updated with the request's `context=`."""
     return {**of_user(), **given}
 
 

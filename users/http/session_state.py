@@ -39,13 +39,13 @@ class SessionState(Verbs):
         self.user = user
         self.request_name = None  # here and not only in the class, where looking it up takes longer
         self._cookies = Cookies()
-        #: Sent with every request of this user, beside those of the class.
+        #: Sent with every request of this user, in addition to the class's `default_headers`.
         self.headers: dict[str, Any] = {}
         self.pace = open_load.new_pace(user)
         self._environment = user.environment
         self._pool = pool
         self._owns_pool = owns_pool
-        #: What speaks for this user in engine mode.
+        #: The client that sends the `engine_mix` with `--engine`.
         self.fixed: Any = None
         self._max_redirects = max_redirects
         self._max_retries = max_retries
@@ -63,7 +63,7 @@ class SessionState(Verbs):
 
     @property
     def base_url(self) -> str:
-        """The host, without a name and password."""
+        """The URL to which relative paths are added, without its login. Assign to it to change the host."""
         return self.encoder.base.as_given
 
     @base_url.setter
@@ -86,7 +86,7 @@ class SessionState(Verbs):
 
     @property
     def cookiejar(self) -> Cookies:
-        """Assigning a jar copies its cookies."""
+        """This user's cookies. Assigning a jar replaces them with that jar's cookies."""
         return self._cookies
 
     @cookiejar.setter
@@ -102,18 +102,18 @@ class SessionState(Verbs):
             self.auth_header = None  # it would take precedence
             self.headers["Authorization"] = basic_auth(*pair)
 
-    #: A name and a password for every request, as requests' session has it.
-    auth = property(None, _set_auth)
+    auth = property(None, _set_auth, doc="Assign (user, password) for basic authentication, or None. Write-only.")
 
     # -- a user's life (swarmproof.load.user) -----------------------------------------------------------------------
 
     @property
     def request_event(self) -> Any:
-        """For a second client, to another host: `HttpSession("http://...", self.client.request_event, self)`."""
+        """Locust's request event, for a second client: `HttpSession(url, self.client.request_event, self)`."""
         return self._environment.events.request
 
     @property
     def recording(self) -> HttpRecording:
+        """The object that records this session's GET requests."""
         return self._recording("GET")
 
     def _recording(self, method: str) -> HttpRecording:
@@ -124,14 +124,14 @@ class SessionState(Verbs):
         return recording
 
     def for_lane(self, user: Any) -> Self:
-        """The same session for another greenlet: its connections, its cookies."""
+        """Return a copy of this session, sharing its connections and cookies, for another lane (`--depth`)."""
         lane = copy.copy(self)
         lane.user = user
         lane.pace = open_load.new_pace(user)
         return lane
 
     def connect(self) -> None:
-        """Connect now instead of with the first request. What fails will be told by that."""
+        """Connect now instead of with the first request. A failure is left for that request to record."""
         connection = self._home.take()
         try:
             if not connection.is_open:
@@ -142,7 +142,7 @@ class SessionState(Verbs):
             self._home.give(connection)
 
     def close(self) -> None:
-        """Close the connections, listening a moment longer for what the server may still say."""
+        """Close the connections, except those of a shared `client_pool`."""
         if self._owns_pool:
             self._pool.close()
         if self.fixed is not None:

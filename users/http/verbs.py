@@ -1,4 +1,4 @@
-"""`get`, `post` and the others: `request` with a method."""
+"""The session's shortcuts for HTTP methods, such as `get` and `post`."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -6,9 +6,9 @@ from typing import Any
 
 
 class Verbs:
-    """Base of the session. Arguments are those of `request`."""
+    """The base of `FastHttpSession`. All methods take the arguments of `request`."""
 
-    #: Requests are told under this name unless they have one of their own.
+    #: The name in the statistics for requests without `name=`; None uses the URL.
     request_name: str | None = None
 
     def request(self, method: str, url: str, **arguments: Any) -> Any:
@@ -21,22 +21,27 @@ class Verbs:
         return self.request("POST", url, data=data, json=json, **arguments)
 
     def head(self, url: str, **arguments: Any) -> Any:
+        """Send a HEAD request and return its `Response`. See `request` for the arguments."""
         return self.request("HEAD", url, **arguments)
 
     def options(self, url: str, **arguments: Any) -> Any:
+        """Send an OPTIONS request and return its `Response`. See `request` for the arguments."""
         return self.request("OPTIONS", url, **arguments)
 
     def delete(self, url: str, **arguments: Any) -> Any:
+        """Send a DELETE request and return its `Response`. See `request` for the arguments."""
         return self.request("DELETE", url, **arguments)
 
     def patch(self, url: str, data: Any = None, **arguments: Any) -> Any:
+        """Send a PATCH request and return its `Response`. See `request` for the arguments."""
         return self.request("PATCH", url, data=data, **arguments)
 
     def put(self, url: str, data: Any = None, **arguments: Any) -> Any:
+        """Send a PUT request and return its `Response`. See `request` for the arguments."""
         return self.request("PUT", url, data=data, **arguments)
 
     def iter_lines(self, url: str, method: str = "GET", **arguments: Any) -> Iterator[str]:
-        """The lines of a response while it comes."""
+        """Send a request and yield the lines of its body as they arrive, decoded as UTF-8. Raises if it fails."""
         response = self.request(method, url, stream=True, **arguments)
         response.raise_for_status()
         for line in response.iter_lines(1024, delimiter=b"\n"):
@@ -44,7 +49,7 @@ class Verbs:
 
     @contextmanager
     def rename_request(self, name: str) -> Iterator[None]:
-        """Tell the requests of this block under one name."""
+        """Record the requests in this with-block as `name`, unless they pass `name=` themselves."""
         previous = self.request_name
         self.request_name = name
         try:

@@ -108,7 +108,11 @@ class Attempts:
 
 
 class KvClient(BaseClient):
-    """`put`, `get`, `append`, `cas`, `delete`. Each gives the reply of the cluster, or None (see the failure table)."""
+    """`self.client` of a key-value user: it finds the leader, retries, and records each operation in the history.
+
+    An operation returns a `KvReply`, or None after recording a failure. After a failure a write may still have been
+    applied; the history then has the status `info`. Retries end after `--timeout`.
+    """
 
     request_type = "kv"
     fixed_timeout_s = ATTEMPT_TIMEOUT_S
@@ -177,24 +181,34 @@ class KvClient(BaseClient):
     # -- operations ------------------------------------------------------------------------------------------------
 
     def put(self, key: str, value: Value) -> KvReply | None:
+        """Set `key` to `value`. Returns the reply, or None if the write failed or its outcome is unknown."""
         return self._write(KvRequest(PUT, key, value))
 
     def append(self, key: str, value: Value) -> KvReply | None:
+        """Add `value` to the end of `key`. Returns the reply, or None if the write failed or its outcome is unknown."""
         return self._write(KvRequest(APPEND, key, value))
 
     def cas(self, key: str, expect: Value | None, value: Value) -> KvReply | None:
-        """Write `value` if the key holds `expect` (None: is absent). A reply CAS_FAILED is a success of the cluster."""
+        """Set `key` to `value` if it holds `expect` (None: if it is absent). Returns the reply, or None on failure.
+
+        A mismatch is a successful request whose `reply.result` is CAS_FAILED.
+        """
         return self._write(KvRequest(CAS, key, value, expect))
 
     def delete(self, key: str) -> KvReply | None:
+        """Remove `key`. Returns the reply, or None if the write failed or its outcome is unknown."""
         return self._write(KvRequest(DELETE, key))
 
     def get(self, key: str, *, stale: bool = False, anywhere: bool = True, final: bool = False) -> KvReply | None:
-        """Read. `anywhere`: at a random node instead of the leader; `stale`: that node's own state, not judged."""
+        """Read `key`. Returns a reply whose `value` is None for an absent key, or None on failure.
+
+        `anywhere` asks a random node instead of the leader. `stale` accepts that node's local state, and exempts the
+        read from the checks. `final` marks it in the history as a final read.
+        """
         return self._operate(KvRequest(GET, key, stale=stale), anywhere=anywhere or stale, final=final)
 
     def read_at(self, node: Node, key: str) -> KvReply | None:
-        """Read at this node, once, and without a trace; None when nothing came back."""
+        """Read `key` once at `node`, outside the history and the statistics. Returns None if there was no reply."""
         attempts = Attempts(anywhere=True)
         reply = self._attempt(KvRequest(GET, key), node, attempts)
         self._note_error(reply, attempts)
@@ -209,7 +223,7 @@ class KvClient(BaseClient):
         self.last_error = error or self.last_error
 
     def new_id(self) -> int:
-        """A number that no other request of this run has: written values embed it, so that they are unique."""
+        """Return a number that is unique in this run. Put it into a value to tell that write from all others."""
         self._seq += 1
         return (self.client_id + self._seq * request_ids.step) & request_ids.mask
 

@@ -51,7 +51,7 @@ options.offer("store_password", "tls_ca")
 
 
 class RaftKvClient(KvClient, Client):
-    """`put`, `get`, `append`, `cas`, `delete`. Each gives the reply of the cluster, or None (see the failure table)."""
+    """`self.client` of a `RaftKvUser`. Retries keep their sequence number, so the cluster applies a write once."""
 
     cluster_class: ClassVar[type[Cluster]] = Cluster
     final_read_lanes = 32
@@ -64,7 +64,7 @@ class RaftKvClient(KvClient, Client):
         self.connection.close()  # of `perform` and `post`, for subclasses with requests of their own
 
     def connect(self) -> None:
-        """Connect to a node that answers. A failure is not recorded: the operations will tell."""
+        """Connect to every node that answers. A failure is not recorded here, only by a later operation."""
         for node in self.cluster.nodes:
             try:
                 self.cluster.open(node)
@@ -107,9 +107,10 @@ class RaftKvClient(KvClient, Client):
 
 
 class RaftKvUser(KvUser):
-    """Abstract user with a `RaftKvClient` as `client` and the run's keys as `keys`.
+    """An abstract user for the Raft key-value store. Its operations are recorded in a history and checked.
 
-    The host may be of another store: etcd://... gives a client that speaks to etcd, under the same workload.
+    `host` lists all nodes, as in kv://127.0.0.1:9001,127.0.0.1:9002. With an etcd:// host, the same tasks run against
+    etcd. Tasks call `self.client.put`, `get`, `append`, `cas` and `delete`, with keys from `self.keys`.
     """
 
     abstract = True

@@ -49,7 +49,7 @@ options.offer("payload_bytes", "depth", "engine", "keys", "keys_per_client", "mi
 
 
 class KvUser(ProtocolUser):
-    """Abstract user with a `KvClient` as `client` and the run's keys as `keys`."""
+    """The base of key-value users: `client` is a `KvClient`, and `keys` hands out the keys of this run."""
 
     abstract = True
     client: KvClient
@@ -74,13 +74,16 @@ class KvUser(ProtocolUser):
 
     @classmethod
     def store_group(cls, environment: Any) -> str | None:
-        """The name of the classes that use the same data as this one, and so the same keys; None if all do."""
+        """Return the name of the group of user classes that share this one's data and keys; None if all classes do."""
         known = {cls, *environment.user_classes, *(environment.available_user_classes or {}).values()}
         return group_of(cls, [one for one in known if issubclass(one, KvUser)], environment)
 
     @classmethod
     def housekeeper(cls, environment: Any, target: Host, mark: str) -> Housekeeper | None:
-        """What inspects and cleans up the cluster at `target`, if anything does. Raises LocalProtocolError."""
+        """Return the object that inspects and cleans up the existing cluster at `target`, or None if there is none.
+
+        `mark` is the run's mark (see `Store.run_mark`). Raises LocalProtocolError for invalid settings.
+        """
         return cls._built_in_housekeeper(environment, target, mark) if scheme_of(target.scheme).client else None
 
     @classmethod
@@ -174,46 +177,49 @@ class KvUser(ProtocolUser):
     # -- what a workload is made of ----------------------------------------------------------------------------------
 
     def unique_value(self) -> str:
-        """A value that no other write of the run has, `--payload-bytes` long (16 at least)."""
+        """Return a value that no other write of the run has, of `--payload-bytes` characters but at least 16."""
         start = f"{self.client.new_id():016x}"
         filler = self._payload_bytes - len(start)
         return start + random.randbytes((filler + 1) // 2).hex()[:filler] if filler > 0 else start
 
     def append_token(self) -> None:
-        """Append a unique token to a key of the append family."""
+        """A task: append a unique token to a random one of the run's append keys."""
         key = self.keys.append_key()
         if self.client.append(key, f"{self.client.new_id():016x},") is None:
             self.keys.retire(key)  # full, perhaps; the next generation costs nothing
 
     def read_appended(self) -> None:
-        """Read a key of the append family, anywhere in the cluster."""
+        """A task: read a random one of the run's append keys, at the node that `--reads` selects."""
         key = self.keys.append_key()
         reply = self._read(key)
         if reply is not None:
             self.keys.appended(key, reply.value)
 
     def put_register(self) -> None:
-        """Overwrite a register."""
+        """A task: write a unique value to a random register, which is a key that is overwritten as a whole."""
         key, value = self.keys.register_key(), self.unique_value()
         if self.client.put(key, value) is not None:
             self.keys.saw(key, value)
 
     def cas_register(self) -> None:
-        """Swap a register from what was last seen in it."""
+        """A task: compare-and-set a random register from the value that this process last saw to a unique one."""
         key, value = self.keys.register_key(), self.unique_value()
         reply = self.client.cas(key, self.keys.last_seen(key), value)
         if reply is not None and (reply.result == OK or self.client.tells_what_cas_saw):
             self.keys.saw(key, value if reply.result == OK else reply.value)
 
     def read_register(self) -> None:
-        """Read a register, anywhere in the cluster."""
+        """A task: read a random register, at the node that `--reads` selects."""
         key = self.keys.register_key()
         reply = self._read(key)
         if reply is not None:
             self.keys.saw(key, reply.value)
 
     def delete_register(self) -> None:
-        """Delete a register. Where deletes cannot be told apart, one of the default mix overwrites it instead."""
+        """A task: delete a random register.
+
+        If the store's reads do not say which delete they saw, the default `--mix` overwrites the register instead.
+        """
         if not self.client.names_tombstones and not self._mix_was_chosen:
             self.put_register()
             return

@@ -25,7 +25,7 @@ NOT_DONE: Final = "(not done)"
 
 
 class Answer(NamedTuple):
-    """What the store said. `done` False: that it did nothing (`NotDone`)."""
+    """The store's answer to an operation. `done` is False if the store did nothing and its method raised `NotDone`."""
 
     value: Any
     done: bool = True
@@ -47,7 +47,7 @@ class Where(TypedDict, total=False):
 
 
 class AskingClient(KvClient):
-    """Abstract. What is asked gives an `Answer`, or None when there was none (see the failure table)."""
+    """A client that records operations other than those on keys. Each returns an `Answer`, or None on failure."""
 
     #: Whether the node said no to what was asked of it alone.
     was_refused = False
@@ -64,10 +64,11 @@ class AskingClient(KvClient):
         reads: bool = False,
         **where: Unpack[Where],
     ) -> Answer | None:
-        """Have `call` do it on one connection, and write it down as `what` of this `model`.
+        """Run `call(store)` on one connection, and record it as the operation `what` of the workload `model`.
 
-        `value` is what is asked for, plain data; what `call` returns is the answer, and takes its place in the record.
-        `reads`: it changes nothing, so it may be repeated.
+        `key` and `value` are the operation's arguments in the history, as plain data. The result of `call` is recorded
+        and returned as `Answer.value`; None is returned after a failure. Set `reads` if the call changes nothing and
+        may be retried.
         """
         node, question = where.get("node"), Question(call, reads=reads)
         if node is not None and (where.get("traceless") or where.get("final")):

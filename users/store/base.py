@@ -42,13 +42,13 @@ _numbers = itertools.count(1)
 
 
 class StoreBaseUser(KvUser):
-    """Abstract. Without tasks of its own a class does what `--mix` says, of the operations that its store has."""
+    """The base of users that reach a store through a client library. Without tasks it runs `--mix` or `--workload`."""
 
     abstract = True
     host = None
-    #: How long one node is waited for, with each request and with each connection.
+    #: The timeout of one request to one node, and of connecting to it, in seconds.
     attempt_timeout_s: ClassVar[float] = ATTEMPT_TIMEOUT_S
-    #: This user's part in what `--workload` names.
+    #: This user's instance of the workload that `--workload` selects.
     workload: Workload
     #: Whether this user does the final reads.
     reads_are_final: bool = False
@@ -65,12 +65,12 @@ class StoreBaseUser(KvUser):
 
     @classmethod
     def operations_at(cls, target: Host) -> Collection[str]:
-        """What can be asked of the store there. Raises LocalProtocolError when this class cannot speak to it."""
+        """Return the key operations of the store at `target`. Raises LocalProtocolError if the class cannot use it."""
         return OPERATIONS
 
     @classmethod
     def methods_at(cls, target: Host) -> Collection[str]:
-        """What the store there has beside its operations on keys (`stores.store.FURTHER_METHODS`)."""
+        """Return the store's methods for workloads other than keys, such as "transaction" or "send"."""
         return ()
 
     @classmethod
@@ -83,7 +83,7 @@ class StoreBaseUser(KvUser):
 
     @classmethod
     def address(cls, environment: Any) -> tuple[Host, Login]:
-        """The nodes, and who asks them. Raises LocalProtocolError with one sentence for the user."""
+        """Return the nodes and login from the host and options. Raises LocalProtocolError if they are invalid."""
         host = environment.host or cls.host
         if not host:
             raise LocalProtocolError(
@@ -116,7 +116,7 @@ class StoreBaseUser(KvUser):
                 self.tasks = _tasks_of(self._mix(parsed_options, self.operations_at(target)), self.operations)
 
     def access(self, target: Host, new_store: Callable[[Any], Store]) -> Access:
-        """How this user speaks to the store there."""
+        """Return the connection settings for `target`. `new_store(user)` makes the `Store` for one connection."""
         timeout_s = None if self.is_patient else self.attempt_timeout_s
         login = self.address(self.environment)[1]
         return Access(new_store, login, target.path[1:], timeout_s, self.attempt_timeout_s, target.scheme)

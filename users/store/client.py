@@ -40,7 +40,11 @@ class StoreCluster(Cluster):
 
 
 class StoreClient(FurtherClient):
-    """`put`, `get`, `append`, `cas`, `delete`, as the store has them; for other things see `FurtherClient`."""
+    """`self.client` of a `StoreUser`: it calls the class's store methods at the right node and records the outcome.
+
+    It has the key operations of `KvClient` and those of `FurtherClient`. A write is never repeated if it may have been
+    applied.
+    """
 
     repeats_writes = False
     names_tombstones = False
@@ -55,10 +59,11 @@ class StoreClient(FurtherClient):
 
     @property
     def access(self) -> Access:
+        """The login, database and timeouts with which this client connects."""
         return self._access
 
     def unrecorded_connections(self) -> Connections:
-        """Others to the same nodes, of which no record is made."""
+        """Return separate connections to the same nodes, whose connection attempts are not recorded."""
         return Connections(self.user, self.cluster, self._access, lambda *_: None)
 
     def _new_connections(self) -> Connections:
@@ -71,7 +76,7 @@ class StoreClient(FurtherClient):
         return lane
 
     def connect(self) -> None:
-        """Connect to every node that answers. A failure is not recorded: the operations will tell."""
+        """Connect to every node that answers. A failure is not recorded here, only by a later operation."""
         for node in self.cluster.nodes:
             with suppress(ConnectFailed):
                 self._connections.open(node)

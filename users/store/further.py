@@ -11,18 +11,20 @@ from swarmproof.users.store.steps import READ, Step, as_text, as_values
 
 
 class FurtherClient(AskingClient):
-    """Abstract. Each method gives an `Answer`, or None when there was none (see the failure table).
+    """Operations on transactions, accounts, queues, sets, counters and locks, each recorded in the history.
 
-    What only reads takes `anywhere=True`: at any node, not only at the leader (see `Where`).
+    Each returns an `Answer`, or None after recording a failure. Reads go to the leader unless `anywhere=True` is given
+    (see `Where`).
     """
 
     def transaction(
         self, steps: Sequence[Step], *, lists: bool = True, model: str = "", **where: Unpack[Where]
     ) -> Answer | None:
-        """All steps or none: `["append", key, number]` and `["r", key, None]`, which gives a list.
+        """Run `steps` in one transaction. The answer's value is the steps with the results of their reads filled in.
 
-        Not `lists`: registers, with `["w", key, number]`. No number may be written twice to a key. One that
-        only reads may be sent `anywhere`. `model`: by what it is judged, if not as any history of such transactions.
+        A step is `["append", key, number]`, or `["r", key, None]`, which reads a list. With `lists=False` the keys are
+        registers, written with `["w", key, number]`. Never write the same number to a key twice. `model` names the
+        workload that checks it, by default list-append or rw-register.
         """
         texts = as_text(steps, lists=lists)
         return self.ask(
@@ -41,15 +43,15 @@ class FurtherClient(AskingClient):
         return self.ask("bank", "transfer", None, value, _done(lambda store: store.transfer(source, target, amount)))
 
     def balances(self, **where: Unpack[Where]) -> Answer | None:
-        """What every account holds."""
+        """Read all accounts in one transaction. The answer's value maps each account to its balance."""
         return self.ask("bank", "read", None, None, lambda store: store.balances(), reads=True, **where)
 
     def send(self, queue: str, message: str) -> Answer | None:
-        """Send a message, which no other may be like."""
+        """Put a message into a queue. The message must be unique in the run."""
         return self.ask("queue", "send", queue, message, _done(lambda store: store.send(queue, message)))
 
     def receive(self, queue: str, **where: Unpack[Where]) -> Answer | None:
-        """The next message; the value None when there is none."""
+        """Take the next message from a queue. The answer's value is None if the queue is empty."""
         return self.ask("queue", "receive", queue, None, lambda store: answering.as_text(store.receive(queue)), **where)
 
     def add(self, name: str, element: int) -> Answer | None:
@@ -57,7 +59,7 @@ class FurtherClient(AskingClient):
         return self.ask("set", "add", name, element, _done(lambda store: store.add(name, element)))
 
     def members(self, name: str, **where: Unpack[Where]) -> Answer | None:
-        """The elements of a set."""
+        """Read a set. The answer's value is the list of its elements."""
         return self.ask("set", "read", name, None, lambda store: list(store.members(name)), reads=True, **where)
 
     def increment(self, name: str, by: int = 1) -> Answer | None:
@@ -65,20 +67,20 @@ class FurtherClient(AskingClient):
         return self.ask("counter", "add", name, by, _done(lambda store: store.increment(name, by)))
 
     def count(self, name: str, **where: Unpack[Where]) -> Answer | None:
-        """What a counter shows."""
+        """Read a counter. The answer's value is its current total."""
         return self.ask("counter", "read", name, None, lambda store: store.count(name), reads=True, **where)
 
     def acquire(self, lock: str) -> Answer | None:
-        """Take a lock. The value is its fencing token, None where there are none; not `done` when it is taken."""
+        """Take a lock. The answer's value is the fencing token, if any; `done` is False if the lock is already held."""
         answer = self.ask("lock", "acquire", lock, None, lambda store: _granted(store, store.acquire(lock)))
         return answer._replace(value=answer.value["token"]) if answer is not None and answer.done else answer
 
     def release(self, lock: str, token: Any = None) -> Answer | None:
-        """Give a lock back."""
+        """Release a lock, with the token that `acquire` returned."""
         return self.ask("lock", "release", lock, token, _done(lambda store: store.release(lock, token)))
 
     def guarded_write(self, lock: str, token: Any) -> Answer | None:
-        """Write to what the lock protects; not `done` when that refused the token."""
+        """Write to the resource that the lock protects. `done` is False if the resource rejected the token."""
 
         def write(store: Store) -> None:
             if not store.guarded_write(lock, token):

@@ -32,7 +32,15 @@ from swarmproof.users.store.workloads import workload_methods
 
 
 class StoreUser(Store, StoreBaseUser):
-    """Abstract. Subclasses have `connect`, `get`, and of `put`, `append`, `cas` and `delete` those that there are."""
+    """An abstract user for your own store. It records every operation in a history, which the verdict checks.
+
+    Define `connect(node)`, `get(key)`, and those of `put`, `append`, `cas` and `delete` that the store has. These
+    methods use `self.connection`, the result of `connect`. List the exceptions that mean "certainly not applied" in
+    `refusals`; after any other, the outcome of a write is unknown. `host` lists all nodes.
+
+    Without tasks, the class runs `--mix` or `--workload`. Tasks of your own must go through `self.client`, as in
+    `self.client.put(key, value)`, to be recorded.
+    """
 
     abstract = True
     client: StoreClient

@@ -60,7 +60,7 @@ class EchoSession(WebSocketSession):
 
 
 class WebSocketEchoClient(Client):
-    """`text` and `binary`, each one checked round trip of a random message."""
+    """`self.client` of a `WebSocketEchoUser`: sends random messages of `--payload-bytes` and checks their echoes."""
 
     request_type = "websocket"
 
@@ -72,12 +72,12 @@ class WebSocketEchoClient(Client):
         super().__init__(user, endpoint)
 
     def text(self) -> str | None:
-        """Echo a text message; what came back, or None when it failed."""
+        """Send a random text message and return its echo, or None after recording a failure."""
         reply = self.perform("echo text", str, self._size_bytes)
         return None if reply is None else reply.payload
 
     def binary(self) -> bytes | None:
-        """Echo a binary message; what came back, or None when it failed."""
+        """Send a random binary message and return its echo, or None after recording a failure."""
         reply = self.perform("echo binary", bytes, self._size_bytes)
         return None if reply is None else reply.payload
 
@@ -127,7 +127,7 @@ class CompressedEchoEngineConnection(EngineConnection):
 
 
 class WebSocketEchoUser(WebSocketUser):
-    """Abstract user with a `WebSocketEchoClient` as `client`."""
+    """An abstract user for a WebSocket echo server. Tasks call `self.echo()`, or `self.client.text` and `binary`."""
 
     abstract = True
     client_class: ClassVar[type[Client]] = WebSocketEchoClient
@@ -142,7 +142,7 @@ class WebSocketEchoUser(WebSocketUser):
         return CompressedEchoEngineConnection if is_compressed else WebSocketEchoEngineConnection
 
     def next_kind(self) -> type:
-        """`str` or `bytes`, as `--message` asks for."""
+        """Return the next message's type, `str` or `bytes`, according to `--message`; "both" picks one at random."""
         return str if self._message == "text" or (self._message == "both" and random.random() < 0.5) else bytes
 
     def echo(self) -> None:

@@ -113,7 +113,7 @@ class MessagesSession(WebSocketSession):
 
 
 class WebSocketMessagesClient(Client):
-    """`request` asks, `send` does not expect an answer, `listen` waits for what the server says."""
+    """`self.client` of a `WebSocketMessagesUser`, with `request`, `send` and `listen`."""
 
     request_type = "websocket"
     ids = json_request_ids
@@ -127,19 +127,20 @@ class WebSocketMessagesClient(Client):
         super().__init__(user, endpoint)
 
     def request(self, message: Any, name: str = "request") -> str | bytes | None:
-        """Send a message and wait for the one that answers it: text or bytes, or None when it failed.
+        """Send `message` through the user's `encode` and return the reply, or None after recording a failure.
 
-        `name` is its row in the tables.
+        The reply is a str for a text message and bytes for a binary one. `name` is the request's name in the
+        statistics.
         """
         reply = self.perform(name, message)
         return None if reply is None else reply.payload
 
     def send(self, message: Any, name: str = "send") -> bool:
-        """Send a message that is not answered; whether it could be sent."""
+        """Send a message that gets no reply, and record it as `name`. Returns whether it could be sent."""
         return self.post(name, message)
 
     def listen(self, seconds: float) -> None:
-        """Be connected for so long, and hear what the server says. A connection that ends meanwhile is a failure."""
+        """Connect if necessary and receive pushed messages for `seconds`. A lost connection counts as a failure."""
         begun_ns = monotonic_ns()
         if not self.connection.is_open:
             try:
@@ -189,43 +190,54 @@ class WebSocketMessagesClient(Client):
 
 
 class WebSocketMessagesUser(WebSocketUser):
-    """Abstract. Set `host`; define `encode`, and `reply_to` where replies name their requests."""
+    """An abstract user for a custom WebSocket protocol, with requests and messages that the server pushes.
+
+    Set `host`, and define `encode` and `reply_to`. If replies carry no request id, set `has_ids = False`. Tasks call
+    `self.client.request`, `send` or `listen`.
+    """
 
     abstract = True
     client_class: ClassVar[type[Client]] = WebSocketMessagesClient
     client: WebSocketMessagesClient
 
-    #: Whether replies name their requests. If not, each answers the oldest one that waits.
+    #: Whether replies carry their request's id. If not, each reply answers the oldest waiting request.
     has_ids: ClassVar[bool] = True
     #: Messages that are sent whenever a connection opens, before all others.
     subscriptions: ClassVar[Sequence[Any]] = ()
 
     def encode(self, request_id: int, message: Any) -> str | bytes:
-        """What goes out for `message`: text or bytes. `request_id` is a unique number below 2**53."""
+        """Return the message to send: a str for text, bytes for binary. By default it is `message` itself.
+
+        `request_id` is a unique number below 2**53, which `reply_to` must find in the reply.
+        """
         payload: str | bytes = message
         return payload
 
     def reply_to(self, received: str | bytes) -> Any:
-        """The id of the request that a message answers; None: the server says it by itself.
+        """Return the id of the request that `received` answers, or None for a message that the server pushed.
 
-        Without ids (`has_ids = False`): whether it is an answer.
+        With `has_ids = False`, return whether the message is a reply; by default every message is one.
         """
         if self.has_ids:
             raise NotImplementedError(f"{type(self).__name__} needs `reply_to`, or `has_ids = False`")
         return True
 
     def check(self, sent: Any, received: str | bytes) -> str:
-        """What is wrong with a message, in a few words, or "". `sent` is the request, None for the server's own."""
+        """Return "" if `received` is correct, otherwise a short description, which is recorded as a violation.
+
+        `sent` is the request's message before encoding, or None for a pushed message. By default all are accepted.
+        """
         return ""
 
     def name_of(self, received: str | bytes) -> str:
-        """The row in the tables of a message that the server sends by itself."""
+        """Return the name in the statistics for a message that the server pushed."""
         return "message"
 
     def sent_at(self, received: str | bytes) -> float | None:
-        """When the server sent it, in seconds since 1970, if the message tells; its time is then that of the way.
+        """Return when the server sent a pushed message, in seconds since the epoch, or None if that is unknown.
 
-        Otherwise it is the time since the server's message before, which is not part of the row `all`.
+        The message's response time is then its delivery time. With None it is the interval since the previous pushed
+        message, and is left out of the row `all`.
         """
         return None
 

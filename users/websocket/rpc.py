@@ -89,7 +89,7 @@ class RpcSession(WebSocketSession):
 
 
 class WebSocketRpcClient(Client):
-    """The four methods of the reference server, each one checked round trip."""
+    """`self.client` of a `WebSocketRpcUser`. Each call checks its reply, and returns None after recording a failure."""
 
     request_type = "rpc"
 
@@ -99,21 +99,21 @@ class WebSocketRpcClient(Client):
         super().__init__(user, endpoint)
 
     def echo(self, params: dict[str, Any]) -> Any | None:
-        """The params must come back. None when it failed."""
+        """Call `echo` and check that `params` come back. Returns the result, or None on failure."""
         return self._result("echo", params)
 
     def add(self, a: int, b: int) -> int | None:
-        """The sum, checked. None when it failed."""
+        """Call `add` and check the sum. Returns it, or None on failure."""
         result = self._result("add", {"a": a, "b": b})
         return None if result is None else cast(int, result["result"])
 
     def get_time(self) -> float | None:
-        """The server's time in seconds since the epoch. None when it failed."""
+        """Call `get_time`. Returns the server's time in seconds since the epoch, or None on failure."""
         result = self._result("get_time", {})
         return None if result is None else cast(float, result["timestamp"])
 
     def error_test(self) -> int | None:
-        """The server must refuse; the error code. None when it did not, or failed otherwise."""
+        """Call `error_test`, which must be answered with an error. Returns its code, or None on failure."""
         answer = self.perform("error_test", {})
         return None if answer is None else cast(int, answer.reply.error["code"])
 
@@ -122,6 +122,7 @@ class WebSocketRpcClient(Client):
         return None if answer is None else answer.reply.result
 
     def perform(self, name: str, request: Any, length: int = 0) -> Any | None:
+        """Call the method `name` with the params `request`. Returns the checked `RpcAnswer`, or None on failure."""
         return super().perform(name, (name, request), length)
 
     def _session(self) -> Session:
@@ -140,7 +141,7 @@ class WebSocketRpcClient(Client):
         return own.is_right is not stock.is_right or own._check is not stock._check
 
     def is_right(self, name: str, answer: RpcAnswer, params: Any) -> bool:
-        """Whether this is what the method must answer."""
+        """Whether `answer` is the correct reply to the method `name` with `params`. Override it for other methods."""
         reply = answer.reply
         return reply is not None and reply.id is not None and is_correct(name, params, reply)
 
@@ -182,7 +183,7 @@ class CompressedRpcEngineConnection(EngineConnection):
 
 
 class WebSocketRpcUser(WebSocketUser):
-    """Abstract user with a `WebSocketRpcClient` as `client`."""
+    """An abstract user for RPC over WebSocket. Tasks call `self.client.echo`, `add`, `get_time` or `error_test`."""
 
     abstract = True
     client_class: ClassVar[type[Client]] = WebSocketRpcClient
@@ -201,18 +202,19 @@ class WebSocketRpcUser(WebSocketUser):
         return CompressedRpcEngineConnection if is_compressed else WebSocketRpcEngineConnection
 
     def next_call(self) -> tuple[str, dict[str, Any]]:
-        """A method of `engine_mix` by its weight, and params for it."""
+        """Return (method, params) for a random method of `engine_mix`, chosen by weight."""
         (method,) = random.choices(list(self.engine_mix), list(self.engine_mix.values()))
         if method == "echo":
             return method, self.random_params()
         return method, dict(zip("ab", self.random_summands(), strict=True)) if method == "add" else {}
 
     def random_params(self) -> dict[str, Any]:
-        """Params with a random text of `--payload-bytes` and a number."""
+        """Return params for `echo`: a random `message` of `--payload-bytes` characters and a random `number`."""
         text = random.randbytes((self._payload_bytes + 1) // 2).hex()[: self._payload_bytes]
         return {"message": text, "number": random.randrange(_MAX_SUMMAND)}
 
     def random_summands(self) -> tuple[int, int]:
+        """Return two random integers for `add`, each of at most a billion in magnitude."""
         return random.randrange(-_MAX_SUMMAND, _MAX_SUMMAND), random.randrange(-_MAX_SUMMAND, _MAX_SUMMAND)
 
 

@@ -174,7 +174,7 @@ class _Wanted(NamedTuple):
 
 
 class WebSocketToolsClient(Client):
-    """Calls of the reference server's tools, each one checked from its first message to its result."""
+    """`self.client` of a `WebSocketToolsUser`. It checks every message of a call, and records failures."""
 
     request_type = "tools"
 
@@ -185,41 +185,41 @@ class WebSocketToolsClient(Client):
         super().__init__(user, endpoint)
 
     def echo(self, text: str) -> str | None:
-        """The text must come back. None when it failed."""
+        """Call the tool `echo` and check that `text` comes back. Returns it, or None on failure."""
         return self._text("echo", {"text": text}, _Wanted(text))
 
     def add(self, a: int, b: int) -> int | None:
-        """The sum, checked. None when it failed."""
+        """Call the tool `add` and check the sum. Returns it, or None on failure."""
         text = self._text("add", {"a": a, "b": b}, _Wanted(str(a + b)))
         return None if text is None else int(text)
 
     def slow(self, ms: int, progress: int = 0) -> str | None:
-        """A call of `ms` milliseconds with so many progress messages. None when it failed."""
+        """Call a tool that takes `ms` ms and sends `progress` updates. Returns its text, or None on failure."""
         text = f"{random.getrandbits(64):016x}"  # two users' calls must not be identical: those are refused
         return self._text("slow", {"ms": ms, "progress": progress, "text": text}, _Wanted(text, progress))
 
     def stream(self, chunks: int, text: str) -> str | None:
-        """A streamed answer: each chunk, their order and their number are checked. None when it failed."""
+        """Request `chunks` chunks of `text` and check them. Returns their count as text, or None on failure."""
         unique = f"{random.getrandbits(64):016x}{text}"
         wanted = _Wanted(str(chunks), chunks=tuple(f"{number}:{unique}" for number in range(chunks)))
         return self._text("stream", {"chunks": chunks, "text": unique}, wanted)
 
     def fail(self) -> bool:
-        """A tool that must fail, with its code. False when it did not, or failed otherwise."""
+        """Call the tool that always fails. Returns whether it answered with the expected error code."""
         wanted = _Wanted(error=TOOL_EXECUTION_ERROR)
         return self.perform("fail", ("fail", {}, wanted)) is not None
 
     def list_tools(self) -> list[str] | None:
-        """The names of the server's tools. None when it failed."""
+        """Return the names of the server's tools, or None on failure."""
         answer = self.perform("list_tools", None)
         return None if answer is None else [tool["name"] for tool in answer.result.tools]
 
     def ping(self) -> bool:
-        """One keepalive round trip, measured as an operation of its own."""
+        """Send a WebSocket ping and record it as "ping". Returns whether the pong arrived."""
         return self.perform("ping", PING_BYTES) is not None
 
     def reconnect(self) -> None:
-        """Leave, and come back as the same session."""
+        """Close the connection and open a new one with the same session id."""
         self.close()
         self.connect()
 
@@ -266,7 +266,10 @@ class WebSocketToolsClient(Client):
 
 
 class WebSocketToolsUser(WebSocketUser):
-    """Abstract user with a `WebSocketToolsClient` as `client`."""
+    """An abstract user for a tool-call server over WebSocket. Tasks call the tools through `self.client`.
+
+    The token for the server comes from `--token-file` or the variable SWARMPROOF_TOKEN.
+    """
 
     abstract = True
     client_class: ClassVar[type[Client]] = WebSocketToolsClient
@@ -281,7 +284,7 @@ class WebSocketToolsUser(WebSocketUser):
         self._size_bytes: int = self.payload_bytes(parsed_options)
 
     def random_text(self, max_chars: int = MAX_CALL_BYTES) -> str:
-        """`--payload-bytes` characters, or `max_chars` if they are fewer."""
+        """Return a random text of `--payload-bytes` characters, but at most `max_chars`."""
         size_bytes = min(self._size_bytes, max_chars)
         return random.randbytes((size_bytes + 1) // 2).hex()[:size_bytes]
 

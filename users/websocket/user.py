@@ -183,13 +183,13 @@ def with_handshake(endpoint: Endpoint, parsed_options: Any) -> Endpoint:
 
 
 class WebSocketUser(ProtocolUser):
-    """Abstract: a user whose connection is a WebSocket, with the options of this module."""
+    """The base of users with a ws:// or wss:// host. It adds `--headers`, `--compression`, `--keepalive` and more."""
 
     abstract = True
     schemes = ("ws", "wss")
-    #: What `--max-message-bytes` is unless somebody says otherwise.
+    #: The default of `--max-message-bytes`.
     default_message_bytes: ClassVar[int] = MAX_MESSAGE_BYTES
-    #: What the largest message that this user sends may have, and what of it is not payload.
+    #: The size limit of a message that this user sends, and how much of such a message is not payload.
     max_sent_bytes: ClassVar[int] = MAX_PAYLOAD_BYTES
     overhead_bytes: ClassVar[int] = 0
 
@@ -200,12 +200,12 @@ class WebSocketUser(ProtocolUser):
         return self.client_class(self, endpoint._replace(max_message_bytes=self.message_limit_bytes(parsed)))
 
     def message_limit_bytes(self, parsed_options: Any) -> int:
-        """The largest message that is accepted."""
+        """Return the size of the largest message accepted from the server: `--max-message-bytes` or its default."""
         given: int = options.value(parsed_options, "max_message_bytes")
         return given or self.default_message_bytes
 
     def payload_bytes(self, parsed_options: Any) -> int:
-        """`--payload-bytes`, which must come back in a message that is accepted. Raises OptionMistake."""
+        """Return `--payload-bytes`. Raises OptionMistake if such a payload would not fit into a message."""
         limit_bytes = self.message_limit_bytes(parsed_options)
         most = min(limit_bytes, self.max_sent_bytes) - self.overhead_bytes
         why = f", the most that fits in --max-message-bytes {limit_bytes}" if limit_bytes < self.max_sent_bytes else ""

@@ -1,11 +1,11 @@
-"""What can go wrong with a feed: a mistake that its user can mend, and its end."""
+"""The exceptions of a feed."""
 
 from locust.exception import StopUser
 
 
 class FeedError(ValueError):
-    """A file that cannot be read as it is, in one sentence with the way out."""
+    """A feed's file is missing or malformed. The message says how to fix it."""
 
 
 class FeedUsedUp(StopUser, StopIteration):
-    """Every row has been given. It stops the user who asked, as Locust's `StopUser`, and it ends a `for` loop."""
+    """A feed has no row left. As a `StopUser` it stops the calling user; as a `StopIteration` it ends a `for` loop."""

@@ -33,13 +33,15 @@ guard_web_ui()
 
 
 class Feed:
-    """The rows of a CSV or JSON lines file (`.jsonl`, `.ndjson`) as dictionaries, each to one user of the fleet.
+    """The rows of a CSV or JSON lines file (`.jsonl`, `.ndjson`) as dicts, each given to one user across all workers.
 
-    In the order of the file, or with `shuffle` in a random one; once, or with `circle` from the beginning again and
-    again. `encoding`, `delimiter` and `columns` (names, for a file without a header) are for what the file does not
-    tell by itself. Feeds of the same file with the same arguments are one.
+    Rows come in file order, or in random order with `shuffle`. With `circle`, the feed starts again after its last row.
+    `encoding` and `delimiter` override what is detected, and `columns` names the fields of a file without a header.
+    Feeds with the same file and arguments share their rows.
 
-    A relative path begins in the working directory, or else where the locustfile is. Only the master reads the file.
+    A relative path is looked up in the working directory, then beside the module that creates the feed. Only the
+    master, or a local runner, reads the file. If a feed is declared at import time and its file is unreadable, Locust
+    exits before the load.
     """
 
     def __init__(
@@ -62,7 +64,7 @@ class Feed:
         _fleet.add(self)
 
     def next(self) -> dict[str, Any]:
-        """The next row. When all have been given it raises `FeedUsedUp`, which stops the user who asks."""
+        """Return the next row. When none is left, raises `FeedUsedUp`, which stops the calling user."""
         taken = _fleet.source(self).take(1)
         if not taken:
             raise FeedUsedUp(f"{self._path.name} is used up")
@@ -75,7 +77,7 @@ class Feed:
         return self
 
     def open(self) -> Supply:
-        """Read the file. Raises FeedError."""
+        """Read the file and return its supply of rows. Called automatically; raises FeedError if it is unreadable."""
         return Supply(str(self._path), Rows(self._path, self._format), **self._order)
 
 

@@ -30,19 +30,27 @@ _THEN_NOTHING: Final = " then 0"
 
 
 class RateShape(LoadTestShape):
-    """Abstract. Subclasses set `stages`, and what else is not to be left to the command line."""
+    """An abstract load shape that sets the request rate over time, like `--rate` on the command line.
+
+        class Rush(RateShape):
+            stages = "0..5000 in 30s, 5000 for 1m, 5000..0 in 10s"
+            users = 20
+
+    Rates are requests per second for all users together. The run ends after the last stage or at `--run-time`. Invalid
+    `stages` or `arrivals` end it with exit code 3.
+    """
 
     abstract = True
-    #: -u, -r and -t are read where the class does not say.
+    #: -u, -r and -t apply unless the class sets their values.
     use_common_options = True
 
-    #: As --rate has it: "1000 for 10s then 2000 for 10s".
+    #: The stages, in the syntax of --rate: "1000 for 10s then 2000 for 10s".
     stages: ClassVar[str] = ""
-    #: "constant", "poisson", or what --arrivals says.
+    #: "constant" or "poisson"; "" uses --arrivals.
     arrivals: ClassVar[str] = ""
-    #: How many users; 0: what -u says.
+    #: The number of users; 0 uses -u.
     users: ClassVar[int] = 0
-    #: How many of them start in a second; 0: what -r says, or all at once.
+    #: Users started per second; 0 uses -r, or else starts all at once.
     spawn_rate: ClassVar[float] = 0.0
 
     def __init__(self) -> None:
@@ -53,12 +61,12 @@ class RateShape(LoadTestShape):
         self._mistake = ""
 
     def reset_time(self) -> None:
-        """Locust calls this when a run begins, before anything is started."""
+        """Apply the stages to a new test. Locust calls this before it starts any user."""
         super().reset_time()  # type: ignore[no-untyped-call]
         self._take_over(self._environment)
 
     def tick(self) -> tuple[int, float] | None:
-        """How many users; None when the last stage is over."""
+        """Return (users, spawn rate) to Locust, or None when the last stage or `--run-time` is over."""
         if self._mistake:
             logger.error("%s", self._mistake)
             self._environment.process_exit_code = EXIT_MISTAKE

@@ -44,10 +44,17 @@ def invariant(
 def invariant(
     name: Any = None, *, login: Login | None = None, host: str | None = None, timeout: str | float = TIMEOUT_S
 ) -> Any:
-    """Run `f(client)` or `f()` once, after the faults are healed and the ledgers are read.
+    """Decorate a function `f(client)` or `f()` to run once, after the faults are healed and the ledgers are read.
 
-    A failed assertion, or returning False, makes the verdict INVALID. Any other exception makes it UNKNOWN.
-    `login` defaults to that of the first ledger on the same host. Errors: TypeError, ValueError.
+        @invariant("stock is never negative")
+        def stock(client):
+            assert client.get("/stock").json()["count"] >= 0
+
+    A failed assertion, or returning False, makes the verdict INVALID. Any other exception, or taking longer than
+    `timeout` (seconds, or a text such as "2m"), makes it UNKNOWN. `name` defaults to the function's name.
+
+    `client` is a requests session for the users' host, or for `host`. `login(client)` runs first, and defaults to the
+    login of the first ledger on the same host. Raises TypeError or ValueError for invalid arguments.
     """
     module = sys._getframe(1).f_globals
     timeout_s = parse_duration_s(timeout)

@@ -22,12 +22,20 @@ LEDGERS: Final[dict[str, "Ledger"]] = {}
 class Ledger:
     """Records an application's writes, and checks after the load that each acknowledged one exists exactly once.
 
-    `read(client)` returns or yields the refs or ids that exist; `lookup(client, key)` looks for one of them.
-    `login(client)` runs before either, and `host` replaces the users' host. `within` is the time allowed for
-    asynchronous work. `follows` requires one entry for each entry found in another ledger. `acknowledged` and
-    `refused` list HTTP statuses that mean that the write was, or certainly was not, applied.
+        orders = Ledger("orders", read=lambda client: [row["ref"] for row in client.get("/orders").json()])
 
-    Errors: TypeError, ValueError.
+        with orders.write() as ref:  # in a task
+            self.client.post("/orders", json={"ref": ref})
+
+    Pass one of two readers. `read(client)` returns or yields the refs or ids that exist. `lookup(client, key)` returns
+    the ref stored under an id or ref, None if there is none, or the number of matches. `client` is a requests session
+    for the users' host, or for `host`; `login(client)` runs first.
+
+    `within` is the time allowed for asynchronous work: seconds, a text such as "30s", or a timedelta. `follows`
+    requires one entry for each entry found in another ledger. `acknowledged` and `refused` list HTTP statuses that mean
+    that the write was, or certainly was not, applied.
+
+    Declare each ledger once, at the top level of a module. Raises TypeError or ValueError for invalid arguments.
     """
 
     def __init__(

@@ -98,15 +98,15 @@ class Ref(str):
             self._write.assign(id)
 
     def acknowledge(self) -> None:
-        """The write must exist exactly once, whatever else happens in the block."""
+        """Mark the write as acknowledged: it must exist exactly once. Raises RuntimeError outside its block."""
         self._write.override(OK)
 
     def refuse(self) -> None:
-        """The write must not exist."""
+        """Mark the write as refused: it must not exist. Raises RuntimeError outside its block."""
         self._write.override(FAIL)
 
     def unknown(self) -> None:
-        """The write may exist, at most once."""
+        """Mark the write as indeterminate: it may exist, at most once. Raises RuntimeError outside its block."""
         self._write.override(INFO)
 
     def __reduce__(self) -> tuple[Any, ...]:
