@@ -152,6 +152,7 @@ NAMES: Final[dict[str, Renamed]] = {
     "stores.schemes": {"STORE_SCHEMES": "aliases.systems"},
     "targets.clocks": {"IN_GO": "aliases.systems"},
     "systems.etcd.target": {"VERSION_WITHIN_S": "runtime.versions:ANSWER_WITHIN_S"},
+    "systems.redis.store": {"CONNECT_WITHIN_S": "systems.redis.connection", "SENTINELS": "systems.redis.sentinels"},
     "network.links": {"LinkBoard": ":LinkControl"},
     "users.envelope.engine": _engine("Envelope"),
     "users.f00d.engine": _engine("F00D"),

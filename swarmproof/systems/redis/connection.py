@@ -15,8 +15,8 @@ from redis.retry import Retry
 
 from swarmproof.stores.store import Node
 from swarmproof.stores.tls import Tls, parse_switch
-from swarmproof.systems.redis.store import CONNECT_WITHIN_S
 
+CONNECT_WITHIN_S: Final = 1.0
 _MINIMA: Final = {"db": 0, "socket_timeout": 0.002, "socket_connect_timeout": 0.002, "health_check_interval": 0}
 # redis-py would take any other word than "false" for true.
 _SWITCHES: Final = ("socket_keepalive", "decode_responses", "retry_on_timeout")

@@ -9,10 +9,11 @@ from redis.exceptions import AuthenticationError, NoPermissionError, RedisError
 
 from swarmproof.protocols.host import format_address, parse_addresses
 from swarmproof.stores.store import Node
-from swarmproof.systems.redis.connection import info, open_connection, text_of
-from swarmproof.systems.redis.store import CONNECT_WITHIN_S, SENTINELS
+from swarmproof.systems.redis.connection import CONNECT_WITHIN_S, info, open_connection, text_of
 
 PORT: Final = 26379
+#: The example in the error message for an invalid list of addresses.
+SENTINELS: Final = "127.0.0.1:26379,127.0.0.1:26380"
 
 logger = logging.getLogger(__name__)
 

@@ -21,8 +21,6 @@ from swarmproof.stores.store import RUN_KEY_SUFFIX, Node, Preflight, Standing, S
 from swarmproof.stores.tls import parse_switch
 from swarmproof.stores.url_check import refuse_unknown
 
-SENTINELS: Final = "127.0.0.1:26379,127.0.0.1:26380"
-CONNECT_WITHIN_S: Final = 1.0
 # A replica answers a WAIT within milliseconds; the client's own timeout must not come first.
 SHARE_OF_TIMEOUT: Final = 0.5
 PREFIX: Final = "swarmproof:"
