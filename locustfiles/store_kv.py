@@ -17,6 +17,7 @@ from swarmproof.protocols.host import Host, parse_host
 from swarmproof.stores.address import Login
 from swarmproof.stores.schemes import load_schemes, resolve_scheme, store_class
 from swarmproof.stores.store import Store
+from swarmproof.stores.systems import SYSTEMS
 from swarmproof.stores.url_check import check_url
 from swarmproof.users.kv.mix import OPERATIONS
 from swarmproof.users.kv.raft import RaftKvUser, client_at
@@ -38,7 +39,7 @@ class StoreKv(StoreBaseUser):
         if separator and resolve_scheme(scheme)[0] not in known:
             raise LocalProtocolError(
                 f"there is no built-in store {scheme}://, only {', '.join(f'{one}://' for one in known)}; for another, "
-                "write a StoreUser"
+                + "; ".join(["write a StoreUser", *SYSTEMS.problems()])
             )
         host, login = super().address(environment)
         if host.scheme != "kv":
@@ -60,6 +61,8 @@ class StoreKv(StoreBaseUser):
     @classmethod
     def target(cls, environment: Any) -> Host:
         target = super().target(environment)
+        if conflict := options._option_conflict(target.scheme):
+            raise LocalProtocolError(conflict)
         known = () if target.scheme in RaftKvUser.schemes else store_class(target.scheme).load_options
         for name, option in options.store_options().items():
             if name not in known and options.value(environment.parsed_options, name) != option.default:

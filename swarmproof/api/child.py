@@ -18,6 +18,7 @@ from typing import Any, Final
 
 from swarmproof.api.startup import import_supervisor
 from swarmproof.redaction import redact, remember
+from swarmproof.registry import plugin_failure
 from swarmproof.runtime.errors import TargetError
 from swarmproof.runtime.program import common_errors, run_as_program
 
@@ -86,6 +87,10 @@ def _run(request: dict[str, Any], reply: Callable[..., None]) -> None:
         reply(error=redact(str(error)), refused=True)
     except PLAN_ERRORS + common_errors() as error:
         reply(error=redact(str(error)), in_plan=isinstance(error, PLAN_ERRORS) or type(error) is TargetError)
+    except Exception as error:
+        if not (message := plugin_failure(error)):
+            raise
+        reply(error=redact(message), in_plan=False)
     else:
         assert result is not None
         reply(result=asdict(result))

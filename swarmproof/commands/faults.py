@@ -23,6 +23,8 @@ def faults() -> None:
         say(f"{name:<{width}}  {kind.summary}\n{'':<{width}}  {on}{options}")
     say("a service with instances: app (all of them), app2, random of app")
     say("toxics of `link`: " + ", ".join(kind.example for kind in TOXICS.values()))
+    for problem in CATALOGUE.problems():
+        say(f"not usable: {problem}")
 
 
 def proxy(

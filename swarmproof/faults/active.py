@@ -11,6 +11,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
 
+from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.fault import Fault, Injection, NoEffect
 from swarmproof.faults.probe import Probe
 from swarmproof.faults.sequences import BACK_WITHIN_S, LOOK_AGAIN_S, wait_until_back
@@ -95,8 +96,8 @@ class ActiveFault:
             if self.record.took_effect:
                 self._fault.follow(self._injection)
             self._wait_for_heal_time()
-        except Exception as error:  # even after a bug in the fault, it must be healed
-            self.record.error = _message(error)
+        except (Exception, SystemExit) as error:  # even after a bug in the fault, it must be healed
+            self.record.error = _message(self.record.kind, error)
             self._say(f"{self._describe()}: {self.record.error}")
         finally:
             self.effect_seen.set()
@@ -170,7 +171,7 @@ class ActiveFault:
         seen: list[str | None] = []
         while time.monotonic() < deadline:
             seen = list(self._fault.evidence(self._injection))
-            if all(seen):
+            if all(seen) or self._abandoned.is_set():
                 break
             if self._heal_now.is_set():  # not by its time: the load is over, or somebody heals it
                 deadline = min(deadline, time.monotonic() + self._fault.effect_within_s + exit_lag_s)
@@ -268,11 +269,12 @@ class ActiveFault:
 
     def _heal(self) -> None:
         problems: list[str] = []
-        more = ""
+        more = line = ""
         try:
-            more = self._fault.end(self._injection)
-        except Exception as error:  # a bug there must not leave the victims unhealed
-            problems.append(_message(error))
+            more += self._fault.end(self._injection)
+            line = self._fault.healed(self.choice.members)
+        except (Exception, SystemExit) as error:  # a bug there must not leave the victims unhealed
+            problems.append(_message(self.record.kind, error))
         for member in tuple(self._injection.may_exit):
             member.process.wait_until_reported()
         self._injection.may_exit.clear()
@@ -293,9 +295,8 @@ class ActiveFault:
             if problems:
                 self.record.error = "; ".join([*([self.record.error] if self.record.error else []), *problems])
         self._healed.set()
-        told = "; ".join(problems) or self._fault.healed(self.choice.members)
-        if told:
-            self._say(told)
+        if line := "; ".join(problems) or line:
+            self._say(line)
         self._write()
 
     def _restart(self, member: Member, problems: list[str]) -> str:
@@ -320,8 +321,8 @@ class ActiveFault:
             return
         try:
             self._fault.heal_one(self._injection, member)
-        except Exception as error:  # it would be lost with this thread
-            problems.append(f"{member.name} did not recover: {_message(error)}")
+        except (Exception, SystemExit) as error:  # it would be lost with this thread
+            problems.append(f"{member.name} did not recover: {_message(self.record.kind, error)}")
             return
         if not wait_until_back(self.choice.cluster, member, self._injection):
             problems.append(f"{member.name} is running, but found no leader within {BACK_WITHIN_S:g} s")
@@ -347,8 +348,9 @@ class ActiveFault:
             self._write_record(self.record)
 
 
-def _message(error: Exception) -> str:
-    return str(error) if isinstance(error, NoEffect | TargetError) else f"{type(error).__name__}: {error}"
+def _message(kind: str, error: BaseException) -> str:
+    """What the record says about an exception in a method of this kind of fault."""
+    return str(error) if isinstance(error, NoEffect | TargetError) else CATALOGUE.explain(kind, error)
 
 
 def cluster_state(cluster: ClusterTarget | None) -> dict[str, Any]:

@@ -3,10 +3,11 @@
 from collections.abc import Sequence
 from typing import Final
 
+from swarmproof.faults._plugin import prepare
 from swarmproof.faults.fault import Fault
 from swarmproof.registry import Registry
 
-CATALOGUE: Final = Registry("swarmproof.faults", Fault)
+CATALOGUE: Final = Registry("swarmproof.faults", Fault, prepare)
 
 # The words of a target that are not the name of a process.
 SELECTORS: Final[Sequence[str]] = ("leader", "follower", "majority", "all")

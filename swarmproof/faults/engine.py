@@ -31,6 +31,7 @@ from swarmproof.faults.triggers import Moment, NotReached, Resumption
 from swarmproof.network.links import Network
 from swarmproof.records.faults import FaultRecord
 from swarmproof.records.periods import show_s
+from swarmproof.registry import PluginError
 from swarmproof.runtime.memory import OUT_OF_MEMORY
 from swarmproof.runtime.node import Node
 from swarmproof.targets.base import Target
@@ -40,6 +41,8 @@ LOOK_AGAIN_S = 0.02
 LIVE_WAIT_S = 10.0
 # Longer than most effects take to be seen or given up, shorter than whoever asked waits for the answer.
 EFFECT_WAIT_S = 50.0
+# An interrupted run waits this long for the `heal` of plugins, and then stops its targets anyway.
+HEAL_BEFORE_SHUTDOWN_S = 15.0
 # A schedule counts from 1; live requests come at any time, and must not take a number that it has given away.
 FIRST_LIVE_ID = MAX_SCHEDULED + 1
 LOAD_IS_OVER = "the load is over: faults cannot be injected during the final reads and checks"
@@ -139,14 +142,19 @@ class FaultEngine:
         self.heal()
 
     def abandon(self) -> None:
-        """The targets are about to be stopped: continue what is paused, restart nothing, wait for nothing."""
-        self._ending.set()
+        """The targets are about to be stopped: restart nothing, and wait only for heals that stopping cannot do."""
+        with self._deciding:  # a fault that is being started is among the abandoned
+            self._ending.set()
         abandoned = self._unfinished()
         for active in abandoned:
             active.abandon()
+        deadline = time.monotonic() + HEAL_BEFORE_SHUTDOWN_S
         for active in abandoned:
-            if not CATALOGUE[active.record.kind].hits_members:  # nobody else will heal what is not ours
+            kind = active.record.kind
+            if not CATALOGUE[kind].hits_members:  # nobody else will heal what is not ours
                 active.done.wait()
+            elif CATALOGUE[kind]._heals_before_shutdown and not active.done.wait(max(deadline - time.monotonic(), 0)):
+                self._say(f"{CATALOGUE.plugin(kind)}: the fault was not healed within {HEAL_BEFORE_SHUTDOWN_S:g} s")
 
     def active(self) -> list[FaultRecord]:
         """The records of faults that are not healed yet."""
@@ -215,6 +223,9 @@ class FaultEngine:
                         reason = "no request had succeeded again"
                 except NotNow as error:
                     reason = str(error)
+                except PluginError as error:
+                    record.error = str(error)
+                    return None
                 if not (reason or refused or is_over):
                     record.why = choice.why + (f"; {met}" if met else "")
                     if reasons:
@@ -234,7 +245,9 @@ class FaultEngine:
         fault = CATALOGUE[spec.kind]
         if not fault.hits_members:
             return Choice((), "the plan specifies the command", None)
-        return fault.widen(choose(self._targets, spec.selection, rng), rng)
+        choice = choose(self._targets, spec.selection, rng)
+        with CATALOGUE.blaming(spec.kind, passing=(NotNow,)):
+            return fault.widen(choice, rng)
 
     def _in_the_way_of(self, target: str) -> str:
         """Why a live fault on `target` is not even waited for; "" for nothing.

@@ -1,7 +1,7 @@
-"""The fault interface: `inject`, `evidence` and `heal`, with the options in `accepts` and capabilities in `requires`.
+"""The full fault interface, which the built-in kinds implement and the engine calls.
 
-Everything else has a default. Register a subclass in the entry point group `swarmproof.faults`. One instance serves
-all injections, so state belongs in `Injection.memory`.
+Plugins subclass the smaller `swarmproof.plugins.Fault`, which `_plugin.py` adapts to this one. One instance serves all
+injections, so state belongs in `Injection.memory`.
 """
 
 import random
@@ -26,7 +26,7 @@ from swarmproof.targets.kv_client import KvUnavailable
 if TYPE_CHECKING:
     from swarmproof.faults.commands import Commands
 
-# What a target must have been started with so that a kind can act on it.
+# The two kinds of link. A target must have been started with them before a fault can act on them.
 PEER_LINKS: Final = PEERS
 CLIENT_LINKS: Final = CLIENTS
 WITH_LINKS: Final = "with links (`links = true` in [[target]], or `swarmproof up --links`)"
@@ -36,28 +36,42 @@ MEMBER_TARGETS: Final = ("leader", "follower", "majority", "all", "node")
 
 
 class NoEffect(Exception):
-    """The fault cannot be carried out here; the text is the sentence for the record."""
+    """Raised by a fault that cannot be injected here. The text is recorded as the reason, and the run is UNKNOWN."""
 
 
 @dataclass
 class Injection:
-    """One injection of a fault: the chosen nodes, the options as text, and its state."""
+    """One injection of a fault, from `inject` to `heal`. Most faults need only `nodes`, `value` and `memory`."""
 
+    #: The fault's number in the run. It tells this injection's changes from those of others on the same node or link.
     owner: int
+    #: The selected nodes, their cluster, and why they were selected.
     choice: Choice
+    #: The options that were given, as text. `value` converts them and applies defaults.
     options: Mapping[str, str]
+    #: For the fault `link`: the toxics, and whether they apply to "peers" or "clients".
     toxics: Sequence[str]
     links: str | None
+    #: The planned duration in seconds; None if the fault lasts until the load ends.
     heal_after_s: float | None
+    #: Random numbers that repeat with the run's seed.
     rng: random.Random
+    #: Controls the proxied connections; None if the run has none.
     link_control: Network | None
+    #: All targets of the run, selected or not.
     targets: Sequence[Target]
+    #: The selector as it was written, such as "leader".
     target: str = ""
+    #: Runs the shell commands of the fault `command`; None without a plan.
     commands: "Commands | None" = None
+    #: Returns whether the run is shutting down. A fault should then undo its changes, and start no process.
     is_abandoned: Callable[[], bool] = lambda: False
+    #: Sleeps for this many seconds, or until the run shuts down.
     wait: Callable[[float], object] = lambda seconds: None
+    #: The fault's own state, such as the settings that `heal` must restore. It starts empty.
     memory: dict[str, Any] = field(default_factory=dict)
-    figures: dict[str, float | None] = field(default_factory=dict)  # those of the record
+    #: Measurements for the fault's record in faults.jsonl, in seconds by name.
+    figures: dict[str, float | None] = field(default_factory=dict)
     #: Set when the load ends or somebody heals the fault.
     healing: threading.Event = field(default_factory=threading.Event)
     #: Prints an event and adds it to the record's evidence.
@@ -67,11 +81,17 @@ class Injection:
     exited: set[Member] = field(default_factory=set)
     #: When it was fully applied, if its evidence comes only with later traffic. Its duration counts from then.
     in_force_ns: int | None = None
+    _has_begun: bool = field(default=False, init=False)
+
+    @property
+    def nodes(self) -> Sequence[Member]:
+        """The selected nodes. Each has a `name`, a `pid`, the `pids` of all its processes, and a `data` folder."""
+        return self.choice.members
 
     @property
     def members(self) -> Sequence[Member]:
-        """The chosen nodes."""
-        return self.choice.members
+        """The same as `nodes`."""
+        return self.nodes
 
     def value(self, option: Option[T]) -> T:
         """The option's value, or its default. Errors: KeyError if it has neither."""
@@ -81,7 +101,7 @@ class Injection:
         return option.read(text)
 
     def required_links(self, *names: str) -> Network:
-        """Errors: NoEffect without links, or without one of these."""
+        """Return `link_control`. Errors: NoEffect if the run has no links, or lacks one of those named."""
         if self.link_control is None or not self.link_control.names:
             raise NoEffect(f"there are no links to act on; start the targets {WITH_LINKS}")
         if missing := [name for name in names if name not in self.link_control.names]:
@@ -90,61 +110,69 @@ class Injection:
 
 
 class Fault:
-    """One kind of fault. Healing is idempotent."""
+    """One kind of fault. Healing must be idempotent.
 
+    The engine calls `widen`, `before_injection`, `await_moment`, `inject`, `evidence` (repeatedly) and `follow`. When
+    the time is over or one of those has raised, it calls `end` once and `heal_one` for each node.
+    """
+
+    #: Its `kind` in plans.
     name: str
+    #: One line for `swarmproof faults`.
     summary = ""
-    heal_word = "for"  # what healing is called on the command line: `restart 5s`, `for 3s`
-    # How long the effect may take to be seen before it counts as not taken effect.
+    #: The word before its duration in `--fault`: `restart 5s` or `for 3s`.
+    heal_word = "for"
+    #: How long `evidence` may take to show the effect before the fault counts as having none.
     effect_within_s: float = 2.0
-    # Words beside a server's name that can be its target.
+    #: The selectors that can be its target, besides the name of a process.
     selectors: ClassVar[Sequence[str]] = MEMBER_TARGETS
-    # The capabilities that its targets must have. With CLOCK, they are started with clocks that can be set.
+    #: The capabilities that its targets must have. With CLOCK, they are started with clocks that can be set.
     requires: ClassVar[Sequence[str]] = ()
-    # A capability of targets that simulate this fault themselves, and so need no virtual disk for it.
+    #: A capability of targets that simulate this fault themselves, and so need no virtual disk for it.
     simulated_by: str | None = None
-    # The smallest cluster to which it applies.
+    #: The smallest cluster to which it applies.
     min_nodes = 1
-    # Its options, in plans and in `--fault`.
+    #: Its options, in plans and in `--fault`.
     accepts: ClassVar[Sequence[Option[object]]] = ()
-    # Whether the victims cannot do their work while it lasts: a leader among them is replaced, and they count as away.
+    #: Whether the nodes stop serving while it is active. If so, the failover is timed and other faults wait for them.
     silences = True
-    # Whether there is one outage whose end can be timed. Several in a row have no first acknowledged write.
+    #: Whether it causes a single outage whose end can be timed, unlike a rolling restart.
     has_one_outage = True
-    # Over as soon as it is injected: there is nothing that could last.
+    #: Whether it is over once it is injected, so that it is healed without waiting.
     is_instant = False
-    # Whether it takes away a node with what that has not replicated: a careless store loses the writes of that moment,
-    # so during a load it is injected while writes are being committed.
+    #: Whether it ends a node, which may lose unreplicated writes. It is then injected while writes are being committed.
     is_deadly = False
-    # Whether the time until it is healed counts from the injection, not from when its effect was seen.
+    #: Whether its duration counts from the injection, not from when its effect was seen.
     heals_from_injection = False
-    # Whether its victims go on for a while after the signal. Clients feel it from the signal on.
+    #: Whether the processes keep running for a while after the signal. The outage then counts from the signal.
     is_gradual = False
-    # Whether it is dated at the injection although its evidence comes later.
+    #: Whether the record dates the effect at the injection, although the evidence comes later.
     dates_from_injection = False
-    # Whether it acts on processes that the supervisor has started.
+    #: Whether it acts on processes that the supervisor has started.
     hits_members = True
-    # Links that it acts on.
+    #: The links that its target must be started with: PEER_LINKS, CLIENT_LINKS or None.
     needs_links: str | None = None
-    # How `explore` tries it. Not inherited, because a subclass is another kind.
+    #: How `explore` tries it. Not inherited, because a subclass is another kind.
     recipes: Sequence[Recipe] | None = None
+    # Whether an interrupted run waits for `end` before it stops the targets, since that may not undo the fault.
+    _heals_before_shutdown = False
 
     def __init_subclass__(cls) -> None:
         cls.recipes = vars(cls).get("recipes")
 
     def before_injection(self, injection: Injection) -> None:
-        """Slow preparations, which do not count as part of the fault. Errors: NoEffect, TargetError."""
+        """Do slow preparations, which do not count as part of the fault. Errors: NoEffect, TargetError."""
 
     def await_moment(self, victims: Sequence[Member]) -> str | None:
-        """Wait for the moment to inject it; what to say when it did not come. Most kinds are injected at once."""
+        """Wait for the right moment to inject. Return None when it has come, or else the reason for giving up."""
         return None
 
     def widen(self, choice: Choice, rng: random.Random) -> Choice:
-        """The choice with those who are hit, too. Errors: NotNow."""
+        """Return the selected nodes, with any others that the fault also hits. Errors: NotNow, to be asked again."""
         return choice
 
     def inject(self, injection: Injection) -> None:
-        """Begin, without waiting for the effect. Errors: NoEffect, TargetError."""
+        """Start the fault, by default with `inject_one`. Do not wait for its effect. Errors: NoEffect, TargetError."""
         in_vain: list[str] = []
         for member in injection.choice.members:
             try:
@@ -155,22 +183,22 @@ class Fault:
             raise NoEffect("; ".join(in_vain))
 
     def evidence(self, injection: Injection) -> Sequence[str | None]:
-        """What is seen of the effect, one text for each part of it; None where nothing is seen yet."""
+        """Return a text for each part of the effect that is visible, and None for each that is not yet."""
         return [self.observed(member) for member in injection.choice.members]
 
     def unseen(self, injection: Injection, seen: Sequence[str | None]) -> str:
-        """On what no effect was seen, for a sentence."""
+        """Complete the message "no effect was seen on ...". `seen` is the last result of `evidence`."""
         names = [member.name for member in injection.choice.members]
         if len(seen) == len(names):
             names = [name for name, text in zip(names, seen, strict=True) if not text]
         return ", ".join(names)
 
     def why_unseen(self, injection: Injection) -> str:
-        """Why no effect was seen, where that is known."""
+        """Return the reason why no effect was seen, or "" if it is not known."""
         return ""
 
     def window_s(self, injection: Injection) -> float:
-        """How long the effect of this one may take to be seen."""
+        """Return `effect_within_s` for this injection, for kinds where it depends on the options."""
         return self.effect_within_s
 
     def follow(self, injection: Injection) -> None:
@@ -181,51 +209,59 @@ class Fault:
         return False
 
     def end(self, injection: Injection) -> str:
-        """End what is not a matter of one victim; what is to be added to what was observed. Errors: TargetError."""
+        """Undo what concerns the whole injection, before `heal_one`. Return text to append to the evidence.
+
+        Unlike `heal_one`, it is also called when the run shuts down. Errors: TargetError.
+        """
         return ""
 
     def heal_one(self, injection: Injection, member: Member) -> None:
-        """End it for this victim and wait until it answers. Errors: TargetError."""
+        """Undo the fault on one node and wait until it answers. Nodes are healed in parallel. Errors: TargetError."""
         self.heal(member)
 
     def healed(self, members: Sequence[Member]) -> str:
-        """What a person is told when it is healed; "" when there is nothing to tell."""
+        """Return the line that is printed after healing, or "" for none."""
         return f"{names_of(members)} {'is' if len(members) == 1 else 'are'} back"
 
     def links_for(self, options: Mapping[str, str]) -> str | None:
-        """Which links it acts on, with these options."""
+        """Return `needs_links` for a fault with these options."""
         return self.needs_links
 
     def disk_for(self, kind: str, options: Mapping[str, str]) -> Names | None:
-        """How the disk must forget names on which it finds the data of such a target; None: any disk will do."""
+        """Return the mode of the virtual disk that a target of this `kind` needs for the fault; None if it needs none.
+
+        In the mode "strict", a power failure loses new and renamed files unless their directory was synced. The mode
+        "journal" behaves like ext4.
+        """
         return None
 
     def silences_in(self, injection: Injection) -> bool:
+        """Return `silences` for this injection, for kinds where it depends on the options."""
         return self.silences
 
-    # For the kinds that act on each victim by itself.
+    # For the kinds that act on each node separately.
 
     def inject_one(self, victim: Member) -> None:
-        """Begin, without waiting for the effect. Errors: NoEffect."""
+        """Start the fault on one node without waiting for its effect. Errors: NoEffect."""
         raise NotImplementedError
 
     def observed(self, victim: Member) -> str | None:
-        """What is seen of the effect on this victim, such as `n1 is down: it was killed by SIGKILL`, or None."""
+        """Return the effect on one node, such as `n1 is down: it was killed by SIGKILL`; None if it is not visible."""
         return None
 
     def heal(self, victim: Member) -> None:
-        """End it and wait until the victim answers. Errors: TargetError."""
+        """`heal_one`, for kinds that do not need the injection. Errors: TargetError."""
 
 
 def disk_of(victim: Member) -> Disk:
-    """Errors: NoEffect when its data is on the disk of the machine."""
+    """Return the node's virtual disk. Errors: NoEffect if its data is on a real one."""
     if victim.disk is None:
         raise NoEffect(f"the data of {victim.name} is not on a virtual disk")
     return victim.disk
 
 
 def has_caught_up(injection: Injection, victim: Member, within_s: float) -> bool:
-    """Whether it takes clients, and has what the leader of its cluster has: some answer, and store nothing more."""
+    """Whether the node accepts clients and has its leader's writes. Answering alone does not show that."""
     cluster = injection.choice.cluster
     if cluster is None or not isinstance(victim, ClusterMember):
         return True
@@ -247,12 +283,12 @@ def implied_links(capabilities: Set[str], nodes: int) -> str:
 
 
 def has_own_network(capabilities: Set[str]) -> bool:
-    """Whether it brings a packet network, as containers do. Its services are peers, and its clients are outside."""
+    """Whether a target has its own packet network, as containers do. Its services are peers, and its clients are outside."""
     return systems.PACKETS in capabilities and systems.NAMESPACES not in capabilities
 
 
 def signal_to(victim: Member, number: signal.Signals, *, ends_it: bool = False) -> None:
-    """Errors: NoEffect when there is no process any more that could get it."""
+    """Send a signal to the node. `ends_it`: its exit is expected. Errors: NoEffect if it is not running."""
     if not victim.process.signal(number, ends_it=ends_it):
         raise NoEffect(not_running(victim))
 
@@ -262,5 +298,5 @@ def not_running(victim: Member) -> str:
 
 
 def names_of(members: Sequence[Member]) -> str:
-    """`n1 and n2`."""
+    """Join their names for a message: `n1 and n2`."""
     return " and ".join(member.name for member in members)

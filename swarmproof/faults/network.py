@@ -167,7 +167,7 @@ class _Cut(_LinkFault):
 class Partition(_Cut):
     name = "partition"
     summary = "network partition that isolates the selected nodes; halves and bridge split the cluster"
-    recipes = (
+    recipes: Sequence[Recipe] = (
         Recipe("{main}", rank=30),
         Recipe("{name} from={caller}", rank=120),
         Recipe("{follower}", rank=160),

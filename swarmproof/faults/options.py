@@ -27,7 +27,7 @@ RESERVED: Final = frozenset(
 
 
 def read_yes(text: str) -> bool:
-    """Errors: ValueError."""
+    """Convert yes, no, true, false and the like. Errors: ValueError."""
     try:
         return TypeAdapter(bool).validate_python(text)
     except ValueError:
@@ -36,14 +36,20 @@ def read_yes(text: str) -> bool:
 
 @dataclass(frozen=True)
 class Option(Generic[T_co]):
-    """`read` converts the text of a value, or raises ValueError. `example` and `default` are such texts."""
+    """An option of a fault: `Option("files", int, example="10", default="3")`. `Injection.value` gives its value."""
 
+    #: Its key in `[[fault]]`, and its name in `name=value`.
     name: str
+    #: Converts the text of a value, or raises ValueError.
     read: Callable[[str], T_co]
     _: KW_ONLY
+    #: A valid value as text, for messages and `swarmproof faults`.
     example: str
+    #: One sentence for the reference.
     help: str = ""
+    #: The text that is read if the option is not given.
     default: str | None = None
+    #: Whether a fault without it is refused.
     required: bool = False
     #: The TOML types that a plan may use. Booleans reach `read` as "yes" and "no".
     types: tuple[type, ...] = (str, int, float)
@@ -53,7 +59,7 @@ class Option(Generic[T_co]):
             raise ValueError(f"option {self.name!r} must be a lowercase identifier, and not a standard [[fault]] key")
 
     def text(self, value: object) -> str:
-        """A value of a plan, as it would be written in `--fault`. Errors: ValueError."""
+        """Convert a TOML value to the text that `--fault` would have. Errors: ValueError."""
         if type(value) not in (str, *self.types):
             raise ValueError(f"expected a value such as {self.example}")
         return ("yes" if value else "no") if isinstance(value, bool) else str(value)

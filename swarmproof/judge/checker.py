@@ -1,5 +1,6 @@
 """The interface of a workload's checker, for runs and history files alike."""
 
+import json
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
@@ -40,34 +41,41 @@ class Recording:
 
 @dataclass(frozen=True, slots=True)
 class Asked:
-    """What the checks need to know beside the operations."""
+    """The circumstances of a run or history file, which a checker gets together with the operations."""
 
+    #: The claim to check: one of the keys of `WorkloadSpec.claims`.
     claims: str = LINEARIZABLE
-    #: Times count from here; by default from the first call.
+    #: The start of the load, from which times in messages count; by default the first call.
     start_ns: int | None = None
-    #: Nodes that had not caught up before the final reads.
+    #: The numbers of the nodes that had not caught up before the final reads. What they lack is not lost.
     outdated: Collection[int] = ()
     #: What a register, a counter or all accounts together held at first.
     initial: Any = None
     #: Whether the times of calls and returns are real.
     timed: bool = True
+    #: When each fault was active.
     faults: Sequence[FaultPeriod] = ()
     #: Workers whose last operations are missing from the history.
     lost_workers: Sequence[str] = ()
 
     @property
     def level(self) -> str:
+        """The claimed isolation level; "serializable" if the claim is not one."""
         return self.claims if self.claims in LEVELS else SERIALIZABLE
 
     @property
     def allows_stale_reads(self) -> bool:
+        """Whether the claim permits a read to miss a write that was acknowledged before it."""
         return self.claims in (SEQUENTIAL, NO_LOST_WRITES)
 
 
 class Checker:
-    """Subclasses implement `check`. The rest is optional."""
+    """Decides whether a workload's recorded operations are correct. Subclasses define `check`; the rest is optional.
 
-    #: By kind of counterexample: its likely cause, and the finding under which a system's advice has the remedy.
+    If `check` raises an exception, the verdict is UNKNOWN.
+    """
+
+    #: Maps a kind of counterexample to its likely cause, and to the key of its remedy in `Target.advice`.
     advice: ClassVar[Mapping[str, tuple[str, str]]] = {}
     #: Operations that identify a history file as one of this workload.
     signs: ClassVar[tuple[str, ...]] = ()
@@ -75,10 +83,11 @@ class Checker:
     handles_gaps: ClassVar[bool] = False
 
     def __init__(self, name: str) -> None:
+        #: The workload's name.
         self.name = name
 
     def check(self, events: Sequence[Event], asked: Asked) -> list[Check]:
-        """The checks that the workload's claims name. `events` are in no particular order.
+        """Return a Check for each name in `WorkloadSpec.claims`. `events` are its operations, in no particular order.
 
         Errors: HistoryError, TypeError or ValueError for operations that the workload does not have.
         """
@@ -89,7 +98,7 @@ class Checker:
         return False
 
     def initial(self, text: str) -> Any:
-        """The value of `--initial`. Errors: HistoryError."""
+        """Convert the text of `swarmproof check --initial` for `Asked.initial`. Errors: HistoryError."""
         raise HistoryError(f"--initial does not apply to {self.name}: it starts empty")
 
     def normalize(self, events: Iterator[Event]) -> Iterable[Event]:
@@ -97,10 +106,11 @@ class Checker:
         return events
 
     def check_run(self, events: RunEvents, asked: Asked) -> list[Check]:
+        """Return the checks for a run. Override it only to read the packed form of `WorkloadSpec.pack`."""
         return self.check_events(events.others[self.name], asked)
 
     def judge(self, history: Recording) -> Verdict:
-        """The verdict on a history file."""
+        """Return the verdict on a history file, for `swarmproof check`."""
         initial = None if history.initial is None or history.initial in NIL else self.initial(history.initial)
         asked = Asked(claim_for(self.name, history.claims), initial=initial, timed=history.format.timed)
         asked = replace(asked, lost_workers=history.lost)
@@ -113,7 +123,7 @@ class Checker:
     def check_file(
         self, events: Iterator[Event], asked: Asked, omissions: list[str], *, is_own_format: bool
     ) -> tuple[list[Check], int]:
-        """The checks and the number of operations. What cannot be checked is added to `omissions`."""
+        """Return a history file's checks and its number of operations. Add what is unchecked to `omissions`."""
         listed = list(self.normalize(events))
         if nil_reads := sum(event.what == "read" and event.status == OK and not event.told for event in listed):
             omissions.append(f"{plural(nil_reads, 'read')} of nil (record an empty result as [], {{}} or 0)")
@@ -121,14 +131,10 @@ class Checker:
 
     @without_gc()
     def check_events(self, events: Sequence[Event], asked: Asked) -> list[Check]:
-        """`check`, with what each check examined. Without an acknowledged write nothing is valid."""
+        """Call `check`, and add what each check examined. Without an acknowledged write, valid becomes unknown."""
         if asked.start_ns is None:
             asked = replace(asked, start_ns=min((event.call_ns for event in events), default=0))
-        checks = list(self.check(events, asked))
-        if not all(
-            isinstance(one, Check) and one.verdict in (VALID, INVALID, UNKNOWN, NOT_APPLICABLE) for one in checks
-        ):
-            raise TypeError(f"{type(self).__name__}.check must return checks that are valid, invalid or unknown")
+        checks = self._well_formed(self.check(events, asked))
         done = [event for event in events if event.status == OK]
         period = (min(one.call_ns for one in done), max(map(end_ns, done))) if done else None
         examined = examined_of(
@@ -138,17 +144,35 @@ class Checker:
         has_writes = any(is_write(self.name, one.what, one.value) for one in done)
         return [completed(check, examined, read, has_writes=has_writes) for check in checks]
 
+    def _well_formed(self, returned: object) -> list[Check]:
+        """A malformed check would otherwise fail later, in the verdict's file or the report. Errors: TypeError."""
+        checks: list[Any] = list(returned) if isinstance(returned, Iterable) else [None]
+        what = f"{type(self).__name__}.check must return"
+        for one in checks:
+            if not (isinstance(one, Check) and one.verdict in (VALID, INVALID, UNKNOWN, NOT_APPLICABLE)):
+                raise TypeError(f"{what} a list of checks that are valid, invalid or unknown")
+            if not (isinstance(one.name, str) and isinstance(one.reason, str) and isinstance(one.evidence, dict)):
+                raise TypeError(f"{what} checks whose name and reason are texts, and whose evidence is a dict")
+            if one.counterexample is not None and not (
+                isinstance(one.counterexample, dict) and isinstance(one.counterexample.get("sentence"), str)
+            ):
+                raise TypeError(f'{what} counterexamples that are dicts with a "sentence"')
+            if SPECS.plugin(self.name):
+                json.dumps(one.to_json())
+        return checks
+
 
 def checker_of(workload: str) -> Checker:
-    """Errors: PluginError."""
+    """A new checker for this workload. Errors: PluginError."""
     if workload not in SPECS:
         raise PluginError(f"the workload {workload} is not installed")
-    checker: Checker = load_class(SPECS[workload].checker, Checker)(workload)
+    with SPECS.blaming(workload):
+        checker: Checker = load_class(SPECS[workload].checker, Checker)(workload)
     return checker
 
 
 def usable_checkers() -> Iterator[Checker]:
-    """Those that can be loaded, by rank."""
+    """The checkers that can be loaded, by the rank of their workloads."""
     for workload in installed():
         with suppress(PluginError):
             yield checker_of(workload)
@@ -166,7 +190,7 @@ def node_labels(nodes: Iterable[int | None]) -> tuple[str, ...]:
 
 
 def completed(check: Check, examined: Examined, read: Iterable[int | None], *, has_writes: bool) -> Check:
-    """With what it examined. `read`: the nodes that answered final reads."""
+    """Return the check with what it examined. `read`: the nodes that answered final reads."""
     if check.examined is not None:
         nodes = node_labels(read) or examined.nodes
         examined = replace(examined, operations=check.examined.operations, what=check.examined.what, nodes=nodes)

@@ -7,7 +7,7 @@ from itertools import chain, islice
 from pathlib import Path
 from typing import Final
 
-from swarmproof.judge.checker import NIL, Recording, checker_of, usable_checkers
+from swarmproof.judge.checker import NIL, Checker, Recording, checker_of, usable_checkers
 from swarmproof.judge.claims import ESTABLISHED_BY, KEYS, stated_in, why_uncheckable
 from swarmproof.judge.exports import judge_export
 from swarmproof.judge.foreign import registers
@@ -17,6 +17,7 @@ from swarmproof.judge.gaps import unproven
 from swarmproof.judge.judging import judge_operations
 from swarmproof.judge.verdict import Verdict
 from swarmproof.records.operations import OPS, HistoryError
+from swarmproof.records.workloads import SPECS
 from swarmproof.registry import PluginError
 
 #: So many operations tell what a history is about.
@@ -78,11 +79,14 @@ def _judge_history(path: Path, found: Format, model: str | None, initial: str | 
     if about is None:
         names = ", ".join(sorted({event.what for event in first}))
         raise HistoryError(f"{path}: no model has the operations {names or '(none)'}; name one with --model")
+    if about in SPECS:
+        SPECS[about]  # a broken plugin raises its error
     if about not in ESTABLISHED_BY:
         raise HistoryError(f"{path}: there is no model {about}; there are {', '.join(ESTABLISHED_BY)}")
     _refuse_uncheckable(path, claims, [about])
     try:
-        verdict = checker_of(about).judge(history)
+        with SPECS.blaming(about, passing=(HistoryError,)):
+            verdict = checker_of(about).judge(history)
     except (HistoryError, PluginError) as error:
         said = str(error)
         raise HistoryError(said if said.startswith(str(path)) else f"{path}: {said}") from error
@@ -114,6 +118,15 @@ def model_of(events: Iterable[Event]) -> str | None:
     signs = {sign: checker.name for checker in reversed(checkers) for sign in checker.signs}
     found = chain(
         (signs[event.what] for event in events if event.what in signs),
-        (checker.name for checker in checkers if checker.resembles(events)),
+        (checker.name for checker in checkers if _resembles(checker, events)),
     )
     return next(found, None)
+
+
+def _resembles(checker: Checker, events: Sequence[Event]) -> bool:
+    """A plugin that fails on the history of another workload must not keep that from being checked."""
+    try:
+        with SPECS.blaming(checker.name):
+            return checker.resembles(events)
+    except PluginError:
+        return False

@@ -16,7 +16,6 @@ from swarmproof.load.connections.opening import CONNECT_DEADLINE_S
 from swarmproof.own_options import add_own_options, own_option
 from swarmproof.records.durations import parse_duration_s
 from swarmproof.records.rates import parse_stages
-from swarmproof.registry import PluginError
 from swarmproof.stores.options import StoreOption
 from swarmproof.stores.systems import SYSTEMS
 
@@ -268,13 +267,21 @@ _offered: dict[str, dict[str, Any]] = {}
 
 @functools.cache
 def store_options() -> dict[str, StoreOption]:
-    """The options that the registered systems add, by name. Errors: PluginError if a name has two definitions."""
+    """The options that the registered systems add, by name. Of two definitions, the built-in or first one holds."""
     found: dict[str, StoreOption] = {}
-    for kind, system in SYSTEMS.usable().items():
-        for option in system.options:
-            if option.name in OPTIONS or found.setdefault(option.name, option) != option:
-                raise PluginError(f"the option {option.name} of the system {kind} is already defined elsewhere")
+    for _, system in sorted(SYSTEMS.usable().items(), key=lambda item: bool(SYSTEMS.plugin(item[0]))):
+        found |= {one.name: one for one in system.options if one.name not in found and one.name not in OPTIONS}
     return found
+
+
+def _option_conflict(scheme: str) -> str:
+    """A message if the system with this URL scheme has an option that is defined differently elsewhere; or ""."""
+    for kind, system in SYSTEMS.usable().items():
+        if any(one.name == scheme for one in system.schemes):
+            for option in system.options:
+                if store_options().get(option.name) != option:
+                    return f"{SYSTEMS.plugin(kind) or kind}: the option {option.name} is already defined elsewhere"
+    return ""
 
 
 def _settings(name: str) -> dict[str, Any]:

@@ -2,12 +2,12 @@
 
 from collections.abc import Mapping
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cache
 from pathlib import Path
 from typing import Final
 
-from swarmproof.registry import PluginError, Registry, load_class
+from swarmproof.registry import PluginError, Registry, check_items, check_references, load_class
 
 #: The default workload, operations on single keys. It has a file format of its own.
 KEYS: Final = "keys"
@@ -15,11 +15,11 @@ KEYS: Final = "keys"
 
 @dataclass(frozen=True, kw_only=True)
 class WorkloadSpec:
-    """Describes a workload. Classes are named as "module:Class", so that checking a history never imports Locust."""
+    """Describes a workload. Its entry point's name in `swarmproof.workloads` is the value of `--workload`."""
 
-    #: A `users.store.workloads.base.Workload`: the tasks and the final read. None for `KEYS` and if `declared`.
+    #: The Workload subclass with the tasks and the final read, as "module:Class". None for `KEYS` and if `declared`.
     tasks: str | None
-    #: A `judge.checker.Checker`.
+    #: The Checker subclass, as "module:Class".
     checker: str
     #: Each claim, with the names of the checks that establish it. The first is the default.
     #: A name also stands for checks with a suffix: "ledger" for "ledger orders".
@@ -34,7 +34,7 @@ class WorkloadSpec:
     pack: str | None = None
     #: A folder of plans that can be run by name.
     plans: Path | None = None
-    #: The locustfile declares it, which states its claim. It has its own final reads, independent of any store's.
+    #: Whether locustfiles declare it, like a Ledger, instead of `--workload`. It then does its own final reads.
     declared: bool = False
 
     def __post_init__(self) -> None:
@@ -44,7 +44,19 @@ class WorkloadSpec:
             raise ValueError("a claim cannot contain a hyphen, which --claims reads as a space")
 
 
-SPECS: Final = Registry("swarmproof.workloads", WorkloadSpec)
+def _checked(name: str, spec: object) -> object:
+    """Many commands read all descriptors, so a plugin's malformed one must not get that far. Errors: PluginError."""
+    if not isinstance(spec, WorkloadSpec):
+        return spec
+    check_references(spec, "tasks", "checker", "pack")
+    check_items(spec, "reads", str)
+    check_items(spec, "consumes", str)
+    if not isinstance(spec.rank, int):
+        raise PluginError("`rank` must be an integer")
+    return replace(spec, plans=spec.plans and Path(spec.plans))
+
+
+SPECS: Final = Registry("swarmproof.workloads", WorkloadSpec, _checked)
 
 
 @cache
@@ -64,5 +76,7 @@ def needed_methods() -> Mapping[str, tuple[str, ...]]:
     for name, spec in installed().items():
         with suppress(PluginError):  # reported when that workload is chosen
             if spec.tasks:
-                found[name] = getattr(load_class(spec.tasks, object), "needs", ())
+                tasks = load_class(spec.tasks, object)
+                check_items(tasks, "needs", str)
+                found[name] = tasks.needs
     return found

@@ -6,6 +6,7 @@ from pydantic import ValidationError
 
 from swarmproof.plan.errors import PlanError
 from swarmproof.plan.routes import routes_of
+from swarmproof.runtime.errors import TargetError
 from swarmproof.stores.systems import NAMESPACES, PACKETS, SYSTEMS
 from swarmproof.targets.base import Context, Target
 from swarmproof.targets.clocks import refuse_without_clocks
@@ -60,8 +61,11 @@ def _build(table: TargetTable, around: Context) -> Target:
     if table.clock:
         refuse_without_clocks(table.name or table.kind, table.kind)
         around = around._replace(clock=True)
-    target = table.build(around)
-    target.capabilities = table.capabilities
+    with SYSTEMS.blaming(table.kind, passing=(TargetError,)):
+        target = table.build(around)
+        target.capabilities = table.capabilities
+        if not hasattr(target, "kind"):
+            target.kind = table.kind
     if around.hub is not None:
         target.packet_network = around.hub
     elif NAMESPACES in table.capabilities:

@@ -11,8 +11,10 @@ from weakref import WeakKeyDictionary
 from swarmproof.plan.graph import Edges
 from swarmproof.redaction import redact
 from swarmproof.runtime.ending import undisturbed
+from swarmproof.runtime.errors import TargetError
 from swarmproof.runtime.memory import start_or_run
 from swarmproof.runtime.process import State
+from swarmproof.stores.systems import SYSTEMS
 from swarmproof.targets.base import Target
 from swarmproof.targets.disks import settle_disks
 
@@ -44,7 +46,8 @@ def start_all(
         target.resolve(by_name)
         if before_each is not None:
             before_each()
-        target.start()
+        with SYSTEMS.blaming(getattr(target, "kind", ""), passing=(TargetError,)):
+            target.start()
         if started_ns := max((member.process.started_ns for member in target.members), default=0):
             _start_times_s[target] = round((time.monotonic_ns() - started_ns) / 1e9, 3)
         if target._is_in_service():

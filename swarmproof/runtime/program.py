@@ -57,9 +57,13 @@ def _run_command(program: Callable[[], None], user_errors: Callable[[], Errors])
             sys.exit(EXIT_HARNESS)  # the reader of our output went away; typer says 1, which means invalid here
         raise
     except Exception as error:
+        from swarmproof.registry import plugin_failure
+
         # The common errors first: the imports of `user_errors` may fail for the same reason.
         if any(isinstance(error, kinds()) for kinds in (common_errors, user_errors)):
             message = str(error)
+        elif not is_out_of_memory(error) and (of_plugin := plugin_failure(error)):
+            message = of_plugin
         elif isinstance(error, OSError):  # a missing permission, a full disk
             message = f"{error.strerror or error}" + (f" ({error.filename})" if error.filename else "")
         else:

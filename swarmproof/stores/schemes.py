@@ -48,8 +48,12 @@ def store_class(scheme: str) -> type[Store]:
         package = known.package or known.library
         raise BadHost(f"{scheme}:// needs a client library that is not installed: pip install '{package}'") from None
     except PluginError as error:
-        raise BadHost(f"{scheme}://: {error}") from error
+        raise BadHost(f"{scheme}://: {SYSTEMS.explain(_kind_of(scheme), error)}") from error
     return found
+
+
+def _kind_of(scheme: str) -> str:
+    return next(kind for kind, system in SYSTEMS.usable().items() if known_schemes()[scheme] in system.schemes)
 
 
 def default_port(scheme: str) -> int | None:

@@ -3,12 +3,13 @@
 A descriptor refers to its classes as "package.module:Class", so that listing systems imports none of them.
 """
 
+import re
 from collections.abc import Mapping, Set
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Final
 
-from swarmproof.registry import Registry
+from swarmproof.registry import PluginError, Registry, check_items, check_references
 from swarmproof.stores.options import StoreOption
 
 # Capabilities, which faults require. Plugins may define more.
@@ -44,10 +45,13 @@ REPLICATED: Final = frozenset({LEADER, DATA, CLOCK, PEER_LINKS})
 
 @dataclass(frozen=True)
 class Scheme:
-    """A URL scheme, and the Store class that connects to it."""
+    """A URL scheme, and the Store class that connects to it: `Scheme("memcached", "memplug:MemcachedStore")`."""
 
+    #: The part of `--host` before `://`.
     name: str
+    #: The Store subclass, as "module:Class".
     store: str
+    #: The port of a node whose URL has none.
     port: int | None = None
     #: The client library's module, and its name for pip if that differs.
     library: str = ""
@@ -55,12 +59,13 @@ class Scheme:
     #: Regular expressions for other spellings, without and with TLS.
     aliases: str = ""
     tls_aliases: str = ""
+    #: The default port with TLS, if it differs.
     tls_port: int | None = None
     #: A RaftKvClient subclass that carries the load instead; `store` then does only preflight and cleanup.
     client: str = ""
-    #: A login without a password is a token, and so a secret.
+    #: Whether a user name without a password is a token, which is then hidden in all output.
     token_login: bool = False
-    #: (parameter, value) -> the parameter that it stands for.
+    #: Other spellings of URL parameters: maps (name, value) to the name under which the store gets that value.
     parameter_aliases: Mapping[tuple[str, str], str] = field(default_factory=dict)
     #: A NodeConnection subclass that reports a node's role, if `store` has no `standing`.
     connection: str = ""
@@ -68,15 +73,17 @@ class Scheme:
 
 @dataclass(frozen=True)
 class System:
-    """One kind of target."""
+    """Describes a system under test. Its entry point's name in `swarmproof.systems` is the `kind` of a [[target]]."""
 
-    #: The Target class, for tables that do not override `build`.
+    #: The class that starts it, usually a SimpleCluster, as "module:Class". Not needed if `table` overrides `build`.
     target: str = ""
-    #: The model of its [[target]] table.
+    #: The pydantic model of its [[target]] table. The default has `nodes`, `ports`, `arguments` and `settings`.
     table: str = "swarmproof.targets.tables:StoreTable"
+    #: Decides which faults apply: DATA, CLOCK, LEADER, PEER_LINKS, or names that a plugin's faults require.
     capabilities: Set[str] = frozenset({DATA, CLOCK})
+    #: The URL schemes of its clients. A SimpleCluster gives its nodes' addresses in the first.
     schemes: tuple[Scheme, ...] = ()
-    #: Of a cluster: `url` and further references, as formats of {host}, {port}, {nodes} and {address}.
+    #: The values of `{NAME.url}` and further references in plans, as formats of {host}, {port}, {nodes}, {address}.
     references: Mapping[str, str] = field(default_factory=dict)
     #: A folder of plans, which can then be run by name.
     plans: Path | None = None
@@ -96,9 +103,26 @@ class System:
     needs_plan: bool = False
 
 
-SYSTEMS: Final = Registry("swarmproof.systems", System)
+def _checked(kind: str, system: object) -> object:
+    """Many commands read all descriptors, so a plugin's malformed one must not get that far. Errors: PluginError."""
+    if not isinstance(system, System):
+        return system
+    for name, item in (("capabilities", str), ("schemes", Scheme), ("scenarios", str), ("options", StoreOption)):
+        check_items(system, name, item)
+    check_references(system, "target", "table")
+    if not (isinstance(system.rank, int) and isinstance(system.references, Mapping)):
+        raise PluginError("`rank` must be an integer, and `references` a mapping")
+    re.compile(f"(?:{system.error_noise})")  # it is joined with those of the other systems
+    for scheme in system.schemes:
+        check_references(scheme, "store", "client", "connection")
+        re.compile(scheme.aliases)
+        re.compile(scheme.tls_aliases)
+    return replace(system, capabilities=frozenset(system.capabilities), plans=system.plans and Path(system.plans))
+
+
+SYSTEMS: Final = Registry("swarmproof.systems", System, _checked)
 
 
 def kinds_with(*capabilities: str) -> tuple[str, ...]:
-    """The kinds of target that have all of these."""
+    """The kinds of target that have all of these capabilities."""
     return tuple(kind for kind, system in SYSTEMS.usable().items() if system.capabilities >= set(capabilities))

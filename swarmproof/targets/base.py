@@ -17,7 +17,7 @@ from swarmproof.runtime._loopback import accepts as accepts  # noqa: PLC0414
 from swarmproof.runtime.errors import NoSuchTarget
 from swarmproof.runtime.guard import Guard
 from swarmproof.runtime.node import Node, NodeSpec, Runtime
-from swarmproof.runtime.process import LocalRuntime
+from swarmproof.runtime.process import ChildProcess, LocalRuntime
 from swarmproof.stores.advice import Advice
 from swarmproof.stores.systems import CLOCK, SYSTEMS
 from swarmproof.targets.clocks import NodeClock
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 READY_WITHIN_S = 30.0
 # A free port can be taken by another program between the look and the bind.
 START_ATTEMPTS = 3
-# Half of the lowest default limit of the reference servers; and the highest: no room is made smaller.
+# Half of the lowest default connection limit of the reference servers, and the highest, which is never lowered.
 FITS_ANYWHERE = 50
 LARGE_ROOM = 20_000
 
@@ -49,42 +49,56 @@ class MemberRow(NamedTuple):
 
 
 class Member(ABC):
-    """One process of a target, as a fault sees it."""
+    """One node of a running system, as a fault sees it. Most faults need only `name`, `pid`, `pids` and `data`."""
 
+    #: Its name in faults, logs and reports, such as "n1".
     name: str
+    #: Controls its process or container: `signal`, `pause`, `resume`, `kill`, `state`, `log_path` and more.
     process: Node
-    #: What its data lies on, if faults are to act on that, and how that forgets names.
+    #: The virtual disk that holds its data, if a fault needs one, and that disk's mode: "journal" or "strict".
     disk: Disk | None = None
     disk_names: Names | None = None
-    #: Whether it can go on by itself after an error of its disk.
+    #: Whether it works again after a disk error without being restarted.
     survives_disk_errors: ClassVar[bool] = True
-    #: Which files of its data are its log: what it was told last is in that which was written last.
+    #: A glob for its log files within `data`. `log-truncate` and `bit-flip` damage the one that was written last.
     logs: ClassVar[str] = "**/*"
     #: How late its exit may be reported. If not 0, faults are dated at their request.
     observation_lag_s: ClassVar[float] = 0.0
+    #: How it is paused, for the evidence of the fault `pause`.
     paused_by: ClassVar[str] = "SIGSTOP"
-    #: Its wall clock, if faults are to set that.
+    #: Sets its wall clock; None unless a fault needs that.
     clock: NodeClock | None = None
-    #: Where it listens, if the server there may be a process other than its own.
+    #: Its host and port, if the server that listens there may be a process other than its own.
     endpoint: tuple[str, int] | None = None
 
     @property
+    def pid(self) -> int | None:
+        """The id of its main process. None while it is down, and for a container, which may be on another machine."""
+        return self.process.pid if isinstance(self.process, ChildProcess) else None
+
+    @property
+    def pids(self) -> list[int]:
+        """The ids of its main process and all that it has started. Empty whenever `pid` is None."""
+        pid = self.pid
+        return [] if pid is None else self.process.pids() or [pid]
+
+    @property
     def data(self) -> Path | None:
-        """Where it keeps its data; None where it has none, or nobody knows."""
+        """Its data folder; None if it has none, or the plan does not name it."""
         return None
 
     @property
     def stop_grace_s(self) -> float:
-        """If a request to stop it is followed by SIGKILL, after how long; otherwise 0."""
+        """The seconds after which a request to stop it is followed by SIGKILL; 0 if that never happens."""
         return 0.0
 
     @property
     def recovers(self) -> bool:
-        """Whether its own restart policy applied to its last crash."""
+        """Whether a container's restart policy restarts it after its last crash."""
         return False
 
     def can_pause_now(self) -> bool:
-        """False for a moment in which a pause could not be ended on time."""
+        """Whether the fault `pause` may begin now. It waits briefly while a pause could not be ended on time."""
         return True
 
     @abstractmethod
@@ -99,20 +113,22 @@ class Member(ABC):
 class Target(ABC):
     """A system under test."""
 
+    #: The `name` and `kind` of its [[target]] table.
     name: str
     kind: str
-    address: str  # what `--host` gets, such as tcp://127.0.0.1:9000 or kv://a:1,b:2,c:3
+    #: The value for `--host`, such as tcp://127.0.0.1:9000 or kv://a:1,b:2,c:3.
+    address: str
     _members: Sequence[Member]
     #: Where faults can impair its packets; None on loopback.
     packet_network: PacketNetwork | None = None
-    #: By what it prevents (`swarmproof.stores.advice` has the names): what the store's documentation recommends.
+    #: The remedies that the store's documentation recommends, by finding (`swarmproof.stores.advice` has the names).
     advice: ClassVar[Mapping[str, Advice]] = {}
     #: Operations in the store's own words, such as {"put": "SET"}.
     words: ClassVar[Mapping[str, str]] = {}
 
     @cached_property
     def capabilities(self) -> Set[str]:
-        """What faults can require of it: those of its table, or else of its kind."""
+        """The capabilities that faults can require of it: those of its [[target]] table, or else of its system."""
         return SYSTEMS[self.kind].capabilities if self.kind in SYSTEMS else {CLOCK}
 
     def resolve(self, targets: "Mapping[str, Target]") -> None:  # noqa: B027  optional
@@ -124,22 +140,22 @@ class Target(ABC):
         return {"url": self.address, "host": url.hostname or "", "port": str(url.port or "")}
 
     def default_host(self) -> str:
-        """What the load uses if the plan names no host. Errors: TargetError if the plan must name one."""
+        """Return the address for the load if the plan names no host. Errors: TargetError if the plan must name one."""
         return self.address
 
     @property
     def links(self) -> Mapping[int, int]:
-        """Of a program whose users may know its port: that port -> the port of the link in front of it."""
+        """For a program with a fixed port: maps that port to the port of the proxy in front of it."""
         return {}
 
     @property
     def client_options(self) -> Mapping[str, str]:
-        """What its clients need beside the address, as options of the scenario store_kv."""
+        """The options of the scenario store_kv that its clients need, besides the address."""
         return {}
 
     @property
     def companions(self) -> "Sequence[Target]":
-        """What it needs beside it, such as those who watch its leader: started after it, hit by faults by name only."""
+        """Helper targets, such as Redis Sentinels. They start after it, and faults select them only by name."""
         return ()
 
     @property
@@ -169,11 +185,11 @@ class Target(ABC):
         """Called from another thread: end what `start` waits for, other than its members."""
 
     def limits(self) -> list[str]:
-        """What a run against this target cannot check, for the verdict."""
+        """Return a phrase for each thing that a run against this target cannot check. The verdict lists them."""
         return []
 
     def advised(self) -> Mapping[str, Advice]:
-        """`advice`, as far as it is true of what is installed here."""
+        """Return the entries of `advice` that apply to the installed version."""
         return self.advice
 
     def stop(self) -> None:
@@ -186,7 +202,7 @@ class Target(ABC):
         remove_disks(self.members)
 
     def rows(self) -> list[MemberRow]:
-        """The state of its members, for a person."""
+        """Return a row of the `status` table for each member."""
         address = redact(self.address)
         return [
             MemberRow(member.name, self.kind, address, member.process.pid, member.process.state.value)
@@ -200,12 +216,12 @@ class Context(NamedTuple):
     guard: Guard
     nodes_dir: Path
     on_death: Callable[[Node, str], None] | None = None
-    link_control: Network | None = None  # None: no links, everybody dials everybody
-    users: int = 0  # who will connect at the same time, as far as it is known
-    say: Callable[[str], None] = lambda text: None  # gets what a target does by itself, a line at a time
-    disk: Names | None = None  # its nodes keep their data on disks that faults can reach; how these forget names
-    clock: bool = False  # its nodes have clocks of their own, which faults can set
-    has_other_clusters: bool = False  # so its nodes have its name in theirs
+    link_control: Network | None = None  # None: no connection goes through the proxy
+    users: int = 0  # how many users will be connected at once; 0 if unknown
+    say: Callable[[str], None] = lambda text: None  # prints a line about an action of the target, such as a failover
+    disk: Names | None = None  # the mode of the nodes' virtual disks; None: they use the real disk
+    clock: bool = False  # whether the nodes get clocks that faults can set
+    has_other_clusters: bool = False  # if so, node names begin with the cluster's name
     runtime: Runtime | None = None  # None: local processes
     #: The targets as the process with this name must address them.
     seen_by: Callable[[str, Mapping[str, Referable]], Mapping[str, Referable]] = lambda name, targets: targets
@@ -233,10 +249,9 @@ class Context(NamedTuple):
 
 
 def room_for(users: int, arguments: Sequence[str], *options: str) -> list[str]:
-    """The options of a reference server that let all `users` in, unless `arguments` have limits of their own.
+    """Return the limit options that let a reference server accept all `users`, except those set in `arguments`.
 
-    Its default limits are the experiment of whoever sets none and sends few. Who connects again may meet the
-    connection that it has just lost: so there is room for twice as many.
+    The limits are twice the users, because the server may still count the connection that a reconnecting user lost.
     """
     if users <= FITS_ANYWHERE:
         return []

@@ -221,7 +221,10 @@ class ClusterTable(DataTable):
         return (*super().reference_fields, "address", "nodes", *sorted(SYSTEMS[self.kind].references.keys() - {"url"}))
 
     def build(self, context: Context, **options: Any) -> Target:
-        target: Target = load_class(SYSTEMS[self.kind].target, Target)(
+        target_class = load_class(SYSTEMS[self.kind].target, Target)
+        if getattr(target_class, "kind", None) not in SYSTEMS:  # the entry point's name says it
+            target_class = type(target_class.__name__, (target_class,), {"kind": self.kind})
+        target: Target = target_class(
             self.nodes,
             context,
             name=self.name or self.kind,
@@ -253,7 +256,9 @@ class QuorumStoreTable(StoreTable):
 
 class _Tables(Mapping[str, type[TargetTableBase]]):
     def __getitem__(self, kind: str) -> type[TargetTableBase]:
-        table: type[TargetTableBase] = load_class(SYSTEMS[kind].table, TargetTableBase)
+        system = SYSTEMS[kind]
+        with SYSTEMS.blaming(kind):
+            table: type[TargetTableBase] = load_class(system.table, TargetTableBase)
         return table
 
     def __contains__(self, kind: object) -> bool:

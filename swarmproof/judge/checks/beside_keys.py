@@ -10,6 +10,7 @@ from swarmproof.judge.gaps import unproven
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, plural
 from swarmproof.records.ledgers import LEDGER
 from swarmproof.records.operations import OK, HistoryError
+from swarmproof.records.workloads import SPECS
 from swarmproof.registry import PluginError
 
 
@@ -24,13 +25,16 @@ def checks(case: Case, workload: str | None = None) -> list[Check]:
     asked = Asked(claim_for(workload, case.stated), start_ns=case.start_ns, outdated=case.read_back.outdated)
     asked = replace(asked, faults=case.fault_periods, lost_workers=case.unsalvaged_workers)
     try:
-        found = checker.check_run(case.events, asked)
+        with SPECS.blaming(workload):
+            found = checker.check_run(case.events, asked)
+    except PluginError as error:
+        return [Check(workload, UNKNOWN, str(error))]
     except (HistoryError, TypeError, ValueError, AttributeError, OverflowError) as error:
         # A user's own store may return anything.
         return [Check(workload, UNKNOWN, f"unexpected results for the {workload} workload: {error}")]
     except MemoryError:
         raise
-    except Exception as error:  # a plugin's bug must not cost the run its other checks and its report
+    except Exception as error:  # a checker's bug must not cost the run its other checks and its report
         return [Check(workload, UNKNOWN, f"the checker failed: {error!r}")]
     found = [_unless_unread(case, workload, check) for check in found]
     lost = () if checker.handles_gaps else case.unsalvaged_workers

@@ -5,13 +5,13 @@ from collections import defaultdict
 from dataclasses import dataclass, field, replace
 from typing import Final
 
+from swarmproof.faults._recipes import Hold
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.schedule import FaultSpec
 from swarmproof.records._run_info import read_run_info
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.search.explore.candidates import Candidate
 from swarmproof.search.explore.experiments import Experiment, Order
-from swarmproof.search.explore.recipes import Hold
 from swarmproof.search.trial import Trial
 
 #: Load before the first fault: users connect, and ledgers prove their readers.

@@ -1,58 +1,66 @@
-"""What all workloads have in common."""
+"""The base class of a workload's tasks. Importing it does not import Locust, so a plugin can be a single module."""
+
+from __future__ import annotations
 
 import itertools
 from collections.abc import Callable, Sequence
-from typing import Any, ClassVar, Final
+from typing import TYPE_CHECKING, Any, ClassVar, Final
 
-from swarmproof.load import options
-from swarmproof.users.kv.backlog import Split, Write
-from swarmproof.users.store.client import StoreClient
+if TYPE_CHECKING:
+    from swarmproof.users.kv.backlog import Split, Write
+    from swarmproof.users.store.client import StoreClient
 
-#: The numbers of Locust's workers lie so far apart.
+#: Each of Locust's workers gets a range of this many numbers.
 _APART: Final = 10**9
 
 _numbers: Final = itertools.count(1)
 
 
 class Workload:
-    """What one user does. Subclasses have `needs`, `tasks` and `finish`.
+    """The operations of one user. Subclasses define `needs`, `tasks`, a method for each task, and `finish`.
 
-    A task is a method that is given the client: one of several when the user has more than one operation under way.
+    A task is called with a client, and sends and records an operation with
+    `client.ask(workload, operation, key, value, call)`. `workload` is the entry point's name. `call(store)` does the
+    operation on a Store, and its result replaces `value` in the record unless it is None. Pass `reads=True` for an
+    operation that changes nothing, so that it may be retried.
     """
 
-    #: Methods that the store must have.
+    #: The names of the Store methods that the tasks call. A store that lacks one is refused.
     needs: ClassVar[tuple[str, ...]]
-    #: What is done how often: {"append_and_read": 3, "read": 1}.
+    #: The names of the task methods, with their weights: {"append_and_read": 3, "read": 1}.
     tasks: ClassVar[dict[str, int]]
 
     def __init__(self, user: Any) -> None:
+        from swarmproof.load import options
+
+        #: The Locust user. Keys must begin with `user.keys.prefix`, which keeps the data of different runs apart.
         self.user = user
         #: Whether reads go to any node, and not only to the leader.
         self.anywhere: bool = options.value(user.environment.parsed_options, "reads") == "anywhere"
 
     def finish(self, client: StoreClient, names: Sequence[str]) -> None:
-        """At the end of a run, when all is healed, in a process of its own: read what is there.
+        """Read the final state, usually with `read_at_all_nodes`. `names` are the keys of all recorded operations.
 
-        `names`: every list, queue, set, ... that the run's events are about.
+        It is called once, after the load has ended and all faults are healed, and possibly in another process.
         """
         raise NotImplementedError
 
     @staticmethod
     def split(writes: Sequence[Write], value: Any) -> Split:
-        """Which writes `value` shows, and which it lacks. The final read waits for those that may still arrive.
+        """Return the writes that a read's `value` contains, and those that it lacks, which the final read waits for.
 
-        By default it only waits until all nodes agree. `users.kv.backlog` has implementations for common values.
+        By default the final read only waits until all nodes agree. `users.kv.backlog` has common implementations.
         """
         return (), ()
 
     def new_number(self) -> int:
-        """One that no other user of this run has: 1, 2, 3, ... where there is one process."""
+        """Return a number that is unique in this run, across all users and workers."""
         index: int = getattr(self.user.environment.runner, "worker_index", 0)
         return max(index, 0) * _APART + next(_numbers)
 
     @classmethod
     def locust_tasks(cls) -> list[Any]:
-        """Each task as often as it weighs, as Locust wants them."""
+        """Return the tasks as Locust's list of functions, each repeated according to its weight."""
         return [task for name, weight in cls.tasks.items() for task in [_task(name)] * weight]
 
 

@@ -1,12 +1,13 @@
-"""The end of most workloads: read everything at every node, once replicas that are late have caught up."""
+"""The end of most workloads: read everything at every node. Like `base`, it can be imported without Locust."""
+
+from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Protocol, Unpack
+from typing import TYPE_CHECKING, Protocol, Unpack
 
-from swarmproof.users.kv.cluster import Node
-from swarmproof.users.kv.final_reads import Reader, read_with
-from swarmproof.users.store.asking import Answer, Where
-from swarmproof.users.store.client import StoreClient
+if TYPE_CHECKING:
+    from swarmproof.users.store.asking import Answer, Where
+    from swarmproof.users.store.client import StoreClient
 
 
 class Read(Protocol):
@@ -16,24 +17,13 @@ class Read(Protocol):
 
 
 def read_at_all_nodes(client: StoreClient, names: Sequence[str], read: Read) -> None:
-    """What all nodes answer stands in the events, as `final`."""
+    """Read each key in `names` at every node, once replicas have caught up, and record the answers as final reads.
+
+    `read(client, name, **where)` must pass `where` on to `client.ask`, and return its result.
+    """
+    from swarmproof.users.kv.final_reads import read_with
+    from swarmproof.users.store.workloads._reader import NodeReader
+
     if names:
-        readers = [_Reader(client, node, number, names, read) for number, node in enumerate(client.cluster.nodes, 1)]
-        read_with(readers, names, client.reading)
-
-
-class _Reader(Reader):
-    """Reads at one node, on a connection of its own."""
-
-    def __init__(self, client: StoreClient, node: Node, number: int, names: Sequence[str], read: Read) -> None:
-        super().__init__(node, number, names, client)
-        self._read_one = read
-
-    def ask(self, key: str) -> Answer | None:
-        answer = self._read_one(self._client, key, node=self._node, traceless=True)
-        self.refuses = self._client.was_refused
-        return answer if answer is not None and answer.done else None
-
-    def read(self, key: str) -> bool:
-        answer = self._read_one(self._client, key, node=self._node, final=True, is_down=not self.is_up)
-        return answer is not None and answer.done
+        nodes = enumerate(client.cluster.nodes, 1)
+        read_with([NodeReader(client, node, number, names, read) for number, node in nodes], names, client.reading)
