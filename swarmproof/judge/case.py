@@ -17,6 +17,7 @@ from swarmproof.judge.run_events import RunEvents, no_events, run_events
 from swarmproof.judge.stale_reads import StaleReads, stale_reads
 from swarmproof.judge.verdict import Examined, plural
 from swarmproof.outages.affected import Clients
+from swarmproof.records._formats import check_run_formats
 from swarmproof.records._run_info import RunInfo, read_run_info
 from swarmproof.records._traffic import Traffic, read_traffic
 from swarmproof.records.clocks import read_clocks
@@ -97,6 +98,7 @@ class Case:
     @classmethod
     def of_run(cls, run: RunDirectory, limits: Limits | None = None, claim: AnyClaim | None = None) -> "Case":
         """Read a run directory; a missing file counts as empty. Errors: HistoryError, RunDirectoryError."""
+        check_run_formats(run)
         facts = read_run_info(run).to_json()
         of_keys = claim_in(claim or stated_in(facts))
         counts, examples = read_violations(run)

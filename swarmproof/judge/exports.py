@@ -16,6 +16,7 @@ from swarmproof.judge.history import read_history
 from swarmproof.judge.judging import checks_of_run, verdict_of
 from swarmproof.judge.run_events import as_judged, as_line, gathered
 from swarmproof.judge.verdict import NOT_APPLICABLE, Check, Verdict, plural
+from swarmproof.records._formats import EXPORT_FORMAT
 from swarmproof.records._run_info import RunInfo
 from swarmproof.records.faults import FaultPeriod
 from swarmproof.records.history import user_operations
@@ -52,7 +53,7 @@ def write_export(run: RunDirectory, file: IO[str]) -> int:
         # The export of a run of an earlier release keeps every line that it had; readers skip the probes.
         header["probe_keys"] = sorted({one.key for one in read_operations(run)} - set(case.history.keys))
         operations = read_operations(run)
-    _write_line({HEADER: header}, file)
+    _write_line({HEADER: EXPORT_FORMAT.stamp(header)}, file)
     if case.unsalvaged_workers:
         write_gap(case.unsalvaged_workers, file)
     count = write_jsonl(_as_judged(case, operations, attempts=not is_earlier or case.claim != LINEARIZABLE), file)

@@ -31,6 +31,7 @@ from swarmproof.plan.for_locustfile import LOCUSTFILE_SUFFIX, text_for_locustfil
 from swarmproof.plan.load_tables import LoadTable, StageTable
 from swarmproof.plan.text import read_plan_text
 from swarmproof.plan.variables import _Expansion
+from swarmproof.records._run_info import EvidenceBounds
 from swarmproof.records.workloads import installed
 from swarmproof.redaction import remember
 from swarmproof.runtime.guard import _needs_privileges
@@ -108,6 +109,13 @@ class Plan(BaseModel):
         if claim not in known_claims():
             raise ValueError(f"must be {' or '.join(map(repr, known_claims()))}")
         return claim
+
+    @field_validator("evidence")
+    @classmethod
+    def _numbers(cls, evidence: dict[str, Any]) -> dict[str, Any]:
+        if wrong := EvidenceBounds.from_json(evidence).damaged:
+            raise ValueError(f"{wrong[0]} must be a number")
+        return evidence
 
     @field_validator("thresholds")
     @classmethod

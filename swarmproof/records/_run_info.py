@@ -12,6 +12,7 @@ A value of the wrong type reads as the field's default and is listed in `damaged
 from collections.abc import Mapping, Sequence
 from typing import Annotated, Any
 
+from swarmproof.records._formats import RUN_FORMAT
 from swarmproof.records._json_record import ANY_SIZE, EMPTY, NULL, JsonRecord
 from swarmproof.records._load_info import LoadInfo
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError
@@ -268,6 +269,7 @@ class RunInfo(JsonRecord):
 def read_run_info(run: RunDirectory) -> RunInfo:
     """Read run.json; the record is empty if there is no such file. Errors: RunDirectoryError, OSError."""
     found = run.read_json(RUN_JSON)
+    RUN_FORMAT.check(found, run.file(RUN_JSON))
     if not isinstance(found, dict | None):
         raise RunDirectoryError(f"{run.file(RUN_JSON)} does not contain a JSON object")
     return RunInfo.from_json(found or {})

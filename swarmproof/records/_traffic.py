@@ -9,10 +9,10 @@ from dataclasses import asdict, dataclass, field
 from functools import lru_cache
 from typing import Any, Final, NamedTuple
 
+from swarmproof.records._formats import TRAFFIC_FORMAT
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError, write_atomically
 
-TRAFFIC_JSON: Final = "traffic.json"
-FORMAT: Final = 1
+TRAFFIC_JSON: Final = TRAFFIC_FORMAT.files
 
 #: Callers that are no members.
 LOAD: Final = "(load)"
@@ -97,7 +97,7 @@ def is_loopback_host(host: str) -> bool:
 
 
 def write_traffic(run: RunDirectory, traffic: Traffic) -> None:
-    write_atomically(run.file(TRAFFIC_JSON), json.dumps({"format": FORMAT, **asdict(traffic)}) + "\n")
+    write_atomically(run.file(TRAFFIC_JSON), json.dumps(TRAFFIC_FORMAT.stamp(asdict(traffic))) + "\n")
 
 
 def read_traffic(run: RunDirectory) -> Traffic | None:
@@ -105,9 +105,8 @@ def read_traffic(run: RunDirectory) -> Traffic | None:
     found = run.read_json(TRAFFIC_JSON)
     if found is None:
         return None
+    TRAFFIC_FORMAT.check(found, run.file(TRAFFIC_JSON))
     try:
-        if found["format"] != FORMAT:
-            raise RunDirectoryError(f"{run.file(TRAFFIC_JSON)} has a format that this release cannot read; upgrade it")
         return Traffic(
             int(found["from_ns"]),
             int(found["to_ns"]),

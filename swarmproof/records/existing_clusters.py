@@ -2,12 +2,13 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import Final
+from typing import Any, Final
 
-from swarmproof.records.run_directory import RunDirectory
+from swarmproof.records._formats import CLUSTERS_FORMAT
+from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
 from swarmproof.records.writers import Writer
 
-CLUSTERS_JSON: Final = "clusters.json"
+CLUSTERS_JSON: Final = CLUSTERS_FORMAT.files
 #: What happens to the run's data after the final reads.
 REMOVE: Final = "remove"
 KEEP: Final = "keep"
@@ -59,10 +60,20 @@ class ExistingCluster:
 
 def write_clusters(run: RunDirectory, clusters: Sequence[ExistingCluster]) -> None:
     """Errors: OSError."""
-    run.write_json(CLUSTERS_JSON, [{**vars(one), "writer": one.writer.to_json()} for one in clusters])
+    entries = [CLUSTERS_FORMAT.stamp({**vars(one), "writer": one.writer.to_json()}) for one in clusters]
+    run.write_json(CLUSTERS_JSON, entries)
 
 
 def read_clusters(run: RunDirectory) -> list[ExistingCluster]:
     """Errors: RunDirectoryError."""
     stored = run.read_json(CLUSTERS_JSON) or []
-    return [ExistingCluster(**{**one, "writer": Writer.from_json(one["writer"])}) for one in stored]
+    CLUSTERS_FORMAT.check(stored, run.file(CLUSTERS_JSON))
+    try:
+        return [_from_json(one) for one in stored]
+    except (KeyError, TypeError, ValueError, AttributeError) as error:
+        raise RunDirectoryError(f"{run.file(CLUSTERS_JSON)} is damaged: {error!r}") from error
+
+
+def _from_json(entry: dict[str, Any]) -> ExistingCluster:
+    known = {name: value for name, value in entry.items() if name in ExistingCluster.__annotations__}
+    return ExistingCluster(**known | {"writer": Writer.from_json(entry["writer"])})

@@ -6,7 +6,8 @@ The supervisor stores the lines already redacted, because a later reader does no
 import json
 from typing import Final, NamedTuple
 
-from swarmproof.records.run_directory import RunDirectory, write_atomically
+from swarmproof.records._formats import FAULT_LOGS_FORMAT
+from swarmproof.records.run_directory import RunDirectory, RunDirectoryError, write_atomically
 
 FAULT_LOGS: Final = "fault-logs"
 
@@ -30,19 +31,24 @@ class Excerpt(NamedTuple):
 
 def write_excerpts(run: RunDirectory, fault_id: int, excerpts: list[Excerpt]) -> None:
     run.file(FAULT_LOGS).mkdir(exist_ok=True)
-    write_atomically(run.file(FAULT_LOGS) / f"{fault_id}.json", json.dumps([one._asdict() for one in excerpts]))
+    entries = [FAULT_LOGS_FORMAT.stamp(one._asdict()) for one in excerpts]
+    write_atomically(run.file(FAULT_LOGS) / f"{fault_id}.json", json.dumps(entries))
 
 
 def read_excerpts(run: RunDirectory, fault_id: int) -> list[Excerpt]:
-    """Empty if none were stored. Errors: ValueError for a damaged file."""
+    """Empty if none were stored. Errors: ValueError for a damaged file or a newer format."""
     path = run.file(FAULT_LOGS) / f"{fault_id}.json"
     try:
+        entries = json.loads(path.read_bytes())
+        FAULT_LOGS_FORMAT.check(entries, path)
         return [
             Excerpt(str(one["service"]), str(one["path"]), *(_lines(one[key]) for key in ("before", "during", "after")))
-            for one in json.loads(path.read_bytes())
+            for one in entries
         ]
     except FileNotFoundError:
         return []
+    except RunDirectoryError as error:
+        raise ValueError(str(error)) from error
     except (OSError, ValueError, TypeError, KeyError, OverflowError, RecursionError) as error:
         raise ValueError(f"{path} is damaged") from error
 

@@ -1,6 +1,6 @@
 """Ledgers in the event history (events.py): the model is "ledger" and the key is the ledger's name.
 
-    declare  {"within_s": 30.0, "follows": "orders"}; any process may repeat it
+    declare  {"format": 1, "within_s": 30.0, "follows": "orders"}; any process may repeat it
     write    the ref, or [ref, id, attempts] once acknowledged; `error` describes the request and its response
     detail   [ref, id, attempts] of a write that was not acknowledged, or whose id was assigned later;
              a fourth item, `PARTIAL` or `STOPPED`, says why it is indeterminate
@@ -15,6 +15,7 @@ from collections.abc import Iterable, Mapping
 from itertools import islice
 from typing import Any, Final, NamedTuple
 
+from swarmproof.records._formats import LEDGER_FORMAT
 from swarmproof.records.events import EventLog, RecordedEvent
 from swarmproof.records.operations import FAIL, INFO, OK
 
@@ -71,7 +72,7 @@ class LedgerLog(NamedTuple):
     name: str
 
     def declare(self, *, within_s: float | None = None, follows: str | None = None) -> None:
-        self._note(DECLARE, {"within_s": within_s, "follows": follows})
+        self._note(DECLARE, LEDGER_FORMAT.stamp({"within_s": within_s, "follows": follows}))
 
     def begin_write(self, client: int, ref: str) -> int:
         """The write is on disk when this returns. Returns the number for `end_write`."""

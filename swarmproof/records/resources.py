@@ -4,11 +4,12 @@ import json
 import math
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
+from swarmproof.records._formats import RESOURCES_FORMAT
 from swarmproof.records.run_directory import RunDirectory
 
-RESOURCES_JSONL: Final = "resources.jsonl"
+RESOURCES_JSONL: Final = RESOURCES_FORMAT.files
 #: Beyond this, neighbouring points are merged.
 MAX_POINTS: Final = 600
 #: CPU time advances in ticks of 10 ms, so a shorter sample gives no reliable percentage.
@@ -35,7 +36,8 @@ def append_samples(run: RunDirectory, samples: Iterable[Sample]) -> None:
     with run.file(RESOURCES_JSONL).open("a", encoding="utf-8") as file:
         for sample in samples:
             services = {name: reading._asdict() for name, reading in sample.services.items()}
-            file.write(json.dumps(sample._asdict() | {"services": services}, separators=(",", ":")) + "\n")
+            line = RESOURCES_FORMAT.stamp(sample._asdict() | {"services": services})
+            file.write(json.dumps(line, separators=(",", ":")) + "\n")
 
 
 class Point(NamedTuple):
@@ -101,7 +103,10 @@ class ResourceReader:
         self._services: dict[str, ServiceUsage] = {}
 
     def read(self, end_ns: int | None = None) -> dict[str, ServiceUsage]:
-        """Everything so far. After `end_ns`, the end of the load, only restarts count: faults are healed then."""
+        """Everything so far. After `end_ns`, the end of the load, only restarts count: faults are healed then.
+
+        Errors: RunDirectoryError for a newer format.
+        """
         if not self._path.exists():
             return self._services
         with self._path.open("rb") as file:
@@ -111,7 +116,9 @@ class ResourceReader:
                     break
                 self._offset += len(line)
                 try:
-                    self._add(_parse(line), end_ns)
+                    values = json.loads(line)
+                    RESOURCES_FORMAT.check(values, self._path)
+                    self._add(_parse(values), end_ns)
                 except (ValueError, TypeError, KeyError, AttributeError, RecursionError):
                     self.damaged_lines += 1
         return self._services
@@ -125,8 +132,7 @@ class ResourceReader:
                 usage.add((sample.to_ns - self.start_ns) / 1e9, (sample.to_ns - sample.from_ns) / 1e9, reading)
 
 
-def _parse(line: bytes) -> Sample:
-    values = json.loads(line)
+def _parse(values: dict[str, Any]) -> Sample:
     services = {name: Reading(*(one[key] for key in Reading._fields)) for name, one in values["services"].items()}
     numbers = [values["from_ns"], values["to_ns"]]
     for one in services.values():

@@ -10,6 +10,7 @@ from typing import Any, BinaryIO
 import msgpack
 
 from swarmproof.records._files import open_for_appending
+from swarmproof.records._formats import check_version
 
 #: Completions are buffered up to this many bytes: losing one only widens an interval, never falsifies it.
 COMPLETION_BUFFER_BYTES = 64 * 1024
@@ -68,8 +69,7 @@ def read_stream(path: Path, magic: str, version: int) -> Iterator[tuple[str, Ite
             header = next(records, [magic, version, path.stem])
             if not isinstance(header, list) or len(header) < 3 or header[0] != magic:
                 raise ValueError("not a swarmproof history")
-            if header[1] != version:
-                raise ValueError(f"format {header[1]}, this version reads {version}")
+            check_version(header[1], version, path, HistoryError)
             yield str(header[2]), records
         except (LookupError, TypeError, ValueError, msgpack.UnpackException) as error:
             known = {KeyError: f"operation {error} was never invoked", TypeError: "a field of the wrong type"}

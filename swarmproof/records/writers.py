@@ -1,7 +1,9 @@
 """Which user class, at which host, each client of the history belongs to. The final reads go through that class.
 
-Each process appends to ``writers/<process>.jsonl``, one line for each client, without any login:
+Each process appends to ``writers/<process>.jsonl``: its format version, then one line for each client, without any
+login.
 
+    {"format": 1}
     [client, "Orders", "http", [["127.0.0.1", 8000]], "", false]
 """
 
@@ -11,6 +13,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple
 
 from swarmproof.protocols.host import Host
+from swarmproof.records._formats import FORMAT_KEY, WRITERS_FORMAT
 from swarmproof.records.history import history_of, is_write, steps_of
 from swarmproof.records.operations import OK, OURS, HistoryError
 from swarmproof.records.run_directory import RunDirectory
@@ -83,6 +86,8 @@ def record_writer(run: RunDirectory, process: str, client: int, writer: Writer) 
     folder = run.path / FOLDER
     folder.mkdir(exist_ok=True)
     with (folder / f"{process}.jsonl").open("a", encoding="utf-8") as file:
+        if not file.tell():
+            file.write(json.dumps(WRITERS_FORMAT.stamp({})) + "\n")
         file.write(json.dumps([client, *writer.to_json()]) + "\n")
 
 
@@ -125,7 +130,11 @@ def _read_writers(run: RunDirectory) -> dict[tuple[str, int], Writer]:
     for path in (run.path / FOLDER).glob("*.jsonl"):
         try:
             for line in path.read_bytes().split(b"\n")[:-1]:  # a killed process may leave half a line
-                client, *fields = json.loads(line)
+                entry = json.loads(line)
+                if isinstance(entry, dict) and FORMAT_KEY in entry:
+                    WRITERS_FORMAT.check(entry, path, HistoryError)
+                    continue
+                client, *fields = entry
                 writers[path.stem, int(client)] = Writer.from_json(fields)
         except (OSError, ValueError, TypeError) as error:
             raise HistoryError(f"{path}: cannot be read: {error}") from error

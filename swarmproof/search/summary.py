@@ -12,6 +12,7 @@ from typing import Any, Final, NamedTuple
 from urllib.parse import quote
 
 from swarmproof.exit_codes import EXIT_INVALID, EXIT_VALID
+from swarmproof.records._formats import SUMMARY_FORMAT
 from swarmproof.records.run_directory import write_atomically
 from swarmproof.redaction import redact, redact_data
 from swarmproof.report import markdown
@@ -110,7 +111,7 @@ def write_summary(summary: Summary, folder: Path, also_markdown: Path | None) ->
 
 
 def as_json_text(summary: Summary) -> str:
-    return json.dumps(redact_data(summary.data), indent=2) + "\n"
+    return json.dumps(SUMMARY_FORMAT.stamp(redact_data(summary.data)), indent=2) + "\n"
 
 
 def print_summary(summary: Summary, folder: Path, printer: Printer, *, as_json: bool) -> None:

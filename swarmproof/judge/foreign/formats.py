@@ -12,6 +12,7 @@ from typing import Any, BinaryIO, Final
 from swarmproof.judge.foreign import edn, jepsen, jepsen_log, own, polysi
 from swarmproof.judge.foreign.events import NEMESIS, Event, paired
 from swarmproof.judge.foreign.registers import UNSAID
+from swarmproof.records._formats import EXPORT_FORMAT
 from swarmproof.records.json_maps import JsonMaps
 from swarmproof.records.jsonl import GAP, HEADER
 from swarmproof.records.operations import HistoryError
@@ -136,10 +137,13 @@ def first_of_own(path: Path) -> dict[str, Any]:
 
 
 def header_of(path: Path) -> dict[str, Any] | None:
-    """The header of an exported run; None for any other history."""
+    """The header of an exported run; None for any other history. Errors: HistoryError for a newer format."""
     line = _first_line(path, lambda _: True)
     header = line.get(HEADER)
-    return header if isinstance(header, dict) and "op" not in line else None
+    if not isinstance(header, dict) or "op" in line:
+        return None
+    EXPORT_FORMAT.check(header, path, HistoryError)
+    return header
 
 
 def _first_line(path: Path, wanted: Callable[[dict[str, Any]], bool]) -> dict[str, Any]:

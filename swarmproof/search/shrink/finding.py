@@ -19,6 +19,7 @@ from swarmproof.plan.errors import PlanError
 from swarmproof.plan.fault_table import FaultTable
 from swarmproof.plan.schema import SUFFIX, parse_plan
 from swarmproof.plan.toml import dump_toml, parse_toml
+from swarmproof.records._formats import SUMMARY_FORMAT
 from swarmproof.records._run_info import Origin, RunInfo, StoredPlan
 from swarmproof.records.faults import FaultRecord
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory, RunDirectoryError
@@ -83,6 +84,7 @@ def _recovery_s(record: FaultRecord, spec: FaultSpec) -> float:
 def _worst_run_in(path: Path) -> Path:
     """The folder of a series stands for its worst run."""
     summary = RunDirectory(path).read_json(SUMMARY_JSON) if path.is_dir() else None
+    SUMMARY_FORMAT.check(summary, path / SUMMARY_JSON)
     name = summary.get("worst_run") if isinstance(summary, dict) else None
     return path / name if isinstance(name, str) else path
 

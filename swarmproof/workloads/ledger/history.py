@@ -10,6 +10,7 @@ import numpy as np
 
 from swarmproof.judge.foreign.events import LARGEST, Event
 from swarmproof.judge.run_events import Ints
+from swarmproof.records._formats import LEDGER_FORMAT
 from swarmproof.records.ledgers import DECLARE, DETAIL, FOUND, PROOF, READ, WRITE, Reading, as_text
 from swarmproof.records.operations import FAIL, INFO, OK, HistoryError
 
@@ -77,6 +78,8 @@ def ledgers_in(events: Iterable[Event]) -> dict[str, LedgerHistory]:
         for event in events:
             _, what, ref, call_ns, return_ns, status, _, name, request, _, _ = event[:]  # a plain tuple is faster
             if what != WRITE:
+                if what == DECLARE:  # before the writes that follow it are misread as damaged
+                    LEDGER_FORMAT.check(ref, f"the ledger {name!r}", HistoryError)
                 others[name].append(event)
                 continue
             writes, server_id = ledgers[name].writes, None
