@@ -5,6 +5,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import IO, Any
 
+from swarmproof.records._formats import EXPORT_FORMAT
 from swarmproof.records.json_maps import JsonMaps
 from swarmproof.records.operations import INFO, OK, OPS, STATUSES, HistoryError, Operation
 from swarmproof.records.saved_files import opened_as_utf8
@@ -90,6 +91,7 @@ class JsonLines(Iterable[Operation]):
         if HEADER in line:
             if self.header or not is_first or not isinstance(line[HEADER], dict):
                 raise ValueError(f"{HEADER} must be an object in the first line: a history covers one run")
+            EXPORT_FORMAT.check(line[HEADER], self._path, HistoryError)
             self.header = line[HEADER]
         elif GAP in line:
             self.unsalvaged_workers += _gap_from_json(line[GAP])
