@@ -3,7 +3,10 @@
 They import when called: Locust, which some of them need, patches the process that imports it.
 """
 
+import json
 from typing import Any
+
+context_from_text: Any = classmethod(lambda cls, text: cls.from_json(json.loads(text)))
 
 
 def new_exchange(user: Any, exchange_class: Any) -> Any:

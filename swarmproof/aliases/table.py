@@ -14,6 +14,7 @@ def _engine(protocol: str) -> Renamed:
 
 
 _ADAPTERS: Final = "aliases.adapters"
+_PROGRAMS: Final = "aliases.locust_programs"
 _WIRE: Final = _in("protocols.hostile_wire", "CONNECT_TIMEOUT_S RECEIVE_BYTES")
 _TABLES: Final = {
     "ServerTable": "systems.reference.config",
@@ -96,6 +97,21 @@ NAMES: Final[dict[str, Renamed]] = {
         "COMPLETION_BUFFER_BYTES": "records.streams",
         "MAX_LINE_BYTES": "records.json_maps",
     },
+    "fleet._startup.settings": {
+        "OWN": ":USER_SCRIPT",
+        "MISTAKE": ":ERROR_PREFIX",
+        "prepare": _PROGRAMS,
+        "main": f"{_PROGRAMS}:load_main",
+    },
+    "fleet._startup.locustfile": {
+        "Told": "fleet._startup.jobs:PlanContext",
+        "suit": ":apply_plan",
+        **_in("fleet._startup.plan_options", "OF_OUR_USERS UNRECOGNIZED why_unrecognized"),
+    },
+    "fleet._startup.node_roles": {"main": f"{_PROGRAMS}:roles_main"},
+    "fleet._final_reads.stores": {"main": f"{_PROGRAMS}:read_main"},
+    "launcher.argument_check": {"main": f"{_PROGRAMS}:inspect_main"},
+    "launcher.locust_process": _in(_PROGRAMS, "FINAL_READS PLANNED_LOCUST USERS_ROLES"),
     "judge.claims": {"ANY_CLAIMS": "aliases.claims"},
     "judge.foreign.models": {"KEYS": "records.workloads", "model_of": "judge.files"},
     "running.final_reads": _in(
@@ -196,6 +212,7 @@ ATTRIBUTES: Final[dict[str, dict[str, Renamed]]] = {
 
 #: Removed methods, and the function of `adapters` that stands in for each.
 METHODS: Final[dict[str, dict[str, Renamed]]] = {
+    "fleet._startup.jobs": {"PlanContext": {"from_text": "context_from_text"}},
     "users.http.urls": {"Base": {"below": "place_below"}},
     "users.websocket.rpc_engine": {"WebSocketRpcFastPath": {"forget": "forget_forms"}},
 }
@@ -220,6 +237,8 @@ ARGUMENTS: Final[dict[str, dict[str, Renamed]]] = {
     "faults.network": {"links_of": _STRIKE},
     "faults.sequences": {"wait_until_back": _STRIKE},
     "faults.preconditions": {"check_live": _BOARD},
+    "fleet._startup.locustfile": {"apply_plan": {"told": "context"}},
+    "fleet._startup.settings": {"Settings.__init__": {"whose": "source"}},
     "judge.run_events": {"RunEvents.__init__": {"appends": "packed"}},
     "judge.history": {"History.__init__": _HISTORY},
     "judge.order.lineage": {"Lineage.__init__": {"node_key": "version_key"}},

@@ -3,9 +3,9 @@
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from swarmproof.launcher._locustfile_info import LocustfileInfo, known_info
+from swarmproof.fleet._startup.arguments import LocustfileInfo, Question
+from swarmproof.launcher._known_locustfiles import known_info
 from swarmproof.launcher.argument_check import check_arguments
-from swarmproof.launcher.locust_arguments import Question
 from swarmproof.launcher.scenarios import is_built_in
 
 __all__ = ["LocustfileInfo", "inspect_locustfile"]

@@ -1,7 +1,6 @@
 """Starts Locust as processes: one standalone, or a master and its workers, headless or with the web UI.
 
-On loopback by default. The records are written by the extension that every scenario imports, into the run directory
-that it is told by `--run-dir`.
+They listen on loopback by default. Each is `swarmproof.fleet.locust_with_records` with a job.
 """
 
 import argparse
@@ -18,10 +17,19 @@ from typing import Any, Final
 
 from swarmproof.exit_codes import EXIT_THRESHOLD
 from swarmproof.fleet._distributed.loopback_targets import ADVICE, is_loopback, loopback_ports
+from swarmproof.fleet._startup.jobs import (
+    LOCUST_PROGRAM,
+    Job,
+    LoadJob,
+    PlanContext,
+    ReadJob,
+    RolesJob,
+    job_environment,
+)
 from swarmproof.fleet._startup.launch import EVERY_INTERFACE, Launch
 from swarmproof.fleet._startup.plan_options import pack
 from swarmproof.fleet._startup.script_output import MARK, ScriptOutput
-from swarmproof.fleet._startup.settings import BUILT_IN, DECIDED_BY_PLAN, MAIN_JOB, NOT_LOCUSTS, OWN
+from swarmproof.fleet._startup.settings import BUILT_IN, DECIDED_BY_PLAN, MAIN_JOB, NOT_LOCUSTS, USER_SCRIPT
 from swarmproof.launcher.last_words import last_words, why_not_loaded
 from swarmproof.launcher.scenarios import SCENARIOS_PACKAGE, find_scenario, is_built_in, scenario_names
 from swarmproof.own_options import PREFIX
@@ -38,16 +46,13 @@ from swarmproof.targets.base import LOOPBACK
 __all__ = ["SCENARIOS_PACKAGE", "Load", "LocustFleet", "find_scenario", "is_built_in", "scenario_names"]
 
 WORKERS_WITHIN_S = 60  # Locust imports in 1-2 s; N workers on two loaded cores take a while
-PLANNED_LOCUST = "swarmproof.fleet._startup.settings"
-USERS_ROLES = "swarmproof.fleet._startup.node_roles"
-FINAL_READS = "swarmproof.fleet._final_reads.stores"
 # SIGTERM lets Locust stop its users, write the last reports and the tables.
 STOP_WITHIN_S = 20.0
 # The end of a traceback: where it was raised, and what.
 _TRACEBACK_LINES: Final = 12
 # Locust's own: 0 = fine, 1 = some requests failed. Everything else is a process that broke.
 LOCUST_EXITS = (0, 1)
-# Beside Locust's log: what planned_locust.py found in Locust's settings.
+# Beside Locust's log: the report of `settings.Settings`.
 SETTINGS_NAME = "settings.json"
 SEVERAL_VALUES: Final = frozenset({"tags", "exclude_tags"})  # a released name
 _SWITCHES: Final = ("--master", "--csv-full-history", "--headful")
@@ -86,7 +91,7 @@ def _from_here(bind_host: str) -> str:
 
 
 def _typed(launch: Launch, *without: str) -> list[str]:
-    """The user's own arguments, less those that start workers. Ours come after them, and take precedence."""
+    """Return the arguments of a typed `locust` command, without those that start workers or are named in `without`."""
     parser = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
     for name in ("--master", *without):
         parser.add_argument(name, action="store_true" if name in _SWITCHES else "store")
@@ -95,12 +100,12 @@ def _typed(launch: Launch, *without: str) -> list[str]:
 
 
 def _script_arguments(load: Load, options: Mapping[str, Any]) -> list[str]:
-    """What every process needs. Classes come first, where no option can take them for its values."""
-    return [*load.launch.classes, *pack(options), *load.launch.passed, "-f", ",".join(map(str, load.locustfiles))]
+    """Return the user classes and options of the load. Classes come first, where no option can take them as values."""
+    return [*load.launch.classes, *pack(options), *load.launch.passed]
 
 
 class LocustFleet:
-    """The Locust processes of one run. `finished` is set when the process that commands the load has ended."""
+    """The Locust processes of one run. `commander` is the master or only process; `finished` is set when it ends."""
 
     def __init__(self, run: RunDirectory, load: Load, guard: Guard, say: Callable[[str], None]) -> None:
         self.finished = threading.Event()
@@ -113,42 +118,47 @@ class LocustFleet:
         self._stopping = False
         self._settings = run.nodes_dir.resolve() / "locust" / SETTINGS_NAME
         launch = load.launch
-        whose = MAIN_JOB if launch.is_main_job else BUILT_IN if is_built_in(load.scenario) else OWN
+        source = MAIN_JOB if launch.is_main_job else BUILT_IN if is_built_in(load.scenario) else USER_SCRIPT
         has_end = load.run_time_s is not None or load.web_port is not None or launch.may_be_endless
         self._environment = dict(load.env) | own_environment(load.env) | environment_for_children()
-        if whose != OWN:  # numpy's BLAS threads spin when they start, and only a user's script might need them
+        if source != USER_SCRIPT:  # numpy's BLAS threads spin when they start, and only a user's script might need them
             self._environment["OPENBLAS_NUM_THREADS"] = "1"
         self._hosts = {name: self._without_password(address) for name, address in load.hosts.items()}
         targets = [self._without_password(address) for address in load.targets]
-        told = json.dumps([targets, has_end, list(load.links.items())])
-        self._told = (whose, told)
-        command = own_program(PLANNED_LOCUST, whose, str(self._settings), told, *_typed(launch))
-        command += _script_arguments(load, load.options)
+        self._source, self._context = source, PlanContext(targets, has_end, load.links)
+        arguments = [*_typed(launch), *_script_arguments(load, load.options), *self._commander_arguments(run, load)]
+        role: list[str] = []
         self.workers: list[ChildProcess] = []
         if load.workers or launch.expect_workers:
             host = launch.master_bind_host
             port = launch.master_port if launch.expect_workers or launch.master_bind_port else free_ports(1)[0]
-            command += ["--master", "--master-bind-host", host, "--master-bind-port", str(port)]
-            command += ["--expect-workers", str(load.workers + launch.expect_workers)]
+            role += ["--master", "--master-bind-host", host, "--master-bind-port", str(port)]
+            role += ["--expect-workers", str(load.workers + launch.expect_workers)]
             if not launch.expect_workers:
-                command += ["--expect-workers-max-wait", str(WORKERS_WITHIN_S)]
-            command += ["--enable-rebalancing"]
+                role += ["--expect-workers-max-wait", str(WORKERS_WITHIN_S)]
+            role += ["--enable-rebalancing"]
             of_master = DECIDED_BY_PLAN - NOT_LOCUSTS  # the locustfile may have taken those names
             options = {name: one for name, one in load.options.items() if name.replace("_", "-") not in of_master}
-            worker = own_program(PLANNED_LOCUST, whose, os.devnull, told, *_script_arguments(load, options))
-            if whose == OWN and "host" in self._hosts:  # for listeners of `init`, as with Locust's --processes
-                worker += ["--host", self._hosts["host"]]
-            worker += ["--worker", "--master-host", _from_here(host), "--master-port", str(port)]
-            self.workers = [self._process(f"locust-worker-{number + 1}", worker) for number in range(load.workers)]
-        self.commander = self._process("locust", [*command, *self._commander_arguments(run, load)])
-        self.output = ScriptOutput([process.log_path for process in self.processes if whose == OWN], say)
+            of_worker = _script_arguments(load, options)
+            if source == USER_SCRIPT and "host" in self._hosts:  # for listeners of `init`, as with Locust's --processes
+                of_worker += ["--host", self._hosts["host"]]
+            job = LoadJob(source, of_worker, self._context)
+            worker = ["--worker", "--master-host", _from_here(host), "--master-port", str(port)]
+            self.workers = [self._process(f"locust-worker-{number + 1}", job, worker) for number in range(load.workers)]
+        self.commander = self._process("locust", LoadJob(source, arguments, self._context, str(self._settings)), role)
+        self.output = ScriptOutput([process.log_path for process in self.processes if source == USER_SCRIPT], say)
 
-    def _process(self, name: str, command: list[str]) -> ChildProcess:
-        directory, env = self._run.nodes_dir / name, self._environment
-        return ChildProcess(name, command, directory=directory, guard=self._guard, on_death=self._on_end, env=env)
+    def _spec(self, name: str, directory: Path, job: Job, role: Sequence[str] = ()) -> NodeSpec:
+        """Describe the process for a job. Its command line has only the locustfiles and the role, for `ps`."""
+        command = own_program(LOCUST_PROGRAM, "-f", ",".join(map(str, self._load.locustfiles)), *role)
+        return NodeSpec(name, command, directory, self._environment | job_environment(job))
+
+    def _process(self, name: str, job: LoadJob, role: Sequence[str]) -> ChildProcess:
+        spec = self._spec(name, self._run.nodes_dir / name, job, role)._replace(on_death=self._on_end)
+        return ChildProcess(**spec._asdict(), guard=self._guard)
 
     def _without_password(self, address: str) -> str:
-        """Others can see a command line; the password goes with the environment."""
+        """Return the address without its password, which Locust would show. The password goes into the environment."""
         shown, password = without_password(address)
         if password:
             self._environment[PASSWORD_VARIABLE] = password
@@ -173,7 +183,7 @@ class LocustFleet:
             command = ["locust", "-f", "-"]  # the master sends the file
         else:  # it may not import our extension itself
             files = ",".join(os.path.relpath(file) for file in load.locustfiles)
-            command = ["python", "-m", "swarmproof.fleet.locust_with_records", "-f", files]
+            command = ["python", "-m", LOCUST_PROGRAM, "-f", files]
         host = socket.gethostname() if launch.master_bind_host in EVERY_INTERFACE else launch.master_bind_host
         command += ["--worker", "--master-host", host, "--master-port", str(launch.master_port)]
         waiting = "1 worker; start it" if launch.expect_workers == 1 else f"{launch.expect_workers} workers; start each"
@@ -184,7 +194,7 @@ class LocustFleet:
             self._say(f"warning: the targets are on loopback, which workers on other machines cannot reach; {ADVICE}")
 
     def stop(self) -> None:
-        """End the load early and well: records are written first. Idempotent."""
+        """End all processes, giving them time to write their records. It can be called again."""
         self._stopping = True
         self.commander.stop(STOP_WITHIN_S + self._load.launch.stop_timeout_s)
         for worker in self.workers:
@@ -192,24 +202,31 @@ class LocustFleet:
 
     def final_reader(self, run: RunDirectory, task: Path) -> ChildProcess:
         """A process that reads the keys in `task` at every node, with the locustfile and the options of the load."""
-        whose, told = self._told
-        command = own_program(FINAL_READS, whose, os.devnull, told, str(task))
         # It must not take the ports of a Locust that still runs, nor overwrite its files.
-        command += _typed(self._load.launch, *_NOT_FOR_THE_READER)
+        arguments = _typed(self._load.launch, *_NOT_FOR_THE_READER)
         # The web UI may go on, and keep the port of its metrics.
         options = {name: value for name, value in self._load.options.items() if not name.startswith("metrics")}
         load = replace(self._load, web_port=None, run_time_s=1.0, workers=0)
-        command += [*_script_arguments(load, options), *self._commander_arguments(run, load)]
-        return ChildProcess("final-reads", command, directory=task.parent, guard=self._guard, env=self._environment)
+        arguments += [*_script_arguments(load, options), *self._commander_arguments(run, load)]
+        spec = self._spec("final-reads", task.parent, ReadJob(self._source, arguments, self._context, str(task)))
+        return ChildProcess(**spec._asdict(), guard=self._guard)
 
-    def role_server(self, directory: Path) -> NodeSpec:
-        """A process that serves what the users' `standing()` says; see `fleet._startup.node_roles`."""
-        command = own_program(USERS_ROLES, *self._told, *_typed(self._load.launch, *_NOT_FOR_THE_READER))
-        command += [*_script_arguments(self._load, self._load.options), "--headless", "--host", self._hosts["host"]]
-        return NodeSpec("the locustfile", command, directory, self._environment)
+    def role_server(
+        self,
+        directory: Path,
+        addresses: Sequence[str] = (),
+        nodes: Sequence[tuple[str, int]] = (),
+        *,
+        is_loaded: bool = False,
+    ) -> NodeSpec:
+        """Describe the process that reports the roles of a cluster's nodes. The arguments are those of `RolesJob`."""
+        arguments = _typed(self._load.launch, *_NOT_FOR_THE_READER)
+        arguments += [*_script_arguments(self._load, self._load.options), "--headless", "--host", self._hosts["host"]]
+        job = RolesJob(self._source, arguments, self._context, addresses, nodes, is_loaded)
+        return self._spec("the locustfile", directory, job)
 
     def wait_for_workers(self) -> None:
-        """After the end: workers report last and leave by themselves; those that do not are stopped."""
+        """Wait for the workers to exit after the load, and stop those that do not."""
         for worker in self.workers:
             if not worker.wait_for_exit(STOP_WITHIN_S):
                 worker.stop()
@@ -224,11 +241,11 @@ class LocustFleet:
         return {"applied": sorted({*found["applied"], *used}), "ignored": sorted({*found["ignored"]} - used)}
 
     def refusal(self) -> str:
-        """Why the locustfile can make no load; "" when it can."""
+        """Return why Locust rejected the locustfile or its options, or "" if it did not."""
         return str(self._found().get("refused", "")) or why_not_loaded(self._last_lines())
 
     def last_words(self) -> str:
-        """What Locust wrote at its end, and where."""
+        """Return the last lines of Locust's log and the log's path, for an error message."""
         return f"its output: {last_words(self._last_lines())} ({self.commander.log_path})"
 
     def _last_lines(self) -> list[str]:
@@ -242,7 +259,7 @@ class LocustFleet:
         return found
 
     def problem(self) -> str | None:
-        """What was wrong with the load generator, as a sentence; None when it ended as it should."""
+        """Return a message if Locust or a worker crashed or could not reach the targets, and otherwise None."""
         load = (self._run.read_json(RUN_JSON) or {}).get("load") or {}
         if unreachable := load.get("unreachable"):
             return str(unreachable)

@@ -8,10 +8,10 @@ from typing import Final
 
 from swarmproof.faults._needs import ResolvedFault
 from swarmproof.faults.schedule import ScheduledFault, build_schedule
+from swarmproof.fleet._startup.arguments import Question
 from swarmproof.fleet._startup.launch import Launch
 from swarmproof.launcher._inspection import LocustfileInfo, inspect_locustfile
 from swarmproof.launcher.argument_check import check_arguments
-from swarmproof.launcher.locust_arguments import Question
 from swarmproof.launcher.scenarios import find_locustfiles, is_built_in
 from swarmproof.plan._services import Services
 from swarmproof.plan.early_environment import early_environment

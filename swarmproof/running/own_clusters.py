@@ -1,6 +1,5 @@
 """Prepares leader detection for clusters that a plan defines by commands or a compose file."""
 
-import json
 from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
@@ -13,7 +12,6 @@ from swarmproof.running.load_hosts import environment_for
 from swarmproof.running.supervisor import Supervisor
 from swarmproof.runtime.node import NodeSpec
 from swarmproof.targets.own_cluster import OwnCluster
-from swarmproof.targets.role_server import TASK
 
 
 def prepare_own_clusters(supervisor: Supervisor, plan: Plan, files: Sequence[Path], launch: Launch, host: str) -> None:
@@ -26,12 +24,12 @@ def prepare_own_clusters(supervisor: Supervisor, plan: Plan, files: Sequence[Pat
         addresses = cluster.references()["nodes"].split(",")
         is_loaded = any(address in host for address in addresses)
         nodes = [(member.host, member.port) for member in cluster.members]
-        task = json.dumps({"addresses": addresses, "is_loaded": is_loaded, "nodes": nodes})
-        env = environment_for(plan.load.env, supervisor.targets) | {TASK: task}
+        env = environment_for(plan.load.env, supervisor.targets)
         hosts = {"host": host if is_loaded else cluster.address}
         load = Load(files[0], 1, hosts=hosts, options=plan.load.locust_options, launch=launch, files=files, env=env)
         fleet = LocustFleet(supervisor.run, load, supervisor.guard, supervisor.say)
-        return fleet.role_server(supervisor.run.nodes_dir / cluster.name / "leader")
+        directory = supervisor.run.nodes_dir / cluster.name / "leader"
+        return fleet.role_server(directory, addresses, nodes, is_loaded=is_loaded)
 
     for cluster in supervisor.clusters:
         if not isinstance(cluster, OwnCluster):

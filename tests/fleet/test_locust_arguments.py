@@ -10,8 +10,8 @@ import typer.main
 from locust import argument_parser, events
 
 from swarmproof.cli import app
+from swarmproof.fleet._startup.arguments import Answer, ArgumentMistake, Question, sort_arguments
 from swarmproof.fleet._startup.plan_options import fit, pack, read_options
-from swarmproof.launcher.locust_arguments import Answer, ArgumentMistake, Question, sort_arguments
 from swarmproof.load import options
 from swarmproof.own_options import own_option
 

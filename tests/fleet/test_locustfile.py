@@ -6,12 +6,13 @@ from typing import Any
 import pytest
 from locust import HttpUser, User
 
-from swarmproof.fleet._startup.locustfile import Told, suit
+from swarmproof.fleet._startup.jobs import PlanContext
+from swarmproof.fleet._startup.locustfile import apply_plan
 from swarmproof.network.linked_hosts import port_of, through_links
 
 
-def suited(told: Told, *hosts: str | None, host: str | None = None, base: type = HttpUser) -> Any:
-    """The environment after its classes, with these hosts, have been told; what was refused is raised."""
+def applied(context: PlanContext, *hosts: str | None, host: str | None = None, base: type = HttpUser) -> Any:
+    """The environment after its classes, with these hosts, have been given the plan; what was refused is raised."""
     classes = [type(f"Page{number}", (base,), {"host": one}) for number, one in enumerate(hosts)]
     environment = SimpleNamespace(
         host=host, user_classes=classes, runner=None, web_ui=None, shape_class=None, parsed_options=SimpleNamespace()
@@ -20,7 +21,7 @@ def suited(told: Told, *hosts: str | None, host: str | None = None, base: type =
     def refuse(sentence: str) -> None:
         raise ValueError(sentence)
 
-    suit(environment, told, refuse)
+    apply_plan(environment, context, refuse)
     return environment
 
 
@@ -38,32 +39,32 @@ def suited(told: Told, *hosts: str | None, host: str | None = None, base: type =
 def test_a_class_keeps_its_host_where_the_plan_starts_a_server_for_it(
     addresses: list[str], links: dict[int, int], given: str | None, expected: str
 ) -> None:
-    environment = suited(Told(addresses, True, links), given)
+    environment = applied(PlanContext(addresses, True, links), given)
     assert environment.user_classes[0].host == environment.host == environment.parsed_options.host == expected
 
 
 def test_two_services_have_a_class_each() -> None:
-    told = Told(["http://127.0.0.1:8000", "http://127.0.0.1:8001"], True, {})
-    environment = suited(told, "http://127.0.0.1:8001", "http://127.0.0.1:8000", None)
+    context = PlanContext(["http://127.0.0.1:8000", "http://127.0.0.1:8001"], True, {})
+    environment = applied(context, "http://127.0.0.1:8001", "http://127.0.0.1:8000", None)
     assert [one.host[-1] for one in environment.user_classes] == ["1", "0", "0"]
     assert environment.host is None
 
 
 def test_a_host_that_was_asked_for_is_for_all() -> None:
-    environment = suited(Told([], True, {}), "http://127.0.0.1:1", host="http://127.0.0.1:2")
+    environment = applied(PlanContext([], True, {}), "http://127.0.0.1:1", host="http://127.0.0.1:2")
     assert environment.host == "http://127.0.0.1:2"
 
 
 def test_who_has_no_host_is_named_and_others_need_none() -> None:
     with pytest.raises(ValueError, match=r"^no host for Page0 and Page2"):
-        suited(Told([], True, {}), None, "http://a", None)
-    assert suited(Told([], True, {}), None, base=User).host is None
+        applied(PlanContext([], True, {}), None, "http://a", None)
+    assert applied(PlanContext([], True, {}), None, base=User).host is None
 
 
 def test_a_host_without_a_scheme_is_refused() -> None:
     with pytest.raises(ValueError, match=r"^the host 127.0.0.1:8000 has no scheme: write http://127.0.0.1:8000$"):
-        suited(Told([], True, {}), None, host="127.0.0.1:8000")
-    assert suited(Told([], True, {}), "127.0.0.1:8000", base=User).host == "127.0.0.1:8000", "gRPC has none"
+        applied(PlanContext([], True, {}), None, host="127.0.0.1:8000")
+    assert applied(PlanContext([], True, {}), "127.0.0.1:8000", base=User).host == "127.0.0.1:8000", "gRPC has none"
 
 
 @pytest.mark.parametrize(

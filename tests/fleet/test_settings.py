@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from swarmproof.fleet._startup.settings import BUILT_IN, OWN, Settings
+from swarmproof.fleet._startup.settings import BUILT_IN, USER_SCRIPT, Settings
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from tests.processes import ROOT
 from tests.verdicts import assert_exit
@@ -77,9 +77,9 @@ def test_a_locustfile_of_ones_own_keeps_its_settings_but_not_against_the_plan(tm
     assert "Locust's own settings apply too: loglevel (LOCUST_LOGLEVEL), stop-timeout (locust.conf)" in said
 
 
-@pytest.mark.parametrize(("whose", "tags"), [(OWN, True), (BUILT_IN, False)])
-def test_options_are_known_however_they_are_written(whose: str, tags: bool, tmp_path: Path) -> None:
-    settings = Settings(whose, tmp_path / "settings.json")
+@pytest.mark.parametrize(("source", "tags"), [(USER_SCRIPT, True), (BUILT_IN, False)])
+def test_options_are_known_however_they_are_written(source: str, tags: bool, tmp_path: Path) -> None:
+    settings = Settings(source, tmp_path / "settings.json")
     assert settings.applies("--tags", "locust.conf") is tags
     assert not settings.applies("run_time", "locust.conf")
     assert not settings.applies("--master", "LOCUST_MODE_MASTER")

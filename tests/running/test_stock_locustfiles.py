@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.fleet._startup.locustfile import why_unrecognized
+from swarmproof.fleet._startup.plan_options import why_unrecognized
 from swarmproof.launcher.last_words import last_words
 from swarmproof.records.latency import LatencyStore
 from swarmproof.records.run_directory import JUNIT_XML, REPORT_HTML, RUN_JSON, RunDirectory

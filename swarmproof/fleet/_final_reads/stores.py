@@ -1,10 +1,4 @@
-"""The final reads through the classes that wrote: in a Locust master or local runner, or in a process of their own.
-
-    python -P -m swarmproof.fleet._final_reads.stores built-in|own FILE TOLD TASK LOCUST-ARGUMENT ...
-
-The first three are those of `planned_locust`. The process runs the locustfile, with the options of the load, up to
-where the load would begin. TASK is a JSON file with a list of `Written`; the results are written beside it.
-"""
+"""The final reads through the classes that wrote: in a Locust master or local runner, or in a process of their own."""
 
 import json
 import logging
@@ -12,11 +6,10 @@ import os
 import sys
 import traceback
 from collections.abc import Callable, Sequence
-from importlib import import_module
 from pathlib import Path
 from typing import Any, Final
 
-from swarmproof.fleet._startup.settings import prepare
+from swarmproof.fleet._startup.jobs import ReadJob
 from swarmproof.own_options import own_option
 from swarmproof.records.operations import OperationLog
 from swarmproof.records.run_directory import RunDirectory, write_atomically
@@ -112,23 +105,14 @@ def _read_instead_of_loading(task: Path) -> Callable[..., None]:
     return on_init
 
 
-def main() -> None:
-    whose, report, told, task = sys.argv[1], Path(sys.argv[2]), sys.argv[3], Path(sys.argv[4])
-    sys.argv = ["locust", *sys.argv[5:]]
-    prepare(whose, report, told)
+def read_instead_of_loading(job: ReadJob) -> None:
     from locust import events
 
     from swarmproof.locust_adapter.listeners import listeners_of
 
-    read = _read_instead_of_loading(task)
+    read = _read_instead_of_loading(Path(job.task))
 
     @events.init_command_line_parser.add_listener  # type: ignore[untyped-decorator]
     def when_the_locustfile_is_there(**_: Any) -> None:
         if read not in listeners_of(events.init):  # its own listeners go first
             events.init.add_listener(read)
-
-    import_module("locust.main").main()
-
-
-if __name__ == "__main__":
-    main()

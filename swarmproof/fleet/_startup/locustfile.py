@@ -1,49 +1,44 @@
 """Applies a plan's hosts and run time to a user's locustfile, and rejects what it cannot run before any load."""
 
-import json
 import re
-from collections.abc import Callable, Mapping, Sequence
-from typing import Any, Final, NamedTuple
+from collections.abc import Callable
+from typing import Any
 
 import gevent
+from locust import events
 from locust.runners import WorkerRunner
 
-from swarmproof.fleet._startup.hosts import UnknownPort, is_http, point_at_targets
-from swarmproof.own_options import PREFIX
-
-#: Options of a plan, and of `swarmproof run`, that our users bring with them.
-OF_OUR_USERS: Final = (
-    *("rate", "arrivals", "arrivals-seed", "max-lateness", "engine", "depth", "receive-times", "breaker", "timeout"),
-)
-UNRECOGNIZED: Final = "unrecognized arguments: "
+from swarmproof.fleet._startup.hosts import UnknownPort, is_http, point_at_targets, separate_ports
+from swarmproof.fleet._startup.jobs import PlanContext
+from swarmproof.fleet._startup.script_output import _announce_host
 
 
-class Told(NamedTuple):
-    """`addresses` are those of the plan's targets, the first one to be loaded; none where the plan names a host.
+def apply_plan_at_init(context: PlanContext, refuse: Callable[[str], None]) -> None:
+    """Call `apply_plan` at Locust's `init` event, and pass the resulting hosts on to the workers."""
 
-    `has_end`: somebody else than the locustfile ends the load. `links`: port of a target -> that of its link.
-    """
-
-    addresses: Sequence[str]
-    has_end: bool
-    links: Mapping[int, int]
-
-    @classmethod
-    def from_text(cls, text: str) -> "Told":
-        addresses, has_end, links = json.loads(text)
-        return cls(addresses, has_end, dict(links))
+    @events.init.add_listener  # type: ignore[untyped-decorator]
+    def on_init(environment: Any, **_: Any) -> None:
+        apply_plan(environment, context, refuse, _announce_host)
+        # Workers that the user starts get them with the other options.
+        environment.parsed_options.run_hosts = {user.__name__: user.host for user in environment.user_classes}
+        environment.parsed_options.run_ports = separate_ports(environment)
 
 
-def suit(
-    environment: Any, told: Told, refuse: Callable[[str], None], say: Callable[[str], None] = lambda line: None
+def apply_plan(
+    environment: Any,
+    context: PlanContext,
+    refuse: Callable[[str], None],
+    say: Callable[[str], None] = lambda line: None,
 ) -> None:
     """Set the hosts of this process's user classes, and `say` what changed; `refuse` what cannot run."""
     worker = isinstance(environment.runner, WorkerRunner)
     try:
-        point_at_targets(environment, told.addresses, told.links, (lambda line: None) if worker else say)
+        point_at_targets(environment, context.addresses, context.links, (lambda line: None) if worker else say)
     except UnknownPort as error:
         refuse(str(error))
-    without = [] if worker or environment.host else [one.__name__ for one in environment.user_classes if _lacks(one)]
+    without = (
+        [] if worker or environment.host else [one.__name__ for one in environment.user_classes if _lacks_host(one)]
+    )
     if without and environment.web_ui is None:
         refuse(f"no host for {' and '.join(without)}: set one with --host, in [load] or in the class")
     for host in {environment.host or one.host for one in environment.user_classes if is_http(one)}:
@@ -53,14 +48,14 @@ def suit(
             refuse(
                 f'an HTTP user takes one address, not {host}; in [load] set host = "http://{{NAME.host}}:{{NAME.port}}"'
             )
-    if not (worker or told.has_end or environment.shape_class):
+    if not (worker or context.has_end or environment.shape_class):
         refuse("the locustfile has no load shape and no run time is set; set one, such as -t 60s")
     if environment.shape_class and not worker and environment.web_ui is None and environment.parsed_options.run_time:
         _end_in_time(environment)
 
 
 def _end_in_time(environment: Any) -> None:
-    """Locust gives a load shape all the time that it takes, whatever `-t` says."""
+    """End a load shape when the run time is over. Locust itself ignores `-t` while a shape runs."""
 
     def end() -> None:
         if shape := environment.runner.shape_greenlet:
@@ -71,21 +66,6 @@ def _end_in_time(environment: Any) -> None:
         gevent.spawn_later(environment.parsed_options.run_time, end)
 
 
-def _lacks(user_class: Any) -> bool:
+def _lacks_host(user_class: Any) -> bool:
     """Whether it needs a host and has none; a user that fires its events by hand may need none."""
     return user_class.host is None and (is_http(user_class) or hasattr(user_class, "client_class"))
-
-
-def why_unrecognized(message: str) -> str | None:
-    """What an option that the locustfile does not have comes from; None for another mistake."""
-    if not message.startswith(UNRECOGNIZED):
-        return None
-    message = message.replace(PREFIX, "--")
-    names = [word.partition("=")[0] for word in message.removeprefix(UNRECOGNIZED).split() if word.startswith("--")]
-    ours = [name for name in names if name[2:] in OF_OUR_USERS]
-    if ours:
-        return (
-            f"{ours[0]} is for swarmproof's own users, and this locustfile has none; for HTTP, write `from swarmproof "
-            "import FastHttpUser` instead of Locust's; no other change is needed"
-        )
-    return f"this locustfile has no option {' '.join(names) or message.removeprefix(UNRECOGNIZED)}"

@@ -1,41 +1,36 @@
 """Serves the roles of a cluster's nodes from the `standing()` of a locustfile's class.
 
-    python -P -m swarmproof.fleet._startup.node_roles own|main TOLD LOCUST-ARGUMENT ...
-
-The process runs beside the load. It loads the locustfile, and stops before Locust's `init` event.
+This is the `roles` job, which runs beside the load. It imports the locustfile and stops at Locust's `init` event.
 """
 
-import json
 import os
 import re
-import sys
 import traceback
 from collections.abc import Callable
 from contextlib import suppress
 from functools import cache
-from importlib import import_module
-from pathlib import Path
 from typing import Any, Final
 
-from swarmproof.fleet._startup.settings import prepare
+import gevent
+from locust import events
+
+from swarmproof.fleet._startup.jobs import RolesJob
+from swarmproof.locust_adapter.listeners import listeners_of, prepend_listener
+from swarmproof.stores.store import Standing, Store
+from swarmproof.targets.role_server import DETAIL_CHARS, Answer, serve
 
 #: What code raises when it lacks something that `on_start` or an `init` listener provides.
 _NOT_SET_UP: Final = (AttributeError, NameError, TypeError, KeyError)
 
 
 class _Asker:
-    """One connection to one node."""
+    """Asks one node for its role, and connects again after an error."""
 
     def __init__(self, user: Any, access: Any, node: Any, set_up: Callable[[], None]) -> None:
         self._user, self._access, self._node, self._set_up = user, access, node, set_up
         self._store: Any = None
 
-    def __call__(self) -> Any:
-        import gevent
-
-        from swarmproof.stores.store import Standing
-        from swarmproof.targets.role_server import DETAIL_CHARS, Answer
-
+    def __call__(self) -> Answer:
         try:
             with gevent.Timeout(self._node.timeout_s):
                 if self._store is None:
@@ -57,13 +52,10 @@ class _Asker:
             return Answer(None, detail[:DETAIL_CHARS], rest_s=0.05)
 
 
-def _askers(environment: Any, task: dict[str, Any]) -> list[_Asker]:
-    from swarmproof.locust_adapter.listeners import listeners_of
-    from swarmproof.stores.store import Store
-
+def _askers(environment: Any, job: RolesJob) -> list[_Asker]:
     able: list[Any] = [one for one in environment.user_classes if issubclass(one, Store) and one.having(["standing"])]
-    named = [one for one in able if set(task["addresses"]) & set(re.findall(r"[\w.]+:\d+", one.host or ""))]
-    if not (chosen := named or (able if task["is_loaded"] else [])):
+    named = [one for one in able if set(job.addresses) & set(re.findall(r"[\w.]+:\d+", one.host or ""))]
+    if not (chosen := named or (able if job.is_loaded else [])):
         return []
     environment.host = named[0].host if named else environment.host
     user = chosen[0](environment)
@@ -81,31 +73,18 @@ def _askers(environment: Any, task: dict[str, Any]) -> list[_Asker]:
             user.on_start()
 
     first = access.login.nodes(user.target(environment), user.attempt_timeout_s)[0]
-    nodes = [first._replace(number=n, host=host, port=port) for n, (host, port) in enumerate(task["nodes"], 1)]
+    nodes = [first._replace(number=n, host=host, port=port) for n, (host, port) in enumerate(job.nodes, 1)]
     return [_Asker(user, access, node, set_up) for node in nodes]
 
 
-def _serve(environment: Any, **_: Any) -> None:
-    from swarmproof.targets.role_server import TASK, serve  # not before Locust has patched the process
+def serve_instead_of_loading(job: RolesJob) -> None:
+    """Make this process serve the roles when Locust fires `init`, before any other listener. It never returns there."""
 
-    try:
-        serve(_askers(environment, json.loads(os.environ[TASK])))
-    finally:  # Locust would log an error and start a load
-        traceback.print_exc()
-        os._exit(1)
+    def on_init(environment: Any, **_: Any) -> None:
+        try:
+            serve(_askers(environment, job))
+        finally:  # Locust would log an error and start a load
+            traceback.print_exc()
+            os._exit(1)
 
-
-def main() -> None:
-    whose, told = sys.argv[1:3]
-    sys.argv = ["locust", *sys.argv[3:]]
-    prepare(whose, Path(os.devnull), told)
-    from locust import events
-
-    from swarmproof.locust_adapter.listeners import prepend_listener
-
-    prepend_listener(events.init, _serve)
-    import_module("locust.main").main()
-
-
-if __name__ == "__main__":
-    main()
+    prepend_listener(events.init, on_init)

@@ -14,6 +14,11 @@ from swarmproof.own_options import PREFIX, is_own
 #: Followed by the number of arguments after it that `pack` has made.
 _MARK: Final = "--plan-options="
 _BOOLEANS: Final = {"true": True, "false": False}
+#: Options that exist only if the locustfile has one of swarmproof's user classes.
+OF_OUR_USERS: Final = (
+    *("rate", "arrivals", "arrivals-seed", "max-lateness", "engine", "depth", "receive-times", "breaker", "timeout"),
+)
+UNRECOGNIZED: Final = "unrecognized arguments: "
 
 
 def read_options(texts: Iterable[str]) -> dict[str, Any]:
@@ -73,6 +78,21 @@ def takes_one_value(action: argparse.Action) -> bool:
 def spelled(flag: str, values: Sequence[str]) -> list[str]:
     """One use of an option."""
     return [f"{flag}={values[0]}"] if len(values) == 1 and values[0].startswith("-") else [flag, *values]
+
+
+def why_unrecognized(message: str) -> str | None:
+    """Reword argparse's error about unrecognized arguments for the user. Returns None for any other error."""
+    if not message.startswith(UNRECOGNIZED):
+        return None
+    message = message.replace(PREFIX, "--")
+    names = [word.partition("=")[0] for word in message.removeprefix(UNRECOGNIZED).split() if word.startswith("--")]
+    ours = [name for name in names if name[2:] in OF_OUR_USERS]
+    if ours:
+        return (
+            f"{ours[0]} is for swarmproof's own users, and this locustfile has none; for HTTP, write `from swarmproof "
+            "import FastHttpUser` instead of Locust's; no other change is needed"
+        )
+    return f"this locustfile has no option {' '.join(names) or message.removeprefix(UNRECOGNIZED)}"
 
 
 def _own_flag(word: str, flags: Mapping[str, Any]) -> str:

@@ -10,7 +10,8 @@ import pytest
 from locust.env import Environment
 
 from swarmproof.fleet._final_reads.stores import read_back
-from swarmproof.fleet._startup.locustfile import Told, suit
+from swarmproof.fleet._startup.jobs import PlanContext
+from swarmproof.fleet._startup.locustfile import apply_plan
 from swarmproof.records.events import read_events
 from swarmproof.records.operations import read_operations
 from swarmproof.records.recorder import recorder
@@ -238,7 +239,7 @@ def test_a_store_that_never_answered_is_not_waited_for(run: RunDirectory) -> Non
 def test_a_class_keeps_a_list_of_nodes_that_the_plan_starts(second: int, nodes: int) -> None:
     user_class: Any = type("Orders", (Everything,), {"host": f"tcp://127.0.0.1:7001,127.0.0.1:{second}"})
     environment = environment_of(user_class)
-    suit(environment, Told(["tcp://127.0.0.1:7001", "tcp://127.0.0.1:7002"], True, {}), pytest.fail)
+    apply_plan(environment, PlanContext(["tcp://127.0.0.1:7001", "tcp://127.0.0.1:7002"], True, {}), pytest.fail)
     assert len(user_class.target(environment).addresses) == nodes
 
 

@@ -1,6 +1,6 @@
 """Sorts a command line into the options of `swarmproof run` and those that Locust gets.
 
-It needs the parser of the locustfile, so it runs in the process of `argument_check`.
+It needs the parser of the locustfile, so it runs in the `inspect` job.
 """
 
 import argparse
@@ -11,8 +11,18 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final, NoReturn
 
-from swarmproof.fleet._startup.plan_options import find_flag, fit, key_of, pack, read_options, spelled, takes_one_value
-from swarmproof.launcher._locustfile_info import LocustfileInfo
+from swarmproof.fleet._startup.plan_options import (
+    OF_OUR_USERS,
+    UNRECOGNIZED,
+    find_flag,
+    fit,
+    key_of,
+    pack,
+    read_options,
+    spelled,
+    takes_one_value,
+    why_unrecognized,
+)
 from swarmproof.locust_adapter.parsers import (
     actions_by_flag,
     secret_names,
@@ -59,7 +69,7 @@ ALWAYS_SCRIPT_FIRST: Final = frozenset({"--repeat", "--for", "--max-disk"})
 
 @dataclass
 class Question:
-    """A command line without its plan."""
+    """A command line of `swarmproof run` that is to be checked, without the name of its plan."""
 
     words: list[str]
     #: The options of `swarmproof run`, and how many values each takes.
@@ -79,8 +89,30 @@ class Question:
         return not self.locustfiles or (has_config and not self.has_plan)
 
 
+@dataclass(frozen=True)
+class LocustfileInfo:
+    """What one or several locustfiles define once they are imported."""
+
+    #: The names of the user classes.
+    user_classes: Sequence[str] = ()
+    #: The names of the `LoadTestShape` classes.
+    shapes: Sequence[str] = ()
+    #: The long command line options of Locust, swarmproof and the script, such as "--users".
+    options: Sequence[str] = ()
+    #: Whether all user classes follow `--rate`.
+    follows_rate: bool = False
+
+    @property
+    def has_shape(self) -> bool:
+        """Whether a load shape controls the users, and can end the load without a run time."""
+        return bool(self.shapes)
+
+
 @dataclass
 class Answer:
+    """A command line after it has been checked and sorted."""
+
+    #: The arguments that `swarmproof run` itself acts on.
     for_run: list[str] = field(default_factory=list)
     locustfiles: str = ""
     #: Fields of `Launch`.
@@ -92,15 +124,16 @@ class Answer:
     follows_rate: bool = False
     #: The names of its load shapes.
     shapes: list[str] = field(default_factory=list)
+    #: All that the locustfile defines.
     defines: LocustfileInfo = field(default_factory=LocustfileInfo)
 
 
 class ArgumentMistake(Exception):
-    """One sentence."""
+    """The command line is invalid. The message is one sentence for the user."""
 
 
 def sort_arguments(question: Question, parser: Any, user_classes: Collection[str]) -> Answer:
-    """Errors: ArgumentMistake, and whatever `parser.error` raises."""
+    """Check and sort the command line. Raises ArgumentMistake, and whatever `parser.error` raises."""
     return _Sorter(question, parser).sort(user_classes)
 
 
@@ -237,8 +270,6 @@ class _Sorter:
         return self._question.plan_options | read_options(self._options)
 
     def _unknown(self, flag: str) -> str:
-        from swarmproof.fleet._startup.locustfile import OF_OUR_USERS, UNRECOGNIZED, why_unrecognized
-
         if flag[2:] in OF_OUR_USERS and not self._question.is_built_in:
             return str(why_unrecognized(UNRECOGNIZED + flag))
         close = difflib.get_close_matches(flag, [*self._actions, *self._question.run_options], n=1, cutoff=0.75)
@@ -293,7 +324,7 @@ class _Sorter:
 
 
 def _check(parsed: Any, user_classes: Collection[str]) -> None:
-    """What Locust checks only after it has parsed its options."""
+    """Refuse the option values that Locust itself would reject only after parsing, or when it writes its files."""
     configured = [config["user_class_name"] for group in parsed.config_users or () for config in group]
     for name in (*parsed.user_classes, *configured):
         if name.endswith(".py"):

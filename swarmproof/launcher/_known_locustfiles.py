@@ -1,28 +1,9 @@
-"""What a locustfile defines, and this process's memory of the locustfiles that it has inspected."""
+"""Remembers what this process has learned about locustfiles, so that a command imports each at most once."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 from pathlib import Path
 
-
-@dataclass(frozen=True)
-class LocustfileInfo:
-    """What one or several locustfiles define once they are imported."""
-
-    #: The names of the user classes.
-    user_classes: Sequence[str] = ()
-    #: The names of the `LoadTestShape` classes.
-    shapes: Sequence[str] = ()
-    #: The long command line options of Locust, swarmproof and the script, such as "--users".
-    options: Sequence[str] = ()
-    #: Whether all user classes follow `--rate`.
-    follows_rate: bool = False
-
-    @property
-    def has_shape(self) -> bool:
-        """Whether a load shape controls the users, and can end the load without a run time."""
-        return bool(self.shapes)
-
+from swarmproof.fleet._startup.arguments import LocustfileInfo
 
 _inspected: dict[frozenset[tuple[Path, int]], tuple[Mapping[str, str] | None, LocustfileInfo]] = {}
 

@@ -1,0 +1,83 @@
+"""The only program of swarmproof that starts Locust.
+
+`python -m swarmproof.fleet.locust_with_records ARGUMENT ...` is `locust ARGUMENT ...` with swarmproof's extension, so
+that a locustfile which does not import swarmproof writes records too. Users start remote workers this way.
+
+The supervisor also gives it a job (see `_startup.jobs`). The arguments of the command line then follow those of the
+job. Locust patches the standard library when it is imported, so all that needs it is imported late.
+"""
+
+import contextlib
+import os
+import sys
+from importlib import import_module
+from pathlib import Path
+
+from swarmproof.fleet._startup.inspection import inspect_and_exit
+from swarmproof.fleet._startup.jobs import InspectJob, LoadJob, PlannedJob, ReadJob, RolesJob, take_job
+from swarmproof.fleet._startup.script_output import marking_script_output
+from swarmproof.fleet._startup.settings import ERROR_PREFIX, USER_SCRIPT, Settings, install
+from swarmproof.locust_adapter.startup import load_without_working_directory
+from swarmproof.redaction.streams import redact_streams
+
+
+def main() -> None:
+    """Run the job that the environment names, or else Locust with the arguments of the command line."""
+    job = take_job()
+    if isinstance(job, InspectJob):
+        inspect_and_exit(job)
+    if job is None:
+        _attach_extension()
+        _run_locust()
+    else:
+        sys.argv = ["locust", *job.arguments, *sys.argv[1:]]
+        _run_planned(job)
+
+
+def _run_planned(job: PlannedJob) -> None:
+    settings = _prepare(job)
+    if isinstance(job, ReadJob):
+        from swarmproof.fleet._final_reads.stores import read_instead_of_loading
+
+        read_instead_of_loading(job)
+    elif isinstance(job, RolesJob):
+        from swarmproof.fleet._startup.node_roles import serve_instead_of_loading
+
+        serve_instead_of_loading(job)
+    shows_output = isinstance(job, LoadJob) and job.source == USER_SCRIPT
+    try:
+        with marking_script_output() if shows_output else contextlib.nullcontext():
+            _run_locust()
+    except SystemExit as end:
+        if isinstance(end.code, str) and end.code.startswith(ERROR_PREFIX):
+            settings.refuse(end.code.removeprefix(ERROR_PREFIX))
+        raise
+
+
+def _prepare(job: PlannedJob) -> Settings:
+    """Make the plan take precedence over Locust's settings and the locustfile's hosts."""
+    report = job.settings_file if isinstance(job, LoadJob) else None
+    settings = Settings(job.source, Path(report or os.devnull))
+    install(settings, writes_files=report is not None)
+    if job.source != USER_SCRIPT:
+        load_without_working_directory()
+    _attach_extension()
+    if job.source == USER_SCRIPT:
+        from swarmproof.fleet._startup.locustfile import apply_plan_at_init
+
+        apply_plan_at_init(job.context, settings.refuse)
+    return settings
+
+
+def _attach_extension() -> None:
+    import_module("locust.main")
+    import_module("swarmproof.fleet.extension")
+    redact_streams("stderr")  # a locustfile may fail to import, before the extension redacts anything
+
+
+def _run_locust() -> None:
+    import_module("locust.main").main()
+
+
+if __name__ == "__main__":
+    main()
