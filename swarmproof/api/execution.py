@@ -29,14 +29,24 @@ from swarmproof.report.printer import Printer
 from swarmproof.running.run import RunRequest, supervise
 
 PLAN_ERRORS: Final = (PlanError, FaultMistake, ToxicMistake)
+#: A plan's short name, the validated plan, its text, and the folder that its relative paths start from.
+_OpenedPlan = tuple[str, Plan, str, Path | None]
 _LAUNCH_OPTIONS: Final = ("expect_workers", "master_bind_host", "master_bind_port")
 
 
 def run_in_process(
-    plan: str | dict[str, Any], options: Mapping[str, Any], launch: Mapping[str, Any], **session: Any
+    plan: str | dict[str, Any],
+    options: Mapping[str, Any],
+    launch: Mapping[str, Any],
+    *,
+    opened: _OpenedPlan | None = None,
+    **session: Any,
 ) -> RunResult | None:
-    """None for a dry run. `options`: checked overrides; `launch`, `session`: fields of Launch and RunRequest."""
-    name, checked, text, beside = open_plan(plan)
+    """Run a plan with the checked overrides in `options`. Returns None for a dry run.
+
+    `launch` and `session` are fields of Launch and RunRequest. `opened` is `open_plan(plan)`, if the caller has it.
+    """
+    name, checked, text, beside = opened or open_plan(plan)
     overrides = Overrides._make(map(options.get, Overrides._fields))
     if options.get("keep_data"):
         overrides = overrides._replace(options=[*(overrides.options or []), "keep_data=true"])
@@ -60,7 +70,7 @@ def run_in_process(
     return None if contents is None else _result(exit_code, contents)
 
 
-def open_plan(name: str | dict[str, Any]) -> tuple[str, Plan, str, Path | None]:
+def open_plan(name: str | dict[str, Any]) -> _OpenedPlan:
     """As `load_plan`, also for a dict, several locustfiles or a folder; and the plan's folder. Errors: PlanError."""
     short_name, plan, text = _read_plan(name)
     file = plan_file(name)

@@ -1,5 +1,6 @@
 """`swarmproof run`, `plans`: a plan from start to verdict."""
 
+import functools
 from pathlib import Path
 from typing import Annotated, Any
 
@@ -25,6 +26,7 @@ from swarmproof.commands.options import (
 from swarmproof.commands.search import repeat_run
 
 _LAUNCH = "swarmproof.launch"
+_OPENER = "swarmproof.opener"
 
 
 class RunCommand(typer.core.TyperCommand):
@@ -33,10 +35,12 @@ class RunCommand(typer.core.TyperCommand):
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
         if {"-h", "--help"} & set(args) or not (args or Path("locust.conf").is_file()):
             return super().parse_args(ctx, args)
+        from swarmproof.api.execution import open_plan
         from swarmproof.commands.run_arguments import read_arguments
         from swarmproof.report.printer import Printer
 
-        answer = read_arguments(args, self.value_counts())
+        opener = ctx.meta[_OPENER] = functools.cache(open_plan)  # sorting the arguments and the run both need the plan
+        answer = read_arguments(args, self.value_counts(), opener)
         for sentence in dict.fromkeys(answer.warnings):
             Printer().warn(sentence)
         ctx.meta[_LAUNCH] = answer.launch
@@ -118,11 +122,12 @@ def run(
 
     overrides = {name: given[name] for name in RunOptions.__annotations__}
     launch = context.meta.get(_LAUNCH, {}) if context else {}
+    opened = context.meta[_OPENER](plan) if context and _OPENER in context.meta else None
     if repeat is not None:
-        raise typer.Exit(repeat_run(plan, given, launch))
+        raise typer.Exit(repeat_run(plan, given, launch, opened))
     if budget or max_disk:
         raise PlanError("--for and --max-disk limit the runs of --repeat; the duration of one run is -t")
-    result = run_in_process(plan, overrides, launch, web=web, quiet=quiet, dry_run=dry_run)
+    result = run_in_process(plan, overrides, launch, opened=opened, web=web, quiet=quiet, dry_run=dry_run)
     raise typer.Exit(0 if result is None else result.exit_code)
 
 

@@ -1,10 +1,10 @@
 """The command line of `swarmproof run`, which may also be one of `locust`."""
 
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
-from swarmproof.api.execution import is_several, open_plan
+from swarmproof.api.execution import _OpenedPlan, is_several, open_plan
 from swarmproof.launcher.argument_check import check_arguments
 from swarmproof.launcher.locust_arguments import ALWAYS_SCRIPT_FIRST, SCRIPT_FIRST, SHARED, Answer, Question
 from swarmproof.launcher.scenarios import find_locustfiles, is_built_in
@@ -13,8 +13,10 @@ from swarmproof.plan.for_locustfile import LOCUSTFILE_SUFFIX
 from swarmproof.plan.schema import built_in_plans
 
 
-def read_arguments(words: Sequence[str], run_options: Mapping[str, int]) -> Answer:
-    """`for_run` of the result begins with the plan. Errors: PlanError, TargetError."""
+def read_arguments(
+    words: Sequence[str], run_options: Mapping[str, int], opener: Callable[[str], _OpenedPlan] = open_plan
+) -> Answer:
+    """Sort the words between swarmproof and Locust; `for_run` begins with the plan. Raises PlanError or TargetError."""
     words = list(words)
     foreign = _foreign(words, run_options)
     at = _place_of_plan(words, foreign)
@@ -25,7 +27,7 @@ def read_arguments(words: Sequence[str], run_options: Mapping[str, int]) -> Answ
         answer.launch["may_be_endless"] = True
         return answer
     name = words.pop(at)
-    _, plan, _, beside = open_plan(name)
+    _, plan, _, beside = opener(name)
     files = find_locustfiles(plan.load.locustfile, beside)
     answer = Answer(words)
     if len(foreign) > 1 or _needs_check(words, [file for file in files if not is_built_in(file)]):

@@ -24,6 +24,7 @@ from swarmproof.commands.options import (
 )
 
 if TYPE_CHECKING:
+    from swarmproof.api.execution import _OpenedPlan
     from swarmproof.search.series import Settings
 
 DEFAULT_BUDGET = "10m"
@@ -180,8 +181,10 @@ def shrink(
     raise typer.Exit(shrink_run(run, plan, write, settings, private_logs=private_logs))
 
 
-def repeat_run(plan: str, given: Mapping[str, Any], launch: Mapping[str, Any]) -> int:
-    """`given`: the parameters of `swarmproof run`. Errors: PlanError."""
+def repeat_run(
+    plan: str, given: Mapping[str, Any], launch: Mapping[str, Any], opened: "_OpenedPlan | None" = None
+) -> int:
+    """Run `--repeat` with the parameters of `swarmproof run` in `given`. Returns the exit code. Raises PlanError."""
     from swarmproof.api.options import RunOptions, as_json
     from swarmproof.plan.errors import PlanError
     from swarmproof.plan.overrides import Overrides
@@ -198,7 +201,7 @@ def repeat_run(plan: str, given: Mapping[str, Any], launch: Mapping[str, Any]) -
         {name: given[name] for name in RunOptions.__annotations__.keys() - {"out", "markdown"}}, "options"
     )
     options = {name: value for name, value in options.items() if (name, value) not in _DEFAULTS}
-    base = BasePlan.open(plan, Overrides._make(map(options.get, Overrides._fields)), launch)
+    base = BasePlan.open(plan, Overrides._make(map(options.get, Overrides._fields)), launch, opened)
     return repeat(base, plan, options, given["repeat"], settings)
 
 

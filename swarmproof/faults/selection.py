@@ -21,11 +21,11 @@ CLUSTER_SELECTORS = LEADER_SELECTORS | {"majority", "halves", "bridge"}
 
 
 class NotNow(Exception):
-    """The target exists, but cannot be hit at the moment; the text completes `waited because ...`."""
+    """The target exists, but cannot be selected at the moment. The message completes "waited because ..."."""
 
 
 class Choice(NamedTuple):
-    """The members to hit, why these, and their cluster (None for a single server)."""
+    """The nodes chosen for one injection, the reason for the choice, and their cluster (None for a single server)."""
 
     members: Sequence[Member]
     why: str
@@ -43,7 +43,7 @@ class Service(NamedTuple):
 
 
 def normal_target(text: str) -> str:
-    """`node 2`, `n2` and `2` are the same node, `Leader` is `leader`; other names stay as they are."""
+    """Normalize a selector: `node 2` and `2` become `n2`, `Leader` becomes `leader`, and names are unchanged."""
     words = " ".join(text.split())
     node = _NODE.fullmatch(words.lower())
     if node:
@@ -52,7 +52,7 @@ def normal_target(text: str) -> str:
 
 
 def split_target(text: str) -> tuple[str, str | None]:
-    """`leader of store` is ("leader", "store"); without a cluster's name ("leader", None)."""
+    """Split a selector: `leader of store` gives ("leader", "store"), and `leader` gives ("leader", None)."""
     wanted = normal_target(text)
     found = _OF_A_CLUSTER.fullmatch(wanted)
     return (normal_target(found[1]), found[2]) if found else (wanted, None)
@@ -61,8 +61,8 @@ def split_target(text: str) -> tuple[str, str | None]:
 def full_name(wanted: str, names: Mapping[str, Sequence[str]], cluster: str | None = None) -> str:
     """The process that `wanted` names: itself, or node N of the only cluster that has one (`n2` is `store-n2`).
 
-    `names`: the nodes of each cluster, in their order. With `cluster` only that one counts. What names no node stays
-    as it is. Errors: NoSuchTarget when several clusters have such a node, or the one that is named has none.
+    `names` has the nodes of each cluster, in order; `cluster` limits the search to one. Any other text is returned
+    unchanged. Raises NoSuchTarget if several clusters have such a node, or the named one has none.
     """
     known = {name: nodes for name, nodes in names.items() if cluster in (None, name)}
     if cluster is None and any(wanted in nodes for nodes in known.values()):
@@ -134,12 +134,12 @@ def candidates(targets: Sequence[Target], text: str) -> list[Member]:
 
 
 def check_target(targets: Sequence[Target], text: str) -> None:
-    """Errors: NoSuchTarget if `text` can never select anything here."""
+    """Raise NoSuchTarget if the selector `text` can never match one of these targets."""
     hit_by(text, targets)
 
 
 def choose(targets: Sequence[Target], text: str, rng: random.Random) -> Choice:
-    """The members that `text` means now. Errors: NoSuchTarget (never here), NotNow (wait for it)."""
+    """Choose the nodes for the selector `text`. Raises NotNow if that may work later, NoSuchTarget if it cannot."""
     (wanted, name), hit, members = split_target(text), hit_by(text, targets), candidates(targets, text)
     cluster = next((target for target in hit if isinstance(target, ClusterTarget)), None)
     if wanted == "all":
@@ -173,7 +173,7 @@ def _choose_by_role(cluster: ClusterTarget, wanted: str, rng: random.Random) -> 
         if not followers:
             raise NotNow("the cluster had no follower")
         return Choice([rng.choice(followers)], f"chosen at random from the followers of {leader.name}", cluster)
-    if wanted == "bridge":  # not the leader: it would have nobody on the far side to miss
+    if wanted == "bridge":  # a leader as the bridge would still reach every node
         if len(followers) < 2:
             raise NotNow("fewer than two followers were running")
         return Choice([rng.choice(followers)], f"bridge chosen at random from the followers of {leader.name}", cluster)

@@ -20,7 +20,7 @@ Edges = Mapping[str, Collection[str]]
 
 
 class Graph:
-    """Errors: PlacedError for an unknown target or field, and for a cycle."""
+    """The dependency graph of target tables. Raises PlacedError for an unknown target or field, and for a cycle."""
 
     def __init__(self, tables: Sequence[TargetTable]) -> None:
         self._tables = {table.name or table.kind: table for table in tables}
@@ -41,7 +41,7 @@ class Graph:
             raise PlacedError(f"dependency cycle: {' -> '.join(cycle)}", *edges[cycle[0]][cycle[1]]) from None
 
     def start_order(self) -> Edges:
-        """The dependencies. If the plan declares none, commands keep their place in it: they may rely on that."""
+        """The targets that each one waits for. If the plan has no dependencies, commands start in its listed order."""
         tables = list(self._tables.items())
         if any(self.dependencies[name] or table.depends_on is not None for name, table in tables):
             return self.dependencies
@@ -58,7 +58,7 @@ class Graph:
                     yield PlacedError(warning, ("target", number, key), braces)
 
     def references(self, text: str, place: Place, file: str = "") -> list[Reference]:
-        """Those in `text`, checked. `file`: where the text is from, if not from the plan. Errors: PlacedError."""
+        """The references in a text from the plan, or from `file`. Raises PlacedError at `place` for a wrong one."""
 
         def error(message: str, excerpt: str, line: int) -> PlacedError:
             return PlacedError(f"{file}, line {line}: {message}" if file else message, place, file or excerpt)
@@ -92,7 +92,7 @@ class Graph:
         return name in containers
 
     def owner(self, reference: Reference) -> str:
-        """The target that it refers to: `app` for `{app1.port}`."""
+        """The target that a reference belongs to: `app` for `{app1.port}`."""
         return self._owners[reference.target]
 
     def _is_meant(self, name: str, field: str) -> bool:
@@ -117,7 +117,7 @@ class Graph:
         return f"{name} has no field {field!r}; {choices(field, self._fields[name])}"
 
     def _edges_of(self, name: str, number: int) -> Iterator[tuple[str, tuple[Place, str]]]:
-        """Each target that it needs, with the key and the text that say so."""
+        """Each target that `name` depends on, with the plan key and the text that cause the dependency."""
         table = self._tables[name]
         for other in table.depends_on or ():
             place = ("target", number, "depends_on")

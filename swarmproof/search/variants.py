@@ -7,7 +7,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from swarmproof.api.execution import open_plan, plan_file
+from swarmproof.api.execution import _OpenedPlan, open_plan, plan_file
 from swarmproof.api.options import as_json
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.schedule import FaultSpec
@@ -25,7 +25,10 @@ Values = dict[str, Any]
 
 @dataclass(frozen=True)
 class BasePlan:
-    """`values`: its tables with the command line's changes. `plan`: the same, checked. `launch`: fields of Launch."""
+    """The plan that a search varies, with the command line's overrides.
+
+    `values` are its tables as written, `plan` is their validated form, and `launch` has fields of Launch.
+    """
 
     name: str
     values: Values
@@ -34,9 +37,15 @@ class BasePlan:
     launch: Mapping[str, Any] = field(default_factory=dict)
 
     @classmethod
-    def open(cls, source: str, overrides: Overrides, launch: Mapping[str, Any] | None = None) -> "BasePlan":
-        """Of anything that `swarmproof run` takes. Errors: PlanError."""
-        name, written, text, folder = open_plan(source)
+    def open(
+        cls,
+        source: str,
+        overrides: Overrides,
+        launch: Mapping[str, Any] | None = None,
+        opened: _OpenedPlan | None = None,
+    ) -> "BasePlan":
+        """Open any plan that `swarmproof run` takes, unless it is `opened`, and apply overrides. Raises PlanError."""
+        name, written, text, folder = opened or open_plan(source)
         plan = override(written, overrides)
         file = plan_file(source)
         values = with_changes(read_values(text, source, file and file.parent), dump(written), dump(plan))
@@ -45,7 +54,7 @@ class BasePlan:
         return cls(name, values, plan, file, launch or {}).with_its_network()
 
     def with_its_network(self) -> "BasePlan":
-        """Nodes that the plan's faults put into namespaces may rely on that, for example by sharing a fixed port."""
+        """Keep the namespaces that the plan's faults cause in all variants: the nodes may share a fixed port."""
         if not is_all_in_namespaces(self.plan):
             return self
         change = {"network": "namespaces"}
@@ -70,7 +79,10 @@ class BasePlan:
         return RECOVERY_BOUND_S if given is None or isinstance(given, str | bool) else given
 
     def variant(self, title: str, faults: Sequence[FaultSpec], run_time_s: int, **load: Any) -> Values:
-        """With other faults, and without the thresholds that these cannot give. None removes a key of `load`."""
+        """The plan's values with other faults, another run time and changes to `[load]`, where None removes a key.
+
+        Without faults, thresholds that need one are left out.
+        """
         values = copy.deepcopy(self.values)
         values["load"] |= {"run_time": f"{run_time_s}s", **load}
         thresholds = {
@@ -84,7 +96,7 @@ class BasePlan:
 
 
 def dump(plan: Plan) -> Values:
-    """As run.json has it, but `claims` only if they are stated."""
+    """The plan in the form of run.json, except that `claims` is None unless the plan states it."""
     return plan.model_dump(by_alias=True, mode="json") | {"claims": plan.stated_claims}
 
 
