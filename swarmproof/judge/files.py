@@ -16,6 +16,7 @@ from swarmproof.judge.foreign.formats import OWN, Format, beginning_of, first_of
 from swarmproof.judge.gaps import unproven
 from swarmproof.judge.judging import judge_operations
 from swarmproof.judge.verdict import Verdict
+from swarmproof.records._run_info import RunInfo
 from swarmproof.records.operations import OPS, HistoryError
 from swarmproof.records.workloads import SPECS
 from swarmproof.registry import PluginError
@@ -54,7 +55,7 @@ def _judge_file(path: Path, model: str | None, initial: str | None, claims: str 
     if header is None:
         verdict = _judge_history(path, found, model, initial, claims)
     else:
-        if initial not in (None, *NIL) or (model is not None and [model] != header.get("workloads")):
+        if initial not in (None, *NIL) or (model is not None and (model,) != RunInfo.from_json(header).workloads):
             verdict = _judge_history(path, found, model, initial, claims or stated_in(header))
             verdict.omissions.append("the run's own checks and its lagging nodes: --model or --initial was given")
         else:

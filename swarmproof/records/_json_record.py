@@ -82,6 +82,10 @@ class JsonRecord:
         """Return the keys that were given or read, including unknown and damaged ones."""
         return dict(self._object)
 
+    def without_empty(self) -> Self:
+        """Return a record without the keys whose value is false, zero or empty."""
+        return self.from_json({key: value for key, value in self._object.items() if value})
+
     @property
     def damaged(self) -> list[str]:
         """The paths of all values that have the wrong type, such as `load.lost_workers[0]`."""

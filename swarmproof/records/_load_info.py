@@ -24,7 +24,7 @@ class WorkerClock(JsonRecord):
     shared: bool = False
 
 
-class LittlesLaw(JsonRecord):
+class CrossCheck(JsonRecord):
     """The cross-check of a closed load: rate × (response time + think time) must equal the number of lanes."""
 
     #: None if the run was too short to decide.
@@ -145,7 +145,7 @@ class LoadInfo(JsonRecord):
     lagged_seconds: Sequence[int] = ()
     #: With `--receive-times kernel`: whether the kernel timestamped the replies.
     kernel_times: bool | None = None
-    little: LittlesLaw | None = None
+    little: CrossCheck | None = None
     #: How many users never ran, by reason.
     idle_users: Mapping[str, int] = EMPTY
     #: How often the machine had no port or descriptor left, by resource.

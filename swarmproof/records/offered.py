@@ -9,6 +9,8 @@ run was stopped, and its turn had not come. All are zero in a closed load, where
 from dataclasses import dataclass, field
 from typing import Any
 
+from swarmproof.records._load_info import LoadInfo
+
 
 @dataclass(slots=True)
 class Offered:
@@ -42,7 +44,7 @@ class Offered:
         """For run.json and progress; {} in a closed load."""
         if not self.rate:
             return {}
-        return {"issued": self.issued, "dropped": self.dropped, "unissued": self.unissued}
+        return LoadInfo(issued=self.issued, dropped=self.dropped, unissued=self.unissued).to_json()
 
     def lost_about(self, due: int) -> int:
         """How many of the `due` arrivals of the schedule are in no count: whoever had them is lost."""

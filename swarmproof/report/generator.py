@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from swarmproof.records._load_info import LittlesLaw, LoadInfo, Unanswered
+from swarmproof.records._load_info import CrossCheck, LoadInfo, Unanswered
 from swarmproof.report.json_values import mapping
 from swarmproof.report.numbers import count, in_words, some
 
@@ -93,7 +93,7 @@ def cross_check(little: Any) -> str:
 
     A user waits for a reply or thinks; with `--depth` each of its requests in flight counts as one.
     """
-    law = LittlesLaw.from_json(mapping(little))
+    law = CrossCheck.from_json(mapping(little))
     found, expected = law.found, law.lanes
     if found is None:
         return ""

@@ -7,6 +7,8 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Final
 
+from swarmproof.records._run_info import AdviceInfo
+
 # What can be prevented; the judge has the same names for its findings.
 LOST_WRITE: Final = "lost write"
 SPLIT_BRAIN: Final = "split brain"
@@ -56,17 +58,21 @@ def open_advice(
     """
     names = ",".join(nodes)
     return {
-        finding: {
-            "setting": one.setting.replace("{nodes}", names),
-            "page": one.page,
-            **({"best_effort": True} if one.best_effort else {}),
-            **({"in_force": True} if _is_in_force(one, given) else {}),
-            **({"documented": one.documented} if one.documented else {}),
-            **({"known_bug_with": list(one.known_bug_with)} if one.known_bug_with else {}),
-        }
+        finding: _stored(one, names, is_in_force=_is_in_force(one, given)).to_json()
         for finding, one in advice.items()
         if one.best_effort or not _is_in_force(one, given)
     }
+
+
+def _stored(advice: Advice, nodes: str, *, is_in_force: bool) -> AdviceInfo:
+    always = AdviceInfo(setting=advice.setting.replace("{nodes}", nodes), page=advice.page)
+    optional = AdviceInfo(
+        best_effort=advice.best_effort,
+        in_force=is_in_force,
+        documented=advice.documented,
+        known_bug_with=advice.known_bug_with,
+    )
+    return always | optional.without_empty()
 
 
 def _is_in_force(advice: Advice, given: Mapping[str, object]) -> bool:

@@ -4,6 +4,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from swarmproof.records._run_info import FinalRead
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.workloads import KEYS
 from swarmproof.records.writers import Written
@@ -35,10 +36,10 @@ class Reading:
 
     def to_json(self) -> dict[str, Any]:
         """One entry of `final_reads` in run.json."""
-        found: dict[str, Any] = {"keys": self.asked, "nodes": {f"n{n}": got for n, got in self.answered.items()}}
-        if self.late:
-            found["late"] = [f"n{number}" for number in sorted(self.late)]
-            found["outdated_nodes"] = sorted(self.late)
-        if self.unread:
-            found["unread"] = {f"n{number}": why for number, why in sorted(self.unread.items())}
-        return found
+        read = FinalRead(keys=self.asked, nodes={f"n{number}": got for number, got in self.answered.items()})
+        gaps = FinalRead(
+            late=[f"n{number}" for number in sorted(self.late)],
+            outdated_nodes=sorted(self.late),
+            unread={f"n{number}": why for number, why in sorted(self.unread.items())},
+        )
+        return (read | gaps.without_empty()).to_json()

@@ -13,6 +13,7 @@ from swarmproof.load.user import ProtocolUser
 from swarmproof.own_options import own_name
 from swarmproof.protocols.host import Host
 from swarmproof.protocols.kv import OK, KvReply
+from swarmproof.records._run_info import FinalRead
 from swarmproof.records.durations import parse_duration_s
 from swarmproof.records.existing_clusters import read_clusters
 from swarmproof.records.operations import OperationLog
@@ -117,7 +118,7 @@ class KvUser(ProtocolUser):
         """Do the final reads as a new user of this class; returns its entry of `final_reads` in run.json."""
         user = cls(environment)
         if user.mistake:
-            return {"keys": written.count, "nodes": {}, "problem": user.mistake}
+            return FinalRead(keys=written.count, nodes={}, problem=user.mistake).to_json()
         # From the record: in the web UI the options may already be those of the next test.
         marks = {cluster.group: cluster.mark for cluster in read_clusters(run)}
         if mark := marks.get(cls.store_group(environment) or "", ""):
@@ -139,7 +140,7 @@ class KvUser(ProtocolUser):
         finally:
             KvUser._final_user = None
             user.client.close()
-        return reading.to_json() | ({"problem": str(problem)} if problem else {})
+        return reading.to_json() | FinalRead(problem=str(problem) if problem else None).to_json()
 
     @classmethod
     def _overriding(cls, method: str, environment: Any) -> Any:
@@ -233,7 +234,8 @@ class KvUser(ProtocolUser):
 
 def _by_number(nodes: Mapping[str, int]) -> dict[int, int]:
     return {
-        int(name[1:]) if name[1:].isdecimal() else number: got for number, (name, got) in enumerate(nodes.items(), 1)
+        int(name[1:]) if name[1:].isdecimal() else number: int(got)
+        for number, (name, got) in enumerate(nodes.items(), 1)
     }
 
 

@@ -13,6 +13,7 @@ import gevent
 from gevent.pool import Group
 from locust.runners import MasterRunner, WorkerRunner
 
+from swarmproof.records._load_info import LoadInfo, WorkerClock
 from swarmproof.records.clock import adopt_wall_clock, check_wall_clock, clock_name, read_clock
 from swarmproof.records.clocks import UNMEASURED_ERROR_NS, ClockMeasurement, ClockOffset, write_clocks
 from swarmproof.records.run_directory import RunDirectory
@@ -53,16 +54,13 @@ class MasterClocks:
 
     def facts(self) -> dict[str, Any]:
         """Return the `clocks` entry of run.json: each process's offset and its error bound, in seconds."""
-        return {
-            "clocks": {
-                process: {
-                    "offset_s": round(clock.offset_ns / 1e9, 6),
-                    "error_s": round(clock.error_ns / 1e9, 6),
-                    "shared": clock.shared,
-                }
-                for process, clock in self.offsets.items()
-            }
+        clocks = {
+            process: WorkerClock(
+                offset_s=round(clock.offset_ns / 1e9, 6), error_s=round(clock.error_ns / 1e9, 6), shared=clock.shared
+            )
+            for process, clock in self.offsets.items()
         }
+        return LoadInfo(clocks=clocks).to_json()
 
     def _ask(self) -> None:
         began_ns, wall_ns = read_clock()

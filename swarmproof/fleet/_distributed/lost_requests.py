@@ -7,6 +7,7 @@ size of its earlier reports.
 
 from typing import Any
 
+from swarmproof.records._load_info import LoadInfo
 from swarmproof.records.latency import Delta, LatencyStore
 
 
@@ -42,7 +43,6 @@ class Unreported:
             return {}
         missing = sum(recorded.outcomes()) - sum(reported.outcomes())
         rates = [sum(counts) / len(counts) for worker in unsalvaged if (counts := self._reports.get(worker))]
-        return {
-            "unreported_requests": max(0, missing) if self._is_comparable else None,
-            "unsalvaged_requests_about": round(sum(rates)),
-        }
+        return LoadInfo(
+            unreported_requests=max(0, missing) if self._is_whole else None, unsalvaged_requests_about=round(sum(rates))
+        ).to_json()

@@ -7,6 +7,8 @@ from typing import Any, Final
 import gevent
 from locust.runners import STATE_RUNNING, MasterRunner
 
+from swarmproof.records._load_info import LoadInfo
+
 logger = logging.getLogger("swarmproof.fleet")
 
 #: How long to watch for surplus users after a worker returns. Its next report (every 3 s) has its user count.
@@ -61,15 +63,15 @@ class LostWorkers:
 
     def facts(self) -> dict[str, Any]:
         """Return the entries for run.json. `unsalvaged_workers` are lost workers whose last records are missing."""
-        return {
-            "lost_workers": sorted(self.lost),
-            "returned_workers": sorted(self.returned),
-            "unsalvaged_workers": sorted(self.lost - self._on_disk),
-            **self._due(),
-        }
+        workers = LoadInfo(
+            lost_workers=sorted(self.lost),
+            returned_workers=sorted(self.returned),
+            unsalvaged_workers=sorted(self.lost - self._on_disk),
+        )
+        return (workers | self._due()).to_json()
 
-    def _due(self) -> dict[str, int]:
+    def _due(self) -> LoadInfo:
         """In open load, return how many arrivals were due. A worker can miss its share without being lost."""
         environment: Any = self._runner.environment if self._runner else None
         tolerance = getattr(environment, "open_load_tolerance", None)
-        return {} if tolerance is None else {"due": environment.open_load_due(), "due_tolerance": tolerance}
+        return LoadInfo() if tolerance is None else LoadInfo(due=environment.open_load_due(), due_tolerance=tolerance)

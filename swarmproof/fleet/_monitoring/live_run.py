@@ -12,6 +12,7 @@ from swarmproof.fleet._monitoring.progress import recent_rate
 from swarmproof.fleet._monitoring.run_files import RunFiles, T  # noqa: F401  (T is a released name)
 from swarmproof.fleet._recording.load_info import user_errors
 from swarmproof.own_options import own_option
+from swarmproof.records._load_info import LoadInfo, RequestError, UserError
 from swarmproof.records._run_info import RunInfo
 from swarmproof.records.faults import FaultRecord, read_faults
 from swarmproof.records.latency import RESPONSE, SERVICE, LatencyStore, Summary
@@ -179,7 +180,8 @@ class Live:
     def failures(self) -> list[Failure]:
         """Return the failures so far with their reasons, the most frequent first."""
         errors = errors_of(self._extension.environment.runner)
-        return failures_of({"errors": errors, "user_errors": user_errors(self.store.evidence)})
+        raised = [UserError.from_json(one) for one in user_errors(self.store.evidence)]
+        return failures_of(LoadInfo(errors=[*map(RequestError.from_json, errors)], user_errors=raised).to_json())
 
     def known_until_s(self, now_ns: int) -> int:
         """Return the first monotonic second whose figures may still be incomplete.

@@ -11,6 +11,7 @@ import gevent
 from gevent.pool import Group
 
 from swarmproof.judge.checks.generator import MAX_HUB_LAG_S
+from swarmproof.records._load_info import LoadInfo
 from swarmproof.records.clock import read_clock, shift_ns
 from swarmproof.records.histogram import GrowingHistogram, Histogram, merge
 from swarmproof.records.recorder import recorder
@@ -142,15 +143,15 @@ class Health:
 
     def facts(self) -> dict[str, Any]:
         """Return the entries for run.json, from which the verdict assesses the generator."""
-        unread = {"unread_p99_s": round(self.unread_p99_s(), 6), "unread_max_s": round(self.unread_max_s(), 6)}
-        return {
-            "hub_lag_p99_s": round(self.lag_p99_s(), 6),
-            "hub_lag_max_s": round(self.lag_max_s(), 6),
-            **(unread if self.knows_unread else {}),
-            "generator_cpu_share": round(self.cpu_share(), 3),
-            "generator_advice": self.advice(),
-            "lagged_seconds": sorted(self.lagged)[:LAGGED_KEPT],
-        }
+        return LoadInfo(
+            hub_lag_p99_s=round(self.lag_p99_s(), 6),
+            hub_lag_max_s=round(self.lag_max_s(), 6),
+            unread_p99_s=round(self.unread_p99_s(), 6) if self.knows_unread else None,
+            unread_max_s=round(self.unread_max_s(), 6) if self.knows_unread else None,
+            generator_cpu_share=round(self.cpu_share(), 3),
+            generator_advice=self.advice(),
+            lagged_seconds=sorted(self.lagged)[:LAGGED_KEPT],
+        ).to_json()
 
     def advice(self) -> str:
         """Return a warning if the generator was at its limit, otherwise ""."""

@@ -8,6 +8,7 @@ from typing import Any, Final
 import numpy as np
 
 from swarmproof.own_options import own_option
+from swarmproof.records._load_info import CrossCheck, LoadInfo
 from swarmproof.records.histogram import Histogram
 from swarmproof.records.recorder import recorder
 from swarmproof.report.generator import cross_check
@@ -97,16 +98,16 @@ class LittlesLaw:
         cycles = count / lanes
         # Half a request of each user is cut off at either end on average, and they need not be equally long.
         holds = abs(found / lanes - 1) <= WITHIN + 1 / cycles if cycles >= LEAST_CYCLES else None
-        little = {
-            "holds": holds,
-            "lanes": round(lanes, 3),
-            "found": round(found, 3),
-            "rate": round(rate, 3),
-            "response_ms": round(response_ms, 6),
-            "think_ms": round(think_ms, 6),
-            "seconds": round(seconds, 3),
-        }
-        return {"little": {**little, "text": cross_check(little)}}
+        little = CrossCheck(
+            holds=holds,
+            lanes=round(lanes, 3),
+            found=round(found, 3),
+            rate=round(rate, 3),
+            response_ms=round(response_ms, 6),
+            think_ms=round(think_ms, 6),
+            seconds=round(seconds, 3),
+        )
+        return LoadInfo(little=little | CrossCheck(text=cross_check(little.to_json()))).to_json()
 
 
 def applies(environment: Any, rate: str) -> bool:

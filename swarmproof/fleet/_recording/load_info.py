@@ -1,4 +1,4 @@
-"""What run.json says of a load."""
+"""Collects entries for the part `load` of run.json from Locust's options and the recorded latencies."""
 
 import sys
 import time
@@ -7,6 +7,7 @@ from typing import Any
 
 from swarmproof.fleet._recording.generator_health import Health
 from swarmproof.own_options import own_option
+from swarmproof.records._load_info import LoadInfo, Unanswered, UserError, Waiting
 from swarmproof.records._versions import versions
 from swarmproof.records.evidence import Evidence
 from swarmproof.records.latency import LatencyStore
@@ -14,59 +15,59 @@ from swarmproof.redaction import redact_data
 
 
 def scenario_of(options: Any) -> str:
-    """The name of the (first) locustfile, without its ending."""
+    """Return the name of the first locustfile, without its suffix."""
     name = getattr(options, "locustfile", "") or "locust"
     return Path(str(name).split(",", maxsplit=1)[0]).stem
 
 
 def describe_load(environment: Any, role: str, start_ns: int, clock: list[int], rate: str) -> dict[str, Any]:
-    """When it begins. `start_ns` is of the monotonic clock that `clock` is a reading of."""
+    """Return the entries that are known when the load starts. `clock` is a reading of the clock of `start_ns`."""
     options = environment.parsed_options
-    return {
-        "locustfile": scenario_of(options),
-        "users": options.num_users,
-        "spawn_rate": options.spawn_rate,
-        "host": redact_data(environment.host),
-        "role": role,
-        "start_ns": start_ns,
-        "start_time": time.time(),
-        "clock": clock,
-        "rate": rate,
-        "versions": versions(),
-        "arguments": without_secrets(sys.argv[1:]),
-    }
+    return LoadInfo(
+        locustfile=scenario_of(options),
+        users=options.num_users,
+        spawn_rate=options.spawn_rate,
+        host=redact_data(environment.host),
+        role=role,
+        start_ns=start_ns,
+        start_time=time.time(),
+        clock=(clock[0], clock[1]),
+        rate=rate,
+        versions=versions(),
+        arguments=without_secrets(sys.argv[1:]),
+        run_time_s=getattr(options, "run_time", None),
+    ).to_json()
 
 
 def kernel_times(options: Any, health: Health) -> dict[str, Any]:
-    """Whether the kernel said when replies came, for those who insisted on it (`--receive-times kernel`)."""
-    return {"kernel_times": health.knows_unread} if own_option(options, "receive_times", "") == "kernel" else {}
+    """With `--receive-times kernel`, return the entry that says whether the kernel timestamped the replies."""
+    is_required = own_option(options, "receive_times", "") == "kernel"
+    return LoadInfo(kernel_times=health.knows_unread if is_required else None).to_json()
 
 
 def evidence_of(store: LatencyStore) -> dict[str, Any]:
-    """What the processes know of themselves, and what was unanswered when the users were stopped."""
-    found = store.evidence
-    waits = store.unanswered()
-    unanswered = {
-        "count": sum(count for count, _ in waits.values()),
-        "longest_s": max((longest_us for _, longest_us in waits.values()), default=0) / 1e6,
-        "operations": {name: {"count": count, "longest_s": us / 1e6} for name, (count, us) in waits.items()},
-    }
-    return {
-        "user_errors": user_errors(found),
-        "idle_users": dict(found.idle),
-        "refused_by_this_machine": dict(found.refused),
-        "unanswered": unanswered,
-    }
+    """Return the entries on the locustfile's exceptions, idle users, exhausted resources and unanswered requests."""
+    waits = {name: Waiting(count=count, longest_s=us / 1e6) for name, (count, us) in store.unanswered().items()}
+    return LoadInfo(
+        user_errors=[UserError.from_json(one) for one in user_errors(store.evidence)],
+        idle_users=store.evidence.idle,
+        refused_by_this_machine=store.evidence.refused,
+        unanswered=Unanswered(
+            count=sum(one.count for one in waits.values()),
+            longest_s=max((one.longest_s for one in waits.values()), default=0.0),
+            operations=waits,
+        ),
+    ).to_json()
 
 
 def user_errors(evidence: Evidence) -> list[dict[str, Any]]:
-    """What the scenario's own code raised, the most frequent first."""
+    """Return the exceptions that the locustfile raised, the most frequent first."""
     return [
-        {**place._asdict(), "message": raised.message, "count": raised.count}
+        UserError(**place._asdict(), message=raised.message, count=raised.count).to_json()
         for place, raised in sorted(evidence.raised.items(), key=lambda item: -item[1].count)
     ]
 
 
 def without_secrets(arguments: list[str]) -> list[str]:
-    """A command line with the values of passwords, tokens and keys left out."""
+    """Return a command line with the values of passwords, tokens and keys redacted."""
     return list(redact_data(arguments))

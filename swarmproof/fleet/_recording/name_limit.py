@@ -10,9 +10,9 @@ from locust.stats import StatsError
 from swarmproof.fleet._load.abort_thresholds import valid_limits
 from swarmproof.locust_adapter.listeners import prepend_listener
 from swarmproof.own_options import own_option
+from swarmproof.records._run_info import read_run_info
 from swarmproof.records.recorder import recorder
 from swarmproof.records.request_names import ADVICE, FLEET_FACTOR, MAX_NAMES, OTHER_NAMES, RequestNames
-from swarmproof.records.run_directory import RUN_JSON
 
 logger = logging.getLogger("swarmproof.fleet")
 
@@ -50,7 +50,7 @@ class NameLimit:
         runner, options = self._environment.runner, self._environment.parsed_options
         if not isinstance(runner, WorkerRunner):  # workers get it with the other options
             run = self._environment.swarmproof.run
-            limits = valid_limits(run.read_json(RUN_JSON) or {}) if run else ()
+            limits = valid_limits(read_run_info(run).to_json()) if run else ()
             options.run_protected_names = [one.operation for one in limits if one.operation]
         limit, protected = int(own_option(options, "max_names", MAX_NAMES)), getattr(options, "run_protected_names", ())
         if isinstance(runner, MasterRunner):

@@ -20,6 +20,7 @@ from gevent.event import AsyncResult
 
 from swarmproof.load.feeds.errors import FeedError
 from swarmproof.load.feeds.rows import Rows
+from swarmproof.records._load_info import UsedUpFeed
 
 logger = logging.getLogger(__name__)
 
@@ -79,7 +80,7 @@ class Supply:
     @property
     def facts(self) -> dict[str, Any]:
         """For run.json."""
-        return {"file": self._name, "rows": len(self._rows)}
+        return UsedUpFeed(file=self._name, rows=len(self._rows)).to_json()
 
     def _tell_end(self) -> None:
         if not self.is_used_up:

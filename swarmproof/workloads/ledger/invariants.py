@@ -11,9 +11,9 @@ import gevent
 from swarmproof.fleet import extension  # noqa: F401  (attaches itself, so plain `locust` records and judges)
 from swarmproof.fleet._final_reads.applications import AUDITORS, Audit, Auditor
 from swarmproof.locust_adapter.frames import is_rerun
-from swarmproof.records.audit import HELD, INVARIANTS, UNDECIDED, VIOLATED
+from swarmproof.records._run_info import InvariantOutcome, RunInfo, update_run_info
+from swarmproof.records.audit import HELD, UNDECIDED, VIOLATED
 from swarmproof.records.durations import parse_duration_s
-from swarmproof.records.run_directory import RUN_JSON
 from swarmproof.workloads.ledger.read_client import RECOVERY_S, ReadClient, describe, time_limit
 from swarmproof.workloads.ledger.reading import DRAIN_S, LedgerAuditor
 
@@ -137,5 +137,7 @@ class InvariantAuditor(Auditor):
             self._record()
 
     def _record(self) -> None:
-        entries = [{"name": name, "outcome": how, "message": text} for name, (how, text) in self._outcomes.items()]
-        self.audit.run.update_json(RUN_JSON, {INVARIANTS: entries})
+        entries = [
+            InvariantOutcome(name=name, outcome=how, message=text) for name, (how, text) in self._outcomes.items()
+        ]
+        update_run_info(self.audit.run, RunInfo(invariants=entries))
