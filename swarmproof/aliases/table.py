@@ -75,6 +75,9 @@ NAMES: Final[dict[str, Renamed]] = {
         "BitFlip DEFAULT_CUT_BYTES FLIP_AT_SHARE LogTruncate MAX_CUT_BYTES REFUSED_WITHIN_S SAVED_SUFFIX "
         "SETTLED_AFTER_S read_cut_bytes",
     ),
+    "fleet._conclusion.thresholds": _in("aliases.conclusions", "REQUESTS conclude decide_last lines tell"),
+    "fleet._conclusion.verdict": {"read_and_judge": "aliases.conclusions"},
+    "report.outcome": _in("aliases.conclusions", "judge_and_report report_run"),
     "fleet._conclusion.summary": {"format_duration": "report.numbers:duration"},
     "fleet._recording.generator_health": {"LAG_LIMIT_S": ":LAGGED_S"},
     "fleet._distributed.last_reports": {"hear_out": ":wait_for_last_reports"},

@@ -8,7 +8,7 @@ from collections.abc import Collection
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
-from swarmproof.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.exit_codes import EXIT_HARNESS, _exit_code
 
 VALID = "valid"
 INVALID = "invalid"
@@ -177,12 +177,11 @@ class Verdict:
     def exit_code(self) -> int:
         """0 valid, 1 invalid, 2 unknown, 3 when the harness failed, 4 valid but a threshold was missed.
 
-        What was proven against the server stands, whatever became of the harness.
+        A proven violation outranks a harness error.
         """
-        if self.harness_problems and self.verdict != INVALID:
-            return EXIT_HARNESS
-        code = {VALID: EXIT_VALID, INVALID: EXIT_INVALID, UNKNOWN: EXIT_UNKNOWN}[self.verdict]
-        return EXIT_THRESHOLD if code == EXIT_VALID and self.missed_threshold else code
+        return _exit_code(
+            self.verdict, missed_threshold=self.missed_threshold, harness_failed=bool(self.harness_problems)
+        )
 
     @property
     def counterexample(self) -> dict[str, Any] | None:

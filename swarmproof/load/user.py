@@ -21,6 +21,7 @@ from locust import User, events
 from locust.exception import StopTest, StopUser
 from locust.user.wait_time import constant
 
+from swarmproof.fleet import _attachment  # noqa: F401  (so that plain `locust` records and checks these users)
 from swarmproof.load import options
 from swarmproof.load.client import BaseClient
 from swarmproof.load.connections.transport import Endpoint
@@ -56,6 +57,8 @@ class ProtocolUser(User):
     client_class: ClassVar[type[BaseClient]]
     #: `swarmproof capacity` reads this: stock users ignore --rate.
     follows_rate: ClassVar[bool] = True
+    #: Whether plain `locust` gives a verdict on these users; see `swarmproof.fleet._conclusion.claims`.
+    _checks_replies: ClassVar[bool] = True
     #: Host schemes that this protocol is reached by.
     schemes: ClassVar[tuple[str, ...]] = ("tcp",)
     #: Scenarios with several targets name the option that holds this user's host; it then goes before --host.

@@ -83,6 +83,15 @@ class UsedUpFeed(JsonRecord):
     rows: int = 0
 
 
+class LocustExit(JsonRecord):
+    """The exit code that Locust or the locustfile chose for a test without a supervisor."""
+
+    code: int = 0
+    reason: str = ""
+    #: Whether a nonzero `code` is kept when the verdict has a nonzero one too.
+    has_priority: bool = False
+
+
 class LoadInfo(JsonRecord):
     """What load was asked for, and whether the generator delivered it."""
 
@@ -115,6 +124,7 @@ class LoadInfo(JsonRecord):
     unreachable: str = ""
     #: The exit code that the locustfile set; Locust passes any value on to `sys.exit`.
     chosen_exit_code: Any = None
+    locust_exit: LocustExit | None = None
 
     # Workers.
     lost_workers: Sequence[str] = ()

@@ -73,7 +73,9 @@ class Contents:
 
     @property
     def result(self) -> Result:
-        return result_of(self.verdict, [*texts(self.facts.get("harness_problems")), *self.problems])
+        """The one result that every output shows."""
+        info = self.info
+        return result_of(self.verdict, [*info.harness_problems, *self.problems], info.load.locust_exit)
 
     @property
     def clients_saw(self) -> str:

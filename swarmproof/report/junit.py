@@ -21,33 +21,51 @@ _TAGS: Final = {
 
 
 def write_junit(run: RunDirectory, contents: Contents | None = None) -> Path:
-    """Write junit.xml into the run directory; gives its path. `contents`: of the run, if already read."""
+    """Write junit.xml into the run directory; returns its path. Pass `contents` if the run is already read."""
     path = run.file(JUNIT_XML)
     write_atomically(path, render_junit(contents or read_contents(run)))
     return path
 
 
 def render_junit(contents: Contents) -> str:
+    """Return the text of junit.xml. It has a failure or an error unless the run and its command succeeded."""
+    result = contents.result
     checks = contents.checks or [
         {"name": "verdict", "verdict": "unknown", "reason": "; ".join(contents.notes) or "the run was not judged"}
     ]
-    result = contents.result
     if result.harness_problems:
         checks = [*checks, {"name": "harness", "verdict": "unknown", "reason": "; ".join(result.harness_problems)}]
-    elif result.exit_code and not any(_TAGS.get(str(one.get("verdict"))) in ("failure", "error") for one in checks):
+    elif result.exit_code != 0 and not any(
+        _TAGS.get(str(one.get("verdict"))) in ("failure", "error") for one in checks
+    ):
         checks = [*checks, {"name": "verdict", "verdict": "unknown", "reason": result.reason}]
-    cases = [_case(contents, each) for check in checks for each in _with_limits(check)]
+    if (locust := result.locust) is not None:
+        checks = [
+            {"name": "requests", "verdict": "invalid" if locust.code else "valid", "reason": locust.reason},
+            *checks,
+        ]
+    limits = [each for check in checks for each in _with_limits(check)]
+    return _render_suite(contents.scenario, limits, _reasons(contents), _seconds(contents))
+
+
+def _render_single_case(name: str, verdict: str, reason: str) -> str:
+    """Return JUnit XML with one test case, for a result that is not that of one run."""
+    return _render_suite(name, [{"name": "verdict", "verdict": verdict, "reason": reason}], "", 0.0)
+
+
+def _render_suite(scenario: str, checks: list[dict[str, Any]], reasons: str, seconds: float) -> str:
+    cases = [_case(scenario, check, reasons) for check in checks]
     suite = ElementTree.Element(
         "testsuite",
-        name=_clean(f"swarmproof {contents.scenario}"),
+        name=_clean(f"swarmproof {scenario}"),
         tests=str(len(cases)),
         failures=str(sum(case.find("failure") is not None for case in cases)),
         errors=str(sum(case.find("error") is not None for case in cases)),
         skipped=str(sum(case.find("skipped") is not None for case in cases)),
-        time=f"{_seconds(contents):.3f}",
+        time=f"{seconds:.3f}",
     )
     suite.extend(cases)
-    if reasons := _reasons(contents):
+    if reasons:
         ElementTree.SubElement(suite, "system-out").text = reasons
     root = ElementTree.Element("testsuites")
     root.append(suite)
@@ -56,7 +74,7 @@ def render_junit(contents: Contents) -> str:
 
 
 def _with_limits(check: dict[str, Any]) -> list[dict[str, Any]]:
-    """A check; the one of thresholds as one for each of them, so that a CI server names the one that was missed."""
+    """Split the check `thresholds` into one case per threshold, so that a CI server names the missed one."""
     evidence = mapping(check.get("evidence"))
     results = objects(evidence.get("results"))
     if check.get("name") != "thresholds" or not results:
@@ -74,11 +92,9 @@ def _with_limits(check: dict[str, Any]) -> list[dict[str, Any]]:
     return limits
 
 
-def _case(contents: Contents, check: dict[str, Any]) -> ElementTree.Element:
+def _case(scenario: str, check: dict[str, Any], reasons: str) -> ElementTree.Element:
     name, verdict, reason = (str(check.get(field, "")) for field in ("name", "verdict", "reason"))
-    case = ElementTree.Element(
-        "testcase", classname=_clean(f"swarmproof.{contents.scenario}"), name=_clean(name), time="0"
-    )
+    case = ElementTree.Element("testcase", classname=_clean(f"swarmproof.{scenario}"), name=_clean(name), time="0")
     tag = _TAGS.get(verdict)
     if tag:
         said = f"not claimed: {reason}" if verdict == "not claimed" else reason
@@ -87,14 +103,14 @@ def _case(contents: Contents, check: dict[str, Any]) -> ElementTree.Element:
         if isinstance(example, dict):
             outcome.text = _clean(str(example.get("sentence", "")))
         elif tag != "skipped":
-            outcome.text = _reasons(contents)
+            outcome.text = reasons
     else:
         ElementTree.SubElement(case, "system-out").text = _clean(reason)
     return case
 
 
 def _reasons(contents: Contents) -> str:
-    """What failed, a line for each reason; "" when nothing did."""
+    """List the reasons for failed requests, one per line; "" if none failed."""
     lines = failure_lines(contents.failures)
     return _clean("\n".join(["what failed:", *lines])) if lines else ""
 
@@ -105,7 +121,7 @@ def _seconds(contents: Contents) -> float:
 
 
 def _clean(text: str) -> str:
-    """Without the control characters that XML cannot hold: a server's bytes may stand in a sentence."""
+    """Replace the control characters that XML cannot hold. A reason may quote a server's bytes."""
     return encodable(
         "".join(char if char in "\t\n" or (char >= " " and char not in "\ufffe\uffff") else "�" for char in text)
     )

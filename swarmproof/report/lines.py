@@ -96,6 +96,7 @@ def closing_lines(result: Result, clients: str = "") -> list[Line]:
         *([("", labelled("clients", clients))] if clients else []),
         ("", labelled("lost", result.lost)),
         *[("yellow", labelled("not checked", text)) for text in result.not_checked],
+        *([("yellow", labelled("exit", result.exit_note))] if result.exit_note else []),
     ]
 
 

@@ -1,27 +1,24 @@
-"""From a run directory to what a person sees: the verdict, the table, the report's files, and the exit code."""
+"""What `swarmproof check`, `report` and `export` do with a stored run or a history file."""
 
 import json
 import sys
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from swarmproof.exit_codes import EXIT_HARNESS, EXIT_INVALID
 from swarmproof.judge import Verdict, judge
 from swarmproof.judge.claims import why_uncheckable
 from swarmproof.judge.exports import write_export
 from swarmproof.judge.files import judge_file
 from swarmproof.judge.judging import write_verdict
-from swarmproof.records.operations import HistoryError
 from swarmproof.records.run_directory import (
     JUNIT_XML,
     REPORT_HTML,
     VERDICT_JSON,
     RunDirectory,
     RunDirectoryError,
-    write_atomically,
 )
-from swarmproof.redaction import redact_data
-from swarmproof.report.contents import Contents, read_contents
+from swarmproof.report.contents import BROKEN, read_contents
+from swarmproof.report.json_values import mapping, objects
 from swarmproof.report.lines import because_lines, check_lines, closing_lines, explanation_lines
 from swarmproof.report.printer import Printer
 from swarmproof.report.result import result_of
@@ -29,61 +26,8 @@ from swarmproof.report.result import result_of
 EXPORT_NAME = "history.jsonl"
 
 
-def judge_and_report(
-    run: RunDirectory, printer: Printer, problems: Sequence[str] = (), markdown: Path | None = None
-) -> int:
-    """Judge `run`, write its files, print the result; the exit code of the verdict, 3 when it cannot be judged.
-
-    The verdict is told whatever cannot be written; then that is, and the exit code is 3 unless something was proven.
-    `problems`: harness errors that run.json may lack. `markdown`: where a summary goes.
-    """
-    return report_run(run, printer, problems, markdown)[0]
-
-
-def report_run(
-    run: RunDirectory, printer: Printer, problems: Sequence[str], markdown: Path | None
-) -> tuple[int, Contents]:
-    """As `judge_and_report`, and also returns what the report was made from."""
-    from swarmproof.report import print_report, write_html, write_junit
-    from swarmproof.report.markdown import run_markdown
-
-    try:
-        verdict = judge(run, write=False)
-    except (HistoryError, RunDirectoryError) as error:
-        problems = [*problems, f"cannot check this run: {error}"]
-        for problem in problems:
-            printer.error(problem)
-        return EXIT_HARNESS, Contents(run, problems=problems)
-    unwritten = written_or_why(run, lambda: write_verdict(run, verdict), VERDICT_JSON)
-    contents = read_contents(run)
-    contents.problems = problems = [*problems, *unwritten]
-
-    def write_files() -> Iterator[str]:
-        # The smaller file first: a full disk may still have room for it.
-        yield from written_or_why(run, lambda: write_junit(run, contents), JUNIT_XML)
-        yield from written_or_why(run, lambda: write_html(run, contents), REPORT_HTML)
-        if markdown is not None:
-            try:
-                write_atomically(markdown, run_markdown(contents))
-            except OSError as error:
-                yield f"cannot write {markdown}: {error.strerror or error}; choose another with --markdown"
-
-    if failed := list(write_files()):
-        problems += failed
-        list(write_files())  # those that were written get the headline of the harness error
-    for problem in problems:
-        printer.error(problem)
-    printer.say("")
-    if unwritten:
-        contents.verdict = redact_data(verdict.to_json())
-        show_verdict(verdict, printer, problems)
-    else:
-        print_report(run, printer.out, contents=contents)
-    return EXIT_HARNESS if problems and verdict.exit_code != EXIT_INVALID else verdict.exit_code, contents
-
-
 def written_or_why(run: RunDirectory, write: Callable[[], object], what: str) -> list[str]:
-    """[] when `write` could, else one sentence."""
+    """Call `write`, which writes the file `what` into the run. Returns why it failed, or []."""
     try:
         write()
     except OSError as error:
@@ -92,12 +36,28 @@ def written_or_why(run: RunDirectory, write: Callable[[], object], what: str) ->
 
 
 def write_reports(run: RunDirectory) -> None:
-    """report.html and junit.xml, from what the run directory holds."""
+    """Write report.html and junit.xml from the files in the run directory. Errors: OSError."""
     from swarmproof.report import write_html, write_junit
 
     contents = read_contents(run)
-    write_html(run, contents)
     write_junit(run, contents)
+    write_html(run, contents)
+
+
+def _replace_verdict(run: RunDirectory, verdict: Verdict) -> None:
+    """Write verdict.json. If that changes the result, the run's reports are rebuilt, so that they cannot disagree."""
+    before = _stored_outcome(run)
+    write_verdict(run, verdict)
+    if _stored_outcome(run) != before and any(run.file(name).exists() for name in (JUNIT_XML, REPORT_HTML)):
+        write_reports(run)
+
+
+def _stored_outcome(run: RunDirectory) -> object:
+    try:
+        stored = mapping(run.read_json(VERDICT_JSON))
+    except BROKEN:
+        return None
+    return result_of(stored), [(check.get("name"), check.get("verdict")) for check in objects(stored.get("checks"))]
 
 
 def check_path(
@@ -109,10 +69,10 @@ def check_path(
     initial: str | None = None,
     claims: str | None = None,
 ) -> int:
-    """Judge a run directory, or a history in a file, again; the exit code. `as_json`: print verdict.json's text.
-    `claims`: what the store promises, in the place of what the plan says.
+    """Check a run directory or a history file, print the result and return the exit code.
 
-    A directory that cannot be written, an archive for instance, is judged all the same.
+    `as_json` prints the text of verdict.json. `claims` replaces the plan's consistency model. A directory that cannot
+    be written, such as an archive, is still checked.
     Errors: HistoryError, RunDirectoryError.
     """
     unwritten: list[str] = []
@@ -121,7 +81,7 @@ def check_path(
         verdict = judge(run, write=False, claims=claims)
         if why := why_uncheckable(claims, [one.workload for one in verdict.claimed]):
             raise RunDirectoryError(f"{path}: {why}")
-        unwritten = written_or_why(run, lambda: write_verdict(run, verdict), VERDICT_JSON)
+        unwritten = written_or_why(run, lambda: _replace_verdict(run, verdict), "the verdict")
     elif path.exists():
         verdict = judge_file(path, model=model, initial=initial, claims=claims)
     else:
@@ -136,7 +96,7 @@ def check_path(
 
 
 def show_verdict(verdict: Verdict, printer: Printer, problems: Sequence[str] = ()) -> None:
-    """Each check with its reason, then the counterexample and the block that ends a run."""
+    """Print each check with its reason, then the counterexample and the closing lines."""
     found = verdict.to_json()
     if verdict.taken_for:
         printer.say(f"detected as {verdict.taken_for}")

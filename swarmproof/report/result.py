@@ -1,4 +1,4 @@
-"""The result of a run in a few facts, the same in the console, the report, JUnit and Markdown.
+"""The typed result of a run. The console, the reports, JUnit, the web page and `RunResult` all show this.
 
 The headline is derived from the exit code, so no output can be green while the command fails.
 """
@@ -7,7 +7,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
-from swarmproof.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID, _exit_code
+from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID
+from swarmproof.records._load_info import LocustExit
 from swarmproof.report.json_values import objects, texts
 from swarmproof.report.ledgers import follower_losses
 from swarmproof.report.numbers import count
@@ -21,48 +23,70 @@ _HEADLINES: Final[dict[int | None, tuple[str, str]]] = {
     EXIT_THRESHOLD: ("THRESHOLD MISSED", "unknown"),
     None: ("NOT JUDGED", "none"),
 }
-_CODES: Final = {"valid": EXIT_VALID, "invalid": EXIT_INVALID, "unknown": EXIT_UNKNOWN}
 
 
 @dataclass(frozen=True, slots=True)
 class Result:
-    """`exit_code` is None for a run without a verdict. `reason` is the main reason for the headline."""
+    """What a run established, as `result_of` derives it from the verdict and the harness errors."""
 
+    #: None for a run that has not been judged.
     exit_code: int | None
+    #: The main reason for the headline.
     reason: str
     harness_problems: tuple[str, ...]
+    #: The lost writes in words, such as "6 of 29 acknowledged writes".
     lost: str
     not_checked: tuple[str, ...]
+    #: Under plain `locust`, the exit code that Locust or the locustfile chose.
+    locust: LocustExit | None = None
+
+    @property
+    def exit_note(self) -> str:
+        """Why plain `locust` exits with another code than `exit_code`; "" if it does not."""
+        if self.locust is None or self.exit_code is None:
+            return ""
+        code = _process_exit_code(self.exit_code, self.locust)
+        return "" if code == self.exit_code else f"Locust exits with {code}: {self.locust.reason}"
 
     @property
     def headline(self) -> str:
+        """The result in capitals, such as "VALID" or "THRESHOLD MISSED"."""
         return _HEADLINES[self.exit_code][0]
 
     @property
     def colour(self) -> str:
+        """The style of the headline: "valid", "invalid", "unknown" or "none"."""
         return _HEADLINES[self.exit_code][1]
 
 
 def headline_of(exit_code: int) -> tuple[str, str]:
-    """The headline and its colour."""
+    """Return the headline and its style for an exit code from 0 to 4."""
     return _HEADLINES[exit_code]
 
 
-def result_of(verdict: Mapping[str, Any], problems: Sequence[str] = ()) -> Result:
-    """Of a verdict.json, which may be damaged. `problems`: harness errors that happened after it was written."""
+def result_of(verdict: Mapping[str, Any], problems: Sequence[str] = (), locust: LocustExit | None = None) -> Result:
+    """Derive the result from the contents of verdict.json, which may be empty or damaged.
+
+    `problems` are harness errors that the file may lack.
+    """
     harness = tuple(dict.fromkeys([*texts(verdict.get("harness_problems")), *problems]))
     missed = [str(one.get("reason", "")) for one in objects(verdict.get("checks")) if one.get("verdict") == "missed"]
-    code = _CODES.get(str(verdict.get("verdict")))
+    word, code = str(verdict.get("verdict")), None
+    if harness or word in (VALID, INVALID, UNKNOWN):
+        code = _exit_code(word, missed_threshold=bool(missed), harness_failed=bool(harness))
     reason = str(verdict.get("summary") or "")
-    if harness and code != EXIT_INVALID:
-        code, reason = EXIT_HARNESS, harness[0]
-    elif missed and code == EXIT_VALID:
-        code, reason = EXIT_THRESHOLD, missed[0]
-    return Result(code, reason, harness, _lost(verdict), texts(verdict.get("not_checked")))
+    if code in (EXIT_HARNESS, EXIT_THRESHOLD):
+        reason = (harness or missed)[0]
+    return Result(code, reason, harness, _lost(verdict), texts(verdict.get("not_checked")), locust)
+
+
+def _process_exit_code(exit_code: int, locust: LocustExit) -> int:
+    """The exit code of plain `locust`, from that of the result and its own. It is 0 only if both are."""
+    return (locust.code or exit_code) if locust.has_priority else (exit_code or locust.code)
 
 
 def threshold_verdict(result: Mapping[str, Any]) -> str:
-    """Of one entry in the evidence of the thresholds check."""
+    """Return "valid", "missed" or "unknown" for one threshold in the evidence of the check `thresholds`."""
     holds = result.get("holds")
     return "unknown" if holds is None else "valid" if holds else "missed"
 

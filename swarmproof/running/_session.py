@@ -9,15 +9,13 @@ from typing import Any, NoReturn
 from swarmproof.faults.schedule import ScheduledFault
 from swarmproof.launcher.locust_process import LocustFleet
 from swarmproof.launcher.scenarios import is_built_in
-from swarmproof.outages.costs import write_outages
 from swarmproof.records._traffic import TRAFFIC_JSON
 from swarmproof.records.operations import HistoryError
 from swarmproof.records.progress import ProgressReader
-from swarmproof.records.run_directory import OUTAGES_CSV, RUN_JSON, RunDirectory, RunDirectoryError
+from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError
+from swarmproof.report._conclusion import conclude
 from swarmproof.report.contents import Contents
-from swarmproof.report.outcome import report_run
 from swarmproof.report.printer import Printer
-from swarmproof.report.progress_bar import progress_bar
 from swarmproof.running._load import describe_load
 from swarmproof.running._request import HarnessFailed, LoadRefused, RunRequest
 from swarmproof.running._traffic_watch import watch_if_needed
@@ -194,15 +192,10 @@ class Session:
         )
 
     def conclude(self) -> int:
-        """Check, print, and return the exit code. A violation takes precedence over a harness error."""
-        recovery = {}
-        with self._writing(OUTAGES_CSV), progress_bar([self._run.path], self._printer):
-            recovery = write_outages(self._run)
-        self.note({"recovery": recovery})
-        with progress_bar([self._run.path], self._printer):
-            code, self.contents = report_run(self._run, self._printer, self._problems, self._request.markdown)
-        self.note({"exit": code})
-        return code
+        """Check the test, write its reports, print the result and return the exit code."""
+        conclusion = conclude(self._run, self._printer, problems=self._problems, markdown=self._request.markdown)
+        self.contents = conclusion.contents
+        return conclusion.exit_code
 
     def _follow(self, live: LiveProgress) -> None:
         began = time.monotonic()

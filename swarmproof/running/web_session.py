@@ -8,11 +8,12 @@ import threading
 import time
 from typing import Any, Final
 
-from swarmproof.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.exit_codes import EXIT_HARNESS, _worst
 from swarmproof.faults.schedule import build_schedule
 from swarmproof.plan.fault_table import FaultTable
 from swarmproof.plan.main_job import leader_kills
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError
+from swarmproof.report._junit_file import WorstTest
 from swarmproof.running._session import LOOK_AGAIN_S, Session
 from swarmproof.running.live import LiveProgress
 from swarmproof.running.run_facts import facts_at_start
@@ -28,9 +29,6 @@ JUDGED_WITHIN_S: Final = 45.0
 #: What Locust calls itself when a test is over.
 OVER: Final = frozenset({"stopping", "stopped", "cleanup", "ready"})
 
-#: The exit code of several tests is that of the worst of them.
-_WORST_FIRST: Final = (EXIT_INVALID, EXIT_HARNESS, EXIT_UNKNOWN, EXIT_THRESHOLD, EXIT_VALID)
-
 
 class WebSession(Session):
     """All tests between the start of the web UI and its end."""
@@ -38,7 +36,7 @@ class WebSession(Session):
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
         self._lock = threading.Lock()
-        self._codes: list[int] = []
+        self._worst = WorstTest()
         self._judged = threading.Event()  # while it is set, only `next_run` changes the test's state
         self._supervisor.next_run = self.next_run
 
@@ -62,13 +60,14 @@ class WebSession(Session):
             super().settle()
 
     def conclude(self) -> int:
+        """Conclude the last test unless that is done, and return the exit code of the worst one."""
         if not self._judged.is_set():
-            self._codes.append(super().conclude())
+            self._worst.add(self._run, super().conclude())
         elif self._problems:  # what went wrong when the last test was over already
             for problem in self._problems:
                 self._printer.error(problem)
-            self._codes.append(EXIT_HARNESS)
-        return next(code for code in _WORST_FIRST if code in self._codes)
+            return _worst(self._worst.exit_code, EXIT_HARNESS)
+        return self._worst.exit_code
 
     def _follow(self, live: LiveProgress) -> None:
         while self._locust_is_running():
@@ -80,7 +79,7 @@ class WebSession(Session):
                 self._judge()
             else:
                 self._check_targets()
-        if not self._supervisor.progress and not self._codes:
+        if not self._supervisor.progress and self._worst.run is None:
             self._fail_without_load()
 
     def _save_traffic(self) -> None:
@@ -118,7 +117,7 @@ class WebSession(Session):
         self._supervisor.history.flush()
         self._supervisor.sampler.stop()
         self._supervisor.stage = "judging"
-        self._codes.append(super().conclude())
+        self._worst.add(self._run, super().conclude())
         self._problems = []
         self._supervisor.stage = "judged"
         self._judged.set()

@@ -29,8 +29,10 @@ from swarmproof.exit_codes import (
 from swarmproof.plan._redacted import format_without_secrets
 from swarmproof.plan.errors import PlanError
 from swarmproof.records.periods import show_s
-from swarmproof.records.run_directory import RunDirectory, new_folder, point_latest_at, slug_of
+from swarmproof.records.run_directory import RunDirectory, new_folder, point_latest_at, slug_of, write_atomically
 from swarmproof.redaction import redact
+from swarmproof.report._junit_file import requested_junit_file
+from swarmproof.report.junit import _render_single_case
 from swarmproof.report.numbers import some
 from swarmproof.report.printer import Printer
 from swarmproof.report.result import headline_of
@@ -84,6 +86,7 @@ class Series:
         self.remaining_s: Callable[[], float] = lambda: self.left_s
         self._command = command
         self._error = ""
+        self._junit: Path | None = None
         self._began = time.monotonic()
         self._printer = Printer(quiet=settings.quiet)
         self._disk = DiskLimit(settings.max_disk_bytes)
@@ -189,6 +192,8 @@ class Series:
             if not self.trials:
                 raise
             trial.error = str(error)
+        finally:
+            self._junit = self._junit or requested_junit_file(RunDirectory(trial.directory))
         trial.wall_s = time.monotonic() - began
         if trial.result is not None:
             self._overheads_s.append(max(0.0, trial.wall_s - load_s))
@@ -263,4 +268,16 @@ class Series:
         }
         for problem in write_summary(summary, self.folder, markdown):
             self._printer.warn(problem)
+        self._write_junit(summary)
         return summary
+
+    def _write_junit(self, summary: Summary) -> None:
+        """Each run has written its result to the file of `--junit-xml`; replace that with the result of the series."""
+        if self._junit is None:
+            return
+        verdict = {EXIT_VALID: "valid", EXIT_INVALID: "invalid", EXIT_THRESHOLD: "missed"}.get(summary.exit_code)
+        reason = redact(f"{summary.headline}: {summary.lead}")
+        try:
+            write_atomically(self._junit, _render_single_case(self._command, verdict or "unknown", reason))
+        except OSError as error:
+            self._printer.warn(f"cannot write {self._junit}: {error.strerror or error}")

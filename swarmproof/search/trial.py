@@ -6,14 +6,13 @@ from pathlib import Path
 from typing import Any, Final
 
 from swarmproof.api.result import RunResult
-from swarmproof.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.exit_codes import _BY_SEVERITY, EXIT_HARNESS, EXIT_UNKNOWN
 from swarmproof.outages.affected import is_connection_attempt
 from swarmproof.records.run_directory import REPORT_HTML
 from swarmproof.report.result import headline_of
 from swarmproof.search.violations import violations_of
 
-#: Exit codes, from the best outcome to the worst. A missed threshold is a valid run, so an unknown one is worse.
-SEVERITY: Final = (EXIT_VALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_HARNESS, EXIT_INVALID)
+SEVERITY: Final = _BY_SEVERITY
 
 
 @dataclass

@@ -52,6 +52,7 @@ class FastHttpUser(ProtocolUser, RestMixin[Any]):
     abstract = True
     client: FastHttpSession
     schemes = ("http", "https")
+    _checks_replies = False  # it replaces Locust's class in plain load tests
 
     #: Seconds without a byte from the server after which a request has failed.
     network_timeout: float = 60.0

@@ -20,6 +20,7 @@ import websocket
 from locust import User
 from websocket import ABNF
 
+from swarmproof.fleet import _attachment  # noqa: F401  (adds --threshold and the records to plain `locust`)
 from swarmproof.load.connections.call import Call
 from swarmproof.load.connections.opening import CLOSED_BY_SERVER, loss
 from swarmproof.load.recording.failures import ConnectFailed, ConnectionLost, ReplyTimeout, RequestFailure

@@ -1,19 +1,25 @@
-"""The verdict of a Locust test that has a history and no supervisor: final reads, then the judge.
+"""Concludes the tests of a Locust process that has no supervisor, and sets its exit code.
 
-    python -P -m swarmproof.fleet._conclusion.verdict RUN
-
-The judge has a process of its own: it must not be patched by gevent, nor block the heartbeats of a master.
+The conclusion has a process of its own: it must not be patched by gevent, nor block the heartbeats of a master.
 """
 
 import logging
 import os
 import subprocess
-import sys
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from swarmproof.records.operations import HistoryError
-from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory
+from swarmproof.exit_codes import _BY_SEVERITY, EXIT_HARNESS, EXIT_UNKNOWN, _worst
+from swarmproof.fleet._conclusion.claims import needs_verdict
+from swarmproof.fleet._conclusion.locust_exit import locust_exit
+from swarmproof.fleet._conclusion.summary import stream_of
+from swarmproof.fleet._startup.launch import is_planned
+from swarmproof.own_options import own_option
+from swarmproof.records._load_info import LoadInfo
+from swarmproof.records._run_info import update_load_info
+from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
+from swarmproof.report._junit_file import WorstTest, mark_unfinished, request_junit_file
+from swarmproof.report.result import _process_exit_code
 from swarmproof.runtime.own_python import own_environment, own_program
 
 logger = logging.getLogger("swarmproof.fleet")
@@ -26,31 +32,68 @@ class Judged(NamedTuple):
     text: str
 
 
-def read_and_judge(environment: Any, run: RunDirectory, *, is_audited: bool = False) -> Judged | None:
-    """Call it when all records are in `run`. None: the users wrote no history, or it could not be judged."""
-    from swarmproof.fleet._final_reads.stores import read_back
+class Verdicts:
+    """The verdicts of all tests of one master or local runner. Under a supervisor it only passes on `--junit-xml`."""
 
-    try:
-        reads = read_back(environment, run)
-        if not reads and not is_audited:
-            return None
-        run.update_json(RUN_JSON, {"final_reads": reads})
-        command = own_program(__name__, str(run.path))
-        done = subprocess.run(command, env=os.environ | own_environment(), stdout=subprocess.PIPE, check=False)
-    except (HistoryError, OSError) as error:
-        logger.error("no verdict: %s", error)
-        return None
-    return Judged(done.returncode, done.stdout.decode(errors="replace")) if run.file(VERDICT_JSON).exists() else None
+    def __init__(self, environment: Any) -> None:
+        self._environment = environment
+        junit = own_option(environment.parsed_options, "junit_xml")
+        self._junit = Path(junit).absolute() if junit else None
+        self._worst = WorstTest()
+        self._unprinted = ""
+        #: Whether the current test is to be concluded by this process.
+        self.is_due = False
+        # A headless process has one test, and must not pass if it ends before that begins.
+        self._lacks_verdict = not environment.web_ui and self._is_needed()
+        if self._junit:
+            mark_unfinished(self._junit)
+
+    def _is_needed(self) -> bool:
+        return not is_planned(self._environment.parsed_options) and needs_verdict(self._environment)
+
+    def begin(self, run: RunDirectory | None) -> None:
+        """A test begins; `run` is None if it is not recorded. Errors: OSError."""
+        if self.is_due and self._lacks_verdict:  # the final reads of the previous test raised
+            self._worst.exit_code = _worst(self._worst.exit_code, EXIT_UNKNOWN)
+        self.is_due = self._lacks_verdict = run is not None and self._is_needed()
+        if self._junit and run is not None:
+            mark_unfinished(self._junit)
+            request_junit_file(run, self._junit)
+
+    def conclude(self, run: RunDirectory) -> None:
+        """Conclude the current test. Call it after the final reads."""
+        try:
+            update_load_info(run, LoadInfo(locust_exit=locust_exit(self._environment)))
+            exit_code, self._unprinted = conclude_in_child(run)
+        except (OSError, RunDirectoryError) as error:
+            logger.error("no verdict: %s", error)
+            exit_code = EXIT_HARNESS
+        self._worst.add(run, exit_code)
+        self._lacks_verdict = False
+
+    def print_report(self) -> None:
+        """Print the report of the last concluded test, unless that has been done."""
+        text, self._unprinted = self._unprinted, ""
+        print(text, end="", file=stream_of(self._environment.parsed_options), flush=True)
+
+    def set_exit_code(self, last: RunDirectory | None) -> None:
+        """Make Locust exit with the code of the worst test. `last` is the directory of the last one."""
+        exit_code = self._worst.exit_code
+        if self._lacks_verdict:
+            logger.warning("there is no verdict: the test did not begin, or was interrupted before it was checked")
+            exit_code = _worst(exit_code, EXIT_UNKNOWN)
+        elif exit_code and self._worst.run not in (None, last):
+            logger.warning("an earlier test decides the exit code: %s", self._worst.run and self._worst.run.path)
+        if exit_code:
+            self._environment.process_exit_code = _process_exit_code(exit_code, locust_exit(self._environment))
 
 
-def _judge() -> None:
-    from swarmproof.report.outcome import judge_and_report
-    from swarmproof.report.printer import Printer
-
-    sys.exit(judge_and_report(RunDirectory(Path(sys.argv[1])), Printer(quiet=False)))
-
-
-if __name__ == "__main__":
-    from swarmproof.runtime.program import run_as_program
-
-    run_as_program(_judge)
+def conclude_in_child(run: RunDirectory) -> Judged:
+    """Run `swarmproof.report._conclusion.conclude` in a new process. Errors: OSError."""
+    command = own_program(__package__, str(run.path))
+    done = subprocess.run(command, env=os.environ | own_environment(), stdout=subprocess.PIPE, check=False)
+    text = done.stdout.decode(errors="replace")
+    if text and done.returncode in _BY_SEVERITY:
+        return Judged(done.returncode, text)
+    logger.error("no verdict: the check of %s ended with status %d", run.path, done.returncode)
+    return Judged(EXIT_HARNESS, text)

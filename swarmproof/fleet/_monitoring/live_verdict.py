@@ -52,7 +52,7 @@ class Standing:
 def standing(live: Live) -> Standing:
     """The verdict of the run when there is one, else what can be said so far."""
     if live.run is None:
-        return Standing(NO_RUN, "no test has been started yet")
+        return Standing(NO_RUN, _why_no_run(live))
     judged = live.verdict()
     if judged:
         return _judged(judged, texts(live.facts().get("harness_problems")))
@@ -67,6 +67,13 @@ def standing(live: Live) -> Standing:
     if live.status().reply is not None:
         return Standing(NOT_JUDGED, "the supervisor will check this run once the load has ended", checks)
     return Standing(NOT_JUDGED, f"`swarmproof check {live.run.path}` checks this run", checks)
+
+
+def _why_no_run(live: Live) -> str:
+    """The text for a page that has no run to show."""
+    if live.state == "ready":
+        return "no test has been started yet"
+    return "a plain load test is not recorded; give it a threshold, or start Locust with --run-dir"
 
 
 def _judged(verdict: dict[str, Any], problems: Sequence[str] = ()) -> Standing:

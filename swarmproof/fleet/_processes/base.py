@@ -22,6 +22,8 @@ from swarmproof.fleet._load.stop_from_task import StopFromTask
 from swarmproof.fleet._load.time_slices import at_once, in_turns
 from swarmproof.fleet._recording.blocked_users import BlockedUsers
 from swarmproof.fleet._recording.listener_errors import listener_errors
+from swarmproof.fleet._recording.other_clients import record_all_requests
+from swarmproof.fleet._recording.script_exceptions import watch_user_code
 from swarmproof.fleet._recording.user_records import Loading
 from swarmproof.locust_adapter.in_flight import cancel_remaining
 from swarmproof.locust_adapter.listeners import prepend_listener
@@ -50,6 +52,16 @@ class RunExtension:
         self._ticker: Any = None
         self._inspector: Any = None
         self._blocked = BlockedUsers(environment.runner)
+        self._observes_users = False
+        #: Whether the current test is recorded; a plain load test is not.
+        self.is_recording = False
+
+    def observe_users(self) -> None:
+        """Record the requests and exceptions of all user classes from now on, not only those of our clients."""
+        if not self._observes_users:
+            self._observes_users = True
+            record_all_requests(self.environment)
+            watch_user_code(self.environment)
 
     def listen(self) -> None:
         """Hear Locust's events of this process."""
@@ -85,7 +97,9 @@ class RunExtension:
 
     def _on_test_start(self, **_: Any) -> None:
         take_pauses_now()
-        if self._begin():
+        self.is_recording = self._begin()
+        if self.is_recording:
+            self.observe_users()
             self._ticker = gevent.spawn(self._tick_forever)
             if self.loading:
                 recorder.warming_up = self._is_warming_up

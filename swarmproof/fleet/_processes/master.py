@@ -9,12 +9,14 @@ from typing import Any
 
 import gevent
 from gevent.event import Event
-from locust.runners import MasterRunner
+from locust.runners import STATE_RUNNING, STATE_SPAWNING, MasterRunner
 
-from swarmproof.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_UNKNOWN
+from swarmproof.exit_codes import EXIT_HARNESS
 from swarmproof.fleet._conclusion import thresholds
+from swarmproof.fleet._conclusion.claims import needs_records
+from swarmproof.fleet._conclusion.locust_exit import fail_on_wrong_replies
 from swarmproof.fleet._conclusion.summary import print_summary, stream_of
-from swarmproof.fleet._conclusion.verdict import Judged, read_and_judge
+from swarmproof.fleet._conclusion.verdict import Verdicts
 from swarmproof.fleet._distributed import clock_offsets, loopback_targets
 from swarmproof.fleet._distributed.last_reports import Outstanding, wait_for_last_reports
 from swarmproof.fleet._distributed.lost_requests import Unreported
@@ -34,13 +36,13 @@ from swarmproof.fleet._recording.load_info import describe_load, evidence_of, ke
 from swarmproof.fleet._recording.user_records import Loading
 from swarmproof.fleet._startup.launch import is_planned
 from swarmproof.fleet._startup.run_directory import RunHome, mark
-from swarmproof.judge.verdict import Check
 from swarmproof.locust_adapter.final_csv import complete_csv_files
 from swarmproof.locust_adapter.listeners import prepend_listener
 from swarmproof.own_options import own_name, own_option
 from swarmproof.records.clock import read_clock
 from swarmproof.records.latency import Delta, LatencyStore
 from swarmproof.records.offered import Offered
+from swarmproof.records.operations import HistoryError
 from swarmproof.records.progress import ProgressWriter
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError
@@ -84,7 +86,6 @@ class Commander(RunExtension):
             environment.runner.register_message(HELLO, self._on_hello)
         # What is made of it.
         self.limits: dict[str, str] = {}  # those of the command line or the start form, when the run began
-        self.thresholds: Check | None = None  # what came of them
         self.chosen_exit_code = 0  # by the locustfile: how it says that its own test has failed
         self._watch, self._aborted = Watch({}), ""
         self._progress: ProgressWriter | None = None
@@ -92,7 +93,7 @@ class Commander(RunExtension):
         self.stopped_by_hand = False  # by the Stop button of the web UI
         self._judging: Any = None  # the greenlet that reads back and judges the last test
         self._audit: Audit | None = None
-        self._judged: Judged | None = None
+        self._verdicts = Verdicts(environment)
         self._metrics: MetricsServer | None = serve_metrics(self)
 
     @property
@@ -125,17 +126,21 @@ class Commander(RunExtension):
     def _begin(self) -> bool:
         if self._judging is not None:  # new writes must not meet the final reads of the previous test
             self._judging.join()
-        self._judging = self._judged = self._audit = None
+        self._judging = self._audit = None
         self._outstanding, self._unreachable, self.stopped_by_hand = Outstanding(), "", False
         self._stopping_ns, self._stopped_by_script = 0, False
         self._results.forget()
         options = self.environment.parsed_options
+        options.run_is_recorded = needs_records(self.environment)  # workers get it with the other options
         try:
-            self.run = self._home.next(options)
-        except RunDirectoryError as error:
+            self.run = self._home.next(options) if options.run_is_recorded else None
+            self._verdicts.begin(self.run)
+        except (RunDirectoryError, OSError) as error:
             self._cannot_begin(str(error))
             return False
         self.problem = ""
+        if self.run is None:
+            return False
         if AUDITORS:
             self._audit = Audit(self.environment, self.run)
             self._audit.begin()
@@ -284,9 +289,8 @@ class Commander(RunExtension):
             if self._quitter is None:
                 self._workers.lost |= self._outstanding.wait()
             self._finish(is_last=False)
-            thresholds.tell(self.environment, self.run, self.limits, self.recorded)
             if self._quitter is None:
-                self._judging = gevent.spawn(self._judge)
+                self._judging = gevent.spawn(self._judge_and_print)
         elif self.run is not None:  # `quit` comes next, and a master's workers have not been told to stop yet
             self._note_end(self.run, is_last=False)
 
@@ -301,36 +305,48 @@ class Commander(RunExtension):
             # After SIGTERM, Locust's main greenlet starts a second shutdown while the first one waits for something.
             Event().wait()
         self._quitter = gevent.getcurrent()
-        if self.is_master:
+        if self.is_master and self.is_recording:
             self._workers.look()  # one may have gone missing since the last second
             self._workers.lost |= wait_for_last_reports(self.environment.runner)
 
     def _conclude(self, **_: Any) -> None:
-        """Judge the last test before Locust chooses its exit code, which INVALID, or UNKNOWN in an audit, sets."""
+        """Conclude the last test and set the exit code. It is the last listener of `quitting`, after the script's."""
+        environment = self.environment
+        if self.is_recording and environment.runner.state in (STATE_SPAWNING, STATE_RUNNING):
+            environment.runner.quit()  # after a signal, Locust would choose the exit code before it stops the test
+        self.chosen_exit_code = environment.process_exit_code or 0
         try:
             if self._judging is not None:
                 self._judging.join()
-            elif self._audit or self._judges_itself():
+            elif self.is_recording and (self._audit or self._verdicts.is_due):
                 self._finish(is_last=True)
                 self._judge()
+            if self.run is not None and not self._verdicts.is_due and not is_planned(environment.parsed_options):
+                fail_on_wrong_replies(environment, self.run, self.recorded())
         except KeyboardInterrupt:
-            logger.warning("interrupted: there is no verdict")
-        code = self._judged.exit_code if self._judged else EXIT_UNKNOWN
-        if not self.chosen_exit_code and (code == EXIT_INVALID or (code and self._audit and self._judges_itself())):
-            self.environment.process_exit_code = code
-
-    def _judges_itself(self) -> bool:
-        if self.run is None or is_planned(self.environment.parsed_options):
-            return False
-        return bool(self._audit) or any(hasattr(user, "read_written") for user in self.environment.user_classes)
+            pass  # it ends the final reads or the check, and the missing verdict counts as unknown
+        finally:
+            self._verdicts.set_exit_code(self.run)
 
     def _judge(self) -> None:
+        """Do the final reads of the test that has ended, and conclude it unless a supervisor does."""
+        assert self.run is not None
         if self._audit:
             self._audit.read()
-        if self.run is not None and self._judges_itself():
-            self._judged = read_and_judge(self.environment, self.run, is_audited=bool(self._audit))
+        if self._verdicts.is_due:
+            from swarmproof.fleet._final_reads.stores import read_back
 
-    def _on_quit(self, exit_code: int = 0, **_: Any) -> None:
+            try:
+                self.run.update_json(RUN_JSON, {"final_reads": read_back(self.environment, self.run)})
+            except (HistoryError, OSError) as error:
+                logger.error("no final reads: %s", error)
+            self._verdicts.conclude(self.run)
+
+    def _judge_and_print(self) -> None:
+        self._judge()
+        self._verdicts.print_report()
+
+    def _on_quit(self, **_: Any) -> None:
         if self._metrics:
             self._metrics.stop()
             self._metrics = None
@@ -346,16 +362,10 @@ class Commander(RunExtension):
         total = self.environment.stats.total
         if total.num_requests == total.num_failures > 0 and (hosts := loopback_targets.hosts_of(self.environment)):
             logger.warning("every request to %s failed; is that the right host?", without_passwords(" ".join(hosts)))
-        stream = stream_of(self.environment.parsed_options)
-        if self._judged:
-            if exit_code != self._judged.exit_code:
-                logger.info("exit code %d is Locust's; `swarmproof check` exits with the verdict's", exit_code)
-            print(self._judged.text, end="", file=stream)
-            return
-        if self.run and not self.supervised:
-            print_summary(self.run, self.recorded().measured(), stream)
-        if self.thresholds:
-            print("\n".join(thresholds.lines(self.thresholds)), file=stream)
+        if self._verdicts.is_due:
+            self._verdicts.print_report()
+        elif self.run and not self.supervised:
+            print_summary(self.run, self.recorded().measured(), stream_of(self.environment.parsed_options))
 
     def recorded(self) -> LatencyStore:
         """All that the processes of the run have written down by now. Errors: RunDirectoryError."""

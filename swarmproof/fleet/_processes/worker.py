@@ -11,6 +11,7 @@ from typing import Any
 import gevent
 from locust.exception import RPCError
 
+from swarmproof.fleet._conclusion.claims import needs_records
 from swarmproof.fleet._distributed import clock_offsets
 from swarmproof.fleet._distributed.loopback_targets import unreachable_ports
 from swarmproof.fleet._distributed.master_watch import MasterWatch
@@ -51,6 +52,9 @@ class Worker(RunExtension):
         directory = Path(own_option(options, "run_dir") or "")
         if self._shipper:  # of the previous test
             self._shipper.close()
+        if not getattr(options, "run_is_recorded", needs_records(self.environment)):
+            self._shipper = None
+            return False
         self._shipper, self._has_ended = Shipper(process), False
         for user in self.environment.user_classes:
             user.host = getattr(options, "run_hosts", {}).get(user.__name__, user.host)

@@ -59,6 +59,8 @@ class NameLimit:
             recorder.names = RequestNames(limit, protected, _warn)
 
     def _on_worker_report(self, data: dict[str, Any], **_: Any) -> None:
+        if not self._environment.swarmproof.is_recording:
+            return
         for entry in data.get("stats", ()):
             entry["method"], entry["name"] = self._of_fleet.row(entry["method"], entry["name"])
         errors = data.get("errors", {})

@@ -209,7 +209,7 @@ function nice(value) {
 }
 
 function noData() {
-  return data.run ? "no request has completed yet" : "no test has been started yet: start one in Locust";
+  return data.run ? "no request has completed yet" : data.standing.summary;
 }
 
 function describe() {

@@ -8,7 +8,7 @@ import contextlib
 from typing import Any, Final
 
 from swarmproof.fleet._monitoring.live_run import Live
-from swarmproof.fleet._monitoring.live_verdict import standing
+from swarmproof.fleet._monitoring.live_verdict import _why_no_run, standing
 from swarmproof.outages.recovery import bound_of
 from swarmproof.records.faults import FaultRecord
 from swarmproof.records.latency import Summary
@@ -95,7 +95,7 @@ def percentile_rows(live: Live) -> list[Row]:
         }
         for kind, summary in live.summaries()
     ]
-    reason = "no operation has completed yet" if live.run else "no test has been started yet"
+    reason = "no operation has completed yet" if live.run else _why_no_run(live)
     return rows or [dict.fromkeys(COLUMNS[PERCENTILES], "") | {"operation": reason}]
 
 

@@ -1,0 +1,94 @@
+"""Attaches the extension to Locust when it is imported: adds its options, and a `Commander` or `Worker` per process.
+
+It works the same in a local runner, with ``--master``, ``--worker`` or ``--processes``, and in the web UI. The master
+or local runner creates the run directory. Workers on its machine write into that; others send their records with
+Locust's reports. `_conclusion.claims` decides which tests are recorded.
+"""
+
+import logging
+import os
+from typing import Any
+
+import gevent
+from locust import events
+from locust.runners import WorkerRunner
+
+from swarmproof._web_guard import guard_web_ui
+from swarmproof.exit_codes import EXIT_HARNESS
+from swarmproof.fleet._conclusion import thresholds
+from swarmproof.fleet._conclusion.claims import needs_records
+from swarmproof.fleet._load import busy_poll
+from swarmproof.fleet._load.interrupts import interrupt_in_main_greenlet
+from swarmproof.fleet._monitoring.metrics import add_options as add_metrics_options
+from swarmproof.fleet._processes.master import Commander
+from swarmproof.fleet._processes.worker import Worker
+from swarmproof.fleet._recording import name_limit
+from swarmproof.fleet._recording.redacted_output import redact_locust_output
+from swarmproof.locust_adapter.default_options import remember_default_options
+from swarmproof.locust_adapter.html_report import extend_html_report
+from swarmproof.locust_adapter.late_join import hold_spawning_until_init
+from swarmproof.locust_adapter.locust_csv import escape_locust_csv
+from swarmproof.own_options import add_own_options
+
+logger = logging.getLogger("swarmproof.fleet")
+
+
+def _add_options(parser: Any) -> None:
+    parser.add_argument(
+        "--run-dir",
+        default="",
+        metavar="DIR",
+        help="run directory to write to (default: runs/<time>-<scenario>)",
+        env_var="SWARMPROOF_RUN_DIR",
+        include_in_web_ui=False,  # the form must not choose where files are written
+    )
+    busy_poll.add_options(parser)
+    thresholds.add_options(parser)
+    name_limit.add_options(parser)
+    add_metrics_options(parser)
+
+
+def _on_init(environment: Any, **_: Any) -> None:
+    """Attach one extension to this process's environment (Locust fires init once per process)."""
+    if environment.parsed_options is None or environment.runner is None:
+        return  # Locust is used as a library, and its caller decides what happens with the results
+    # The event loop's clock stands still while modules are imported: Locust's run time, armed next, would be
+    # shorter by that.
+    gevent.get_hub().loop.update_now()
+    is_worker = isinstance(environment.runner, WorkerRunner)
+    extension = Worker(environment) if is_worker else Commander(environment)
+    environment.swarmproof = extension
+    if needs_records(environment):
+        extension.observe_users()
+    extension.listen()
+    name_limit.NameLimit(environment)
+    if isinstance(extension, Commander):
+        extend_html_report(extension.html_sections)
+        if environment.web_ui:
+            _extend_web_ui(extension)
+
+
+def _extend_web_ui(extension: Commander) -> None:
+    from swarmproof.fleet._monitoring.live_run import Live
+    from swarmproof.fleet.web import attach, login
+
+    attach(extension.environment, Live(extension))
+
+    def check_login() -> None:  # when all listeners of init have run: a locustfile may bring a login of its own
+        if sentence := login.problem(extension.environment.web_ui):
+            logger.error("%s", sentence)
+            logging.shutdown()
+            # Nothing has begun yet; a gentle end would let the web server start meanwhile, and complain.
+            os._exit(EXIT_HARNESS)
+
+    gevent.spawn(check_login)
+
+
+hold_spawning_until_init()
+escape_locust_csv()
+remember_default_options()
+interrupt_in_main_greenlet()
+add_own_options(_add_options)
+guard_web_ui()
+events.init.add_listener(_on_init)
+redact_locust_output()

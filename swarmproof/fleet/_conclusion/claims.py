@@ -1,0 +1,44 @@
+"""Decides whether a test under plain `locust` gets a verdict, and whether it gets a run directory.
+
+the test has                                             records  verdict
+a ledger, an invariant, a store's users, or a threshold  yes      yes
+users that check every reply, or --junit-xml             yes      yes; a nonzero exit code of Locust's is kept
+another option of the extension, or its import           yes      no
+none of these: a plain load test                         no       no
+"""
+
+from typing import Any, Final
+
+from swarmproof.fleet._final_reads.applications import AUDITORS
+from swarmproof.own_options import own_option
+from swarmproof.records.request_names import MAX_NAMES
+
+#: The options that need records, with their defaults.
+_RECORDING_OPTIONS: Final = {"run_dir": "", "metrics_port": "", "busy_poll": False, "max_names": MAX_NAMES}
+
+_records_every_test = False
+
+
+def record_every_test() -> None:
+    """Give plain load tests a run directory too."""
+    global _records_every_test
+    _records_every_test = True
+
+
+def has_claims(environment: Any) -> bool:
+    """Whether the test checks stored data or has thresholds."""
+    has_store = any(hasattr(user, "read_written") for user in environment.user_classes)
+    return bool(AUDITORS or has_store or own_option(environment.parsed_options, "threshold"))
+
+
+def needs_verdict(environment: Any) -> bool:
+    """Whether the test is more than a load test."""
+    checks_replies = any(getattr(user, "_checks_replies", False) for user in environment.user_classes)
+    return has_claims(environment) or checks_replies or bool(own_option(environment.parsed_options, "junit_xml"))
+
+
+def needs_records(environment: Any) -> bool:
+    """Whether the test gets a run directory."""
+    options = environment.parsed_options
+    has_option = any(own_option(options, name, default) != default for name, default in _RECORDING_OPTIONS.items())
+    return _records_every_test or has_option or needs_verdict(environment)
