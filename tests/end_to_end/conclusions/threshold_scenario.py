@@ -1,0 +1,13 @@
+"""Without a threshold, this is a plain load test."""
+
+from locust import constant, task
+
+from swarmproof import FastHttpUser
+
+
+class Visitor(FastHttpUser):
+    wait_time = constant(0.01)
+
+    @task
+    def look(self):
+        self.client.get("/page")
