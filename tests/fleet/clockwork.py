@@ -57,10 +57,13 @@ class ClockworkUser(User):
             gevent.sleep(60)
             return
         begin = time.monotonic_ns()
-        identity = recorder.operations.invoke(1, "append", "k", "1,")
+        # A threshold brings a verdict, which would miss the final reads of a history.
+        has_history = not self.environment.parsed_options.threshold
+        identity = has_history and recorder.operations.invoke(1, "append", "k", "1,")
         gevent.sleep(0.002)
         end = time.monotonic_ns()
-        recorder.operations.complete(identity, "ok", return_ns=end)
+        if has_history:
+            recorder.operations.complete(identity, "ok", return_ns=end)
         recorder.latency.record("clock tick", begin, begin, end)
         self.environment.events.request.fire(
             request_type="clock",

@@ -17,9 +17,10 @@ LOAD = ("--headless", "-u", "3", "-r", "3")
 
 
 def cases(path: Path) -> dict[str, bool]:
-    """Test case -> whether it is free of failures."""
+    """The test cases of the requests and the thresholds -> whether each is free of failures."""
     (suite,) = ElementTree.parse(path).getroot()
-    return {str(case.get("name")): case.find("failure") is None for case in suite.findall("testcase")}
+    found = {str(case.get("name")): case.find("failure") is None for case in suite.findall("testcase")}
+    return {name: passed for name, passed in found.items() if name.startswith(("requests", "threshold "))}
 
 
 def test_limits_that_are_kept_and_one_that_is_missed_make_exit_code_4_and_cases(tmp_path: Path) -> None:

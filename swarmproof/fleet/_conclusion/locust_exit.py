@@ -17,7 +17,8 @@ def locust_exit(environment: Any) -> LocustExit:
     """Locust's exit code if the process ended now, by the rules of its `main`, and the reason for it."""
     runner, chosen = environment.runner, environment.process_exit_code
     if chosen:
-        return LocustExit(code=chosen, reason="the locustfile set this exit code", has_priority=True)
+        code = int(chosen) if isinstance(chosen, int) else 1  # as `sys.exit` treats a text
+        return LocustExit(code=code, reason="the locustfile set this exit code", has_priority=True)
     failed = sum(error.occurrences for error in runner.errors.values())
     code, reason = 0, f"{failed} of {environment.stats.total.num_requests} requests failed"
     if chosen is None and (runner.errors or runner.exceptions):

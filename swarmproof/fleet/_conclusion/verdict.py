@@ -84,7 +84,7 @@ class Verdicts:
             exit_code = _worst(exit_code, EXIT_UNKNOWN)
         elif exit_code and self._worst.run not in (None, last):
             logger.warning("an earlier test decides the exit code: %s", self._worst.run and self._worst.run.path)
-        if exit_code:
+        if exit_code and not self._environment.process_exit_code:
             self._environment.process_exit_code = _process_exit_code(exit_code, locust_exit(self._environment))
 
 
