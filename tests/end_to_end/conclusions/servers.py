@@ -7,7 +7,7 @@ import socketserver
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-PAGES_BEFORE_THE_HANG = 30
+PAGES_BEFORE_THE_HANG = 40
 SLOW_PAGE_S = 0.7
 
 
@@ -32,7 +32,7 @@ class Application(BaseHTTPRequestHandler):
 
     def do_PUT(self):
         value = self.body()
-        if self.server.outcome != "invalid":
+        if self.server.outcome != "invalid" or not self.path.endswith("/a"):
             self.server.keys[self.path] = value
         self.reply(200)
 
