@@ -92,9 +92,8 @@ def test_phases_are_those_of_the_faults_in_the_run_directory(tmp_path: Path) -> 
         wait_until(lambda: run.file("progress.jsonl").exists() and len(run.file("progress.jsonl").read_text()), "load")
         time.sleep(2)  # a whole second of the phase before it
         now_ns = time.monotonic_ns()
-        append_fault(
-            run, FaultRecord(1, "kill", "leader", took_effect=True, effect_ns=now_ns, healed_ns=now_ns + 10**9)
-        )
+        times = {"requested_ns": now_ns, "effect_ns": now_ns, "healed_ns": now_ns + 10**9}
+        append_fault(run, FaultRecord(1, "pause", "server", chosen="server", took_effect=True, **times))
         output, _ = process.communicate(timeout=60)
     assert process.returncode == 4, output
     assert "threshold  passed  rate before faults is " in output
