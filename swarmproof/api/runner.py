@@ -19,8 +19,8 @@ from swarmproof.api.errors import OverrideError, RunError, RunTimeout
 from swarmproof.api.options import RunOptions, as_json, check_options
 from swarmproof.api.result import RunResult
 from swarmproof.plan.errors import PlanError
+from swarmproof.runtime._home import with_home
 from swarmproof.runtime.own_python import own_environment, own_program
-from swarmproof.targets.tables import with_home
 
 _POLL_S: Final = 0.05
 _KEPT_OUTPUT: Final = 256 * 1024

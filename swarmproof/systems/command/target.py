@@ -11,6 +11,7 @@ from pathlib import Path
 from swarmproof.network.linked_hosts import through_links
 from swarmproof.network.links import CLIENTS, LinkPlan, link_name
 from swarmproof.redaction import redact
+from swarmproof.runtime._home import with_home
 from swarmproof.runtime.errors import TargetError, TargetNotStarted
 from swarmproof.runtime.node import Node, NodeSpec
 from swarmproof.runtime.own_python import path_with_own_scripts
@@ -25,7 +26,6 @@ from swarmproof.targets.clocks import give_clocks, refuse_without_clocks
 from swarmproof.targets.command_lines import split_words
 from swarmproof.targets.disks import put_on_disks, settle_disks
 from swarmproof.targets.references import Fields, Referable, expand
-from swarmproof.targets.tables import with_home
 
 
 class CommandTarget(Target):
