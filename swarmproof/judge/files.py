@@ -28,11 +28,12 @@ _TELLING: Final = 1000
 def judge_file(
     path: Path | str, *, model: str | None = None, initial: str | None = None, claims: str | None = None
 ) -> Verdict:
-    """Judge the history in a file; `Verdict.taken_for` says what it was taken for.
+    """Check the history in a file and return the `Verdict`, whose `taken_for` names the detected kind of history.
 
-    `model` is the name of a workload, by default what the operations look like. `initial`: what every key held at
-    first, "nil" when it was absent. `claims`: what the store promises, for transactions an isolation level.
-    Errors: HistoryError for what cannot be read, is no history, or has nothing to do with these options.
+    `model` names the workload, which is otherwise inferred from the operations. `initial` is the value that every key
+    starts with, or "nil" for absent. `claims` is the consistency model or isolation level to check.
+
+    Raises HistoryError if the file cannot be read, is not a history, or does not fit these options.
     """
     started = time.monotonic()
     verdict = None

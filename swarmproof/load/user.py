@@ -49,7 +49,11 @@ _MISTAKE_PAUSE_S = 1.0
 
 
 class ProtocolUser(User):
-    """Abstract. Subclasses set `client_class` and `schemes`, and `host` to where the reference server listens."""
+    """The base of swarmproof's protocol users: a Locust user whose `client` checks and records each request.
+
+    Subclasses set `client_class`, `schemes` and a default `host`. With `--depth N`, the tasks run in N greenlets
+    (lanes) that share the user's connection. Each further lane is a shallow copy of the user, made after `on_start`.
+    """
 
     abstract = True
     wait_time = constant(0)
@@ -59,11 +63,11 @@ class ProtocolUser(User):
     follows_rate: ClassVar[bool] = True
     #: Whether plain `locust` gives a verdict on these users; see `swarmproof.fleet._conclusion.claims`.
     _checks_replies: ClassVar[bool] = True
-    #: Host schemes that this protocol is reached by.
+    #: The URL schemes that `host` may have.
     schemes: ClassVar[tuple[str, ...]] = ("tcp",)
-    #: Scenarios with several targets name the option that holds this user's host; it then goes before --host.
+    #: In a scenario with several targets: the option that holds this class's host, which is used instead of --host.
     host_option: ClassVar[str] = ""
-    #: What to do when users of this class have no engine mode, or none with these options.
+    #: The advice in the error message when `--engine` is not supported for this class or these options.
     instead_of_engine: ClassVar[str] = "leave it out, and raise --depth, --processes or -u for more load"
 
     def __init__(self, environment: Any) -> None:
@@ -86,7 +90,10 @@ class ProtocolUser(User):
             self.mistake = str(mistake)
 
     def configure(self, parsed_options: Any) -> None:
-        """Read further options here: a mistake in one is then told in a sentence. Before `client` exists."""
+        """Override this to read further options. It runs once per user, before `client` exists.
+
+        Raise `OptionMistake` for an invalid value: the user then runs no tasks and reports it as a failed "connect".
+        """
 
     @classmethod
     def _host_text(cls, environment: Any) -> str:
@@ -95,7 +102,7 @@ class ProtocolUser(User):
 
     @classmethod
     def target(cls, environment: Any) -> Host:
-        """The address that this class will load. Raises LocalProtocolError with one sentence for the user."""
+        """Return the parsed host that this class will load. Raises LocalProtocolError if it is invalid."""
         host = cls._host_text(environment)
         target = parse_host(host)
         if target.scheme not in cls.schemes:
@@ -120,27 +127,30 @@ class ProtocolUser(User):
 
     @cached_property
     def exchange(self) -> Any:
-        """`engine_connection` by its name in release 0.1.0. A subclass may use the name for something else."""
+        """The name of `engine_connection` in release 0.1.0. A subclass may use the name for something else."""
         return self.engine_connection
 
     def engine_connection_class(self) -> type[EngineConnection] | None:
-        """What this user says in engine mode (`--engine`); None: it runs its tasks then too."""
+        """Return the class that sends this user's requests with `--engine`, or None to run its tasks instead."""
         return None
 
     @classmethod
     def has_engine(cls, parsed_options: Any) -> bool:
-        """Whether `engine_connection_class` gives something, with these options."""
+        """Whether this class supports `--engine` with these options."""
         return cls.engine_connection_class is not ProtocolUser.engine_connection_class
 
     @property
     def pace(self) -> Any:
-        """The clock of this lane's requests; Locust's waits are noted there."""
+        """The schedule that gives this lane's requests their intended start times; None without a client."""
         return self.client.pace if self.client is not None else None
 
     # -- Locust's life of a user -------------------------------------------------------------------------------
 
     def run(self) -> None:  # type: ignore[misc]  # final to scenarios; this class adds lanes to it
-        """What Locust runs; wraps the scenario's own on_start and on_stop, which stay free for its author."""
+        """Run `on_start`, the tasks in each lane (or the engine) and `on_stop`, then close the client.
+
+        Locust calls this. Override `on_start` and `on_stop` instead.
+        """
         if self.mistake:
             self._tell_mistake()
             return
@@ -176,7 +186,7 @@ class ProtocolUser(User):
         raise GreenletExit  # as a stopped user ends: on to on_stop, without running tasks
 
     def stop(self, force: bool = False) -> bool:
-        """Locust's; in engine mode requests under way get the stop timeout to end."""
+        """Stop the user as Locust does. With `--engine`, requests in flight get `--stop-timeout` to finish."""
         self.is_being_killed = force or state_of(self) == WAITING
         stopped: bool = super().stop(force)
         if self.engine_connection is not None and not stopped:

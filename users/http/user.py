@@ -47,7 +47,11 @@ MAX_BODY_BYTES = 64 * 1_048_576
 
 
 class FastHttpUser(ProtocolUser, RestMixin[Any]):
-    """Abstract. The attributes are Locust's, with its defaults; those at the end are ours."""
+    """An abstract HTTP user with the API of Locust's `FastHttpUser`: change the import and keep the locustfile.
+
+    `self.client` is a `FastHttpSession`. The class attributes are Locust's, with the same defaults, plus
+    `max_body_bytes`, `request_id_header` and `engine_mix`.
+    """
 
     abstract = True
     client: FastHttpSession
@@ -59,27 +63,27 @@ class FastHttpUser(ProtocolUser, RestMixin[Any]):
     #: Seconds that connecting may take.
     connection_timeout: float = 60.0
     max_redirects: int = 30
-    #: How often a request is sent again that was not answered, if doing it twice does no harm.
+    #: How often an unanswered request is retried, unless its method is not idempotent, such as POST.
     max_retries: int = 0
-    #: Whether any certificate will do.
+    #: Whether to accept any TLS certificate.
     insecure: bool = True
     #: Sent with every request.
     default_headers: dict[str, Any] | None = None
-    #: Connections of one user to one server, when its task has several greenlets.
+    #: The most connections from one user to one server, for tasks that spawn greenlets.
     concurrency: int = 10
     proxy_host: str | None = None
     proxy_port: int | None = None
     #: Connections that several users share.
     client_pool: HTTPClientPool | None = None
-    #: Gives the TLS context: for a CA or a client certificate of one's own.
+    #: Returns the TLS context, for a private CA or a client certificate.
     ssl_context_factory: Callable[..., ssl.SSLContext] | None = None
 
     #: A larger body is a failure, unless it is read with `stream=True`.
     max_body_bytes: int = MAX_BODY_BYTES
-    #: The header that each request's id goes with (or `traceparent`); a server that sends it back is held to it.
+    #: The header for each request's unique id, or None for no id. An id that the server echoes is checked.
     request_id_header: str | None = "X-Request-Id"
 
-    #: For `--engine`: what to send instead of running tasks, by weight: URLs to get, and `FixedRequest`s.
+    #: The requests that `--engine` sends instead of running tasks: a weight for each `FixedRequest` or URL to GET.
     engine_mix: ClassVar[Mapping[str | FixedRequest, int]] = {}
     instead_of_engine = "give the class an engine_mix of fixed requests, or omit --engine to run the tasks"
 
@@ -107,7 +111,7 @@ class FastHttpUser(ProtocolUser, RestMixin[Any]):
 
     @classmethod
     def target(cls, environment: Any) -> Any:
-        """The host that this class will load. Raises LocalProtocolError with one sentence for the user."""
+        """Return the parsed base URL that this class will load. Raises LocalProtocolError without a valid one."""
         host: str | None = environment.host or cls.host
         if not host:
             raise BadHost(

@@ -32,9 +32,10 @@ _MESSAGES: Final = (ABNF.OPCODE_TEXT, ABNF.OPCODE_BINARY)
 
 
 class RecordedWebSocket(websocket.WebSocket):
-    """The library's connection. A round trip begins with a `send` and ends with the `recv` that gives its answer.
+    """A `websocket.WebSocket` that records the time from each `send` to the `recv` of its reply.
 
-    Set `name` before a `send` to give it a row of its own in the tables.
+    Replies are matched in order. Set `name` before a `send` to choose its name in the statistics. The library's
+    exceptions are recorded as failures and raised as usual.
     """
 
     def __init__(self, recording: Recording, name: str, **library_options: Any) -> None:
@@ -44,6 +45,7 @@ class RecordedWebSocket(websocket.WebSocket):
         self._sent: deque[tuple[str, int]] = deque(maxlen=MAX_UNANSWERED)
 
     def connect(self, url: str, **library_options: Any) -> None:
+        """Connect as the library does, and record the attempt as "connect"."""
         begun_ns = monotonic_ns()
         try:
             super().connect(url, **library_options)  # type: ignore[no-untyped-call]
@@ -54,6 +56,7 @@ class RecordedWebSocket(websocket.WebSocket):
         self._recording.succeeded(CONNECT, begun_ns, begun_ns, monotonic_ns())
 
     def send_frame(self, frame: ABNF) -> int:
+        """Send a frame as the library does. A text or binary frame starts a round trip."""
         if frame.opcode in _MESSAGES:
             self._sent.append((self.name, monotonic_ns()))
         try:
@@ -63,6 +66,7 @@ class RecordedWebSocket(websocket.WebSocket):
             raise
 
     def recv_data_frame(self, control_frame: bool = False) -> Any:
+        """Receive a frame as the library does. A text or binary message ends the oldest open round trip."""
         begun_ns = monotonic_ns()
         try:
             opcode, frame = super().recv_data_frame(control_frame)
@@ -84,6 +88,7 @@ class RecordedWebSocket(websocket.WebSocket):
         return opcode, frame
 
     def close(self, *arguments: Any, **library_options: Any) -> None:
+        """Close the connection as the library does. Unanswered messages are recorded as cancelled."""
         while self._sent:
             name, call_ns = self._sent.popleft()
             self._recording.cancelled(name, call_ns, call_ns=call_ns)
@@ -117,15 +122,16 @@ def _reason(error: Exception, what: str) -> str:
 
 
 class WebSocketClient:
-    """Connects as the library's `create_connection` does."""
+    """`self.client` of a `WebSocketClientUser`: `connect` replaces `websocket.create_connection`."""
 
     def __init__(self, user: User) -> None:
         self._user = user
 
     def connect(self, url: str = "", *, name: str = "message", **library_options: Any) -> RecordedWebSocket:
-        """A new connection to `url`, or to the user's host. Raises what the library raises.
+        """Open a recorded connection to `url`, by default the user's host. Raises the library's exceptions.
 
-        `library_options` are those of `websocket.create_connection`; `name` is the row in the tables.
+        `name` is the name of its round trips in the statistics. `library_options` are passed to
+        `websocket.create_connection`.
         """
         url = url or self._user.host or ""
         recording = Recording(self._user.environment, "websocket", url, self._user.context)
@@ -136,7 +142,7 @@ class WebSocketClient:
 
 
 class WebSocketClientUser(User):
-    """Abstract: a Locust user whose `client.connect` gives the connection of the library `websocket-client`."""
+    """An abstract user for scripts that use `websocket-client`. `self.client.connect()` opens a recorded connection."""
 
     abstract = True
 

@@ -1,7 +1,7 @@
-"""One Locust process's part in a run, by Locust's events: what begins with a test, is done once a second, and ends.
+"""What every Locust process does in a run: at the start of a test, once a second, and at its end.
 
-What that is depends on the process: a worker (`worker.py`) loads and reports; whoever commands the test
-(`commander.py`), a master or a process alone, keeps the run directory and adds everything up.
+A worker (`worker.py`) generates load and reports it. A master or local runner (`master.py`) manages the run directory
+and adds up the results.
 """
 
 import contextlib
@@ -35,15 +35,15 @@ from swarmproof.records.run_directory import RunDirectory
 
 FLUSH_EVERY_S: Final = 1.0
 
-#: Where the load is added up it is done so long after each whole second: whoever looks at the seconds that are over
-#: (the live page, the rate) then finds them whole.
+#: A master or local runner ticks this long after each whole second, so that the live page and the rate find the
+#: previous second complete.
 AFTER_THE_SECOND_S: Final = 0.02
 
 
 class RunExtension:
-    """What workers and commanders have in common. `loading`: of the users in this process, None in a master."""
+    """The base of the extension in each process. `loading` records this process's users; a master has None."""
 
-    #: Whether the tick follows the whole second, and not the moment of the start.
+    #: Whether ticks are aligned with whole seconds, instead of with the start of the test.
     on_the_second = True
 
     def __init__(self, environment: Any, loading: Loading | None) -> None:
@@ -64,11 +64,11 @@ class RunExtension:
             watch_user_code(self.environment)
 
     def listen(self) -> None:
-        """Hear Locust's events of this process."""
+        """Add the listeners to Locust's events."""
         events = self.environment.events
         if self.loading:
             StopFromTask(self.environment.runner)
-        # First of all: what the other listeners raise belongs to the test that begins, not to the one before it.
+        # This runs first, so that exceptions in other listeners count for the new test and not for the previous one.
         prepend_listener(events.test_start, lambda **_: listener_errors.write_to(None))
         events.test_start.add_listener(self._on_test_start)
         events.test_stopping.add_listener(self._on_test_stopping)
@@ -77,21 +77,21 @@ class RunExtension:
         events.spawning_complete.add_listener(self._on_spawned)
         events.quit.add_listener(self._on_quit)
 
-    # What a worker or a commander does at these moments.
+    # Hooks for subclasses.
 
     def _begin(self) -> bool:
-        """A test begins; False when it cannot."""
+        """Set up a new test. Returns False if it cannot start."""
         raise NotImplementedError
 
     def _tick(self) -> Iterator[None]:
-        """In parts. Whoever does not go on to the end loses nothing: the next tick does it."""
+        """Do one second's work, in parts (see `time_slices`). If it is abandoned, the next tick does the rest."""
         raise NotImplementedError
 
     def _end(self) -> None:
-        """The test is over, and its last tick was."""
+        """Finish the test, after its last tick."""
 
     def _on_quit(self, **_: Any) -> None:
-        """The process ends."""
+        """Clean up before the process exits."""
 
     # Locust's events.
 
@@ -109,7 +109,7 @@ class RunExtension:
                 listener_errors.write_to(partial(self._write_evidence, run))
 
     def _on_test_stopping(self, **_: Any) -> None:
-        """The users are told to stop: the load ends now, however long some of them need for it."""
+        """Mark the end of the load when the users are told to stop, however long they then take."""
         if self.loading:
             self.loading.stopping(time.monotonic_ns())
         if self._inspector is not None:
@@ -127,14 +127,14 @@ class RunExtension:
             self.loading.busy_poll.stop()
             cancel_remaining()
             self._blocked.finish()
-        at_once(self._tick())  # there is nothing more to read, and whoever ends the run must not come in between
+        at_once(self._tick())  # no replies are left to read, and a shutdown must not interrupt this
         if self.loading:
             self.loading.stop()
         self._report()
         self._end()
 
     def _report(self) -> None:
-        """Locust sends no last report when a test is stopped in the web UI, or when a worker quits by itself."""
+        """In a worker, report now. Locust does not when a test is stopped in the web UI or a worker quits itself."""
         if isinstance(self.environment.runner, WorkerRunner):
             with contextlib.suppress(RPCError):  # the master is gone, or will count this worker as lost
                 send_report(self.environment.runner)
@@ -150,7 +150,7 @@ class RunExtension:
         self._report()
 
     def _on_reset_stats(self, **_: Any) -> None:
-        """Locust's table starts anew. What was before goes with the old figures; the files keep the whole run."""
+        """Flush the records so far, so that they are reset with Locust's table. The files keep the whole run."""
         if self.loading and recorder.run:
             recorder.gather()
             self.loading.hand_on()
@@ -161,7 +161,7 @@ class RunExtension:
         return bool(getattr(self.environment.parsed_options, "run_warming_up", False))
 
     def _on_spawned(self, **_: Any) -> None:
-        """The warm-up ends. Its records are only marked: the checks of correctness need them."""
+        """End the warm-up. Its records are marked but kept, because the correctness checks need them."""
         if self.loading and recorder.warming_up:
             recorder.gather()
             self.loading.hand_on()

@@ -1,4 +1,4 @@
-"""A worker's part in a run: its users load, and their records reach the master with Locust's own reports."""
+"""A worker's part in a run: it runs users, and sends their records to the master with Locust's reports."""
 
 import contextlib
 import logging
@@ -28,7 +28,7 @@ logger = logging.getLogger("swarmproof.fleet")
 
 
 class Worker(RunExtension):
-    """Writes into the run directory if it is on the master's machine, else into one that it ships."""
+    """Writes into the run directory on the master's machine, otherwise into a temporary one that it sends."""
 
     on_the_second = False
 
