@@ -16,18 +16,21 @@ from swarmproof.targets.tables import TABLES, ClusterTable, TargetTable
 
 _BY_RANK = sorted(SYSTEMS.usable(), key=lambda kind: SYSTEMS[kind].rank)
 _NEED_PLAN = [kind for kind in _BY_RANK if SYSTEMS[kind].needs_plan]
-#: What `swarmproof up` starts when nothing is named, and what it starts only by name.
+#: The kinds that `swarmproof up` starts by default, and those that it starts only when they are named.
 EVERYTHING = tuple(kind for kind in _BY_RANK if SYSTEMS[kind].starts_by_default)
 ON_REQUEST = tuple(kind for kind in SYSTEMS if kind not in (*EVERYTHING, *_NEED_PLAN))
 
 
-def build_targets(tables: Sequence[TargetTable], around: Context, isolated: Collection[str] = ()) -> list[Target]:
-    """Targets in the order of the plan, each with its companions. `isolated` ones use the hub. Errors: TargetError."""
-    around = around._replace(has_other_clusters=sum(table.cluster_size is not None for table in tables) > 1)
-    if around.link_control is not None:
-        around = around._replace(seen_by=ServiceLinks(around.link_control, routes_of(tables)).seen_by)
-    on_loopback = around._replace(hub=None)
-    targets = [_build(table, around if (table.name or table.kind) in isolated else on_loopback) for table in tables]
+def build_targets(tables: Sequence[TargetTable], context: Context, isolated: Collection[str] = ()) -> list[Target]:
+    """Create the targets, each followed by its companions, without starting them. Raises TargetError.
+
+    Those named in `isolated` get network namespaces.
+    """
+    context = context._replace(has_other_clusters=sum(table.cluster_size is not None for table in tables) > 1)
+    if context.link_control is not None:
+        context = context._replace(seen_by=ServiceLinks(context.link_control, routes_of(tables)).seen_by)
+    on_loopback = context._replace(hub=None)
+    targets = [_build(table, context if (table.name or table.kind) in isolated else on_loopback) for table in tables]
     return [one for target in targets for one in (target, *target.companions)]
 
 
@@ -54,20 +57,20 @@ def table_for(word: str) -> TargetTable:
         raise PlanError(": ".join([repr(word), *map(str, first["loc"]), first["msg"]])) from None
 
 
-def _build(table: TargetTable, around: Context) -> Target:
+def _build(table: TargetTable, context: Context) -> Target:
     if table.disk_names is not None:
         refuse_without_disks(table.name or table.kind)
-        around = around._replace(disk=table.disk_names)
+        context = context._replace(disk=table.disk_names)
     if table.clock:
         refuse_without_clocks(table.name or table.kind, table.kind)
-        around = around._replace(clock=True)
+        context = context._replace(clock=True)
     with SYSTEMS.blaming(table.kind, passing=(TargetError,)):
-        target = table.build(around)
+        target = table.build(context)
         target.capabilities = table.capabilities
         if not hasattr(target, "kind"):
             target.kind = table.kind
-    if around.hub is not None:
-        target.packet_network = around.hub
+    if context.hub is not None:
+        target.packet_network = context.hub
     elif NAMESPACES in table.capabilities:
         target.capabilities = table.capabilities - {PACKETS}
     return target

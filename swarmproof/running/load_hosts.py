@@ -84,7 +84,7 @@ def hosts_for_own(
 
 def _refuse_unrouted_host(host: str | None, env: Mapping[str, str], targets: Sequence[Target]) -> None:
     """Raise TargetError if the plan's `host`, as written, has no reference and no port that leads to the run."""
-    if not host or not targets or any(target.kind != "compose" for target in targets):
+    if not host or not targets or not all(target._is_only_routed for target in targets):
         return
     routed = {address.rpartition(":")[2] for target in targets for address in target._routed_addresses()}
     ports = {str(address.port) for address in addresses_in(host) if address.port}

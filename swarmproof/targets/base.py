@@ -125,6 +125,8 @@ class Target(ABC):
     advice: ClassVar[Mapping[str, Advice]] = {}
     #: Operations in the store's own words, such as {"put": "SET"}.
     words: ClassVar[Mapping[str, str]] = {}
+    #: Whether clients reach it only through references and `_routed_addresses`, as with containers.
+    _is_only_routed: ClassVar[bool] = False
 
     @cached_property
     def capabilities(self) -> Set[str]:

@@ -10,7 +10,7 @@ import pytest
 
 from swarmproof.launcher.locust_process import find_scenario
 from swarmproof.load import options
-from swarmproof.running.load_hosts import MULTI_TARGET, hosts_for, hosts_for_own
+from swarmproof.running.load_hosts import MULTI_TARGET, _refuse_unrouted_host, hosts_for, hosts_for_own
 from swarmproof.runtime.errors import TargetError
 
 
@@ -72,6 +72,16 @@ def test_a_users_own_file_is_not_taken_for_the_scenario_of_its_name(name: str, t
     assert hosts_for_own(own, [], None, {}) == {}  # its classes may have hosts
 
 
+def test_a_host_must_lead_to_the_run_if_its_targets_have_only_routed_ports() -> None:
+    routed: Any = SimpleNamespace(_is_only_routed=True, _routed_addresses=lambda: ["tcp://127.0.0.1:19010"])
+    direct: Any = SimpleNamespace(_is_only_routed=False)
+    _refuse_unrouted_host("http://127.0.0.1:19010", {}, [routed])
+    _refuse_unrouted_host("http://127.0.0.1:19011", {}, [routed, direct])
+    with pytest.raises(TargetError):
+        _refuse_unrouted_host("http://127.0.0.1:19011", {}, [routed])
+
+
+@pytest.mark.slow
 def test_a_copy_of_a_scenario_keeps_its_options(tmp_path: Path) -> None:
     source = import_module("swarmproof.locustfiles.hostile").__file__
     assert source is not None

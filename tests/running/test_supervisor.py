@@ -71,6 +71,22 @@ def test_up_shows_addresses_and_status_fault_heal_and_down_act_on_it(up: Up, tmp
 
 
 @pytest.mark.extended
+def test_a_live_fault_is_refused_for_the_same_reason_as_a_planned_one(up: Up, tmp_path: Path) -> None:
+    (tmp_path / "plan.toml").write_text(
+        '[[target]]\nkind = "envelope"\nlinks = true\n'
+        '[[target]]\nkind = "command"\nname = "worker"\ncommand = "sh -c \'echo up; exec sleep 600\'"\nready = "log:up"\n'
+        '[load]\nlocustfile = "envelope"\nrun_time = "5s"\n'
+    )
+    up("plan.toml")
+    for fault in ("link worker latency=5ms", "partition envelope from=envelope", "partition envelope from=worker"):
+        planned = swarmproof("run", "plan.toml", "--dry-run", "--fault", f"{fault} @1s", directory=tmp_path)
+        live = swarmproof("fault", *fault.split(), directory=tmp_path)
+        assert (planned.returncode, live.returncode) == (3, 3), (planned, live)
+        assert live.stderr == planned.stderr.replace("--fault: ", "")
+    assert swarmproof("fault", "pause", "worker", "--for", "100ms", directory=tmp_path).returncode == 0
+
+
+@pytest.mark.extended
 def test_a_cluster_shows_its_roles_and_loses_its_leader_on_command(up: Up, tmp_path: Path) -> None:
     up("raft")
     rows = status(tmp_path)

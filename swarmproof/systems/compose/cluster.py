@@ -49,6 +49,7 @@ class ContainerNode(ContainerMember, OwnMember):
 
 class ComposeCluster(OwnCluster):
     kind = "compose"
+    _is_only_routed = True
     _members: Sequence[ContainerNode]
 
     def __init__(self, name: str, stack: Stack, around: Context, settings: ClusterSettings) -> None:

@@ -33,6 +33,7 @@ _MAX_ADDRESSES = 1000
 
 class Stack(Target):
     kind = "compose"
+    _is_only_routed = True
     address = ""
     _members = ()
 

@@ -10,6 +10,7 @@ from swarmproof.targets.base import MemberRow, Target
 
 class ServiceTarget(Target):
     kind = "compose"
+    _is_only_routed = True
     _members: Sequence[ContainerMember]
 
     def __init__(self, name: str, stack: Stack) -> None:
