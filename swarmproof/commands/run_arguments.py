@@ -1,12 +1,12 @@
 """The command line of `swarmproof run`, which may also be one of `locust`."""
 
 import os
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence, Set
 from pathlib import Path
 
 from swarmproof.api.execution import _OpenedPlan, is_several, open_plan
+from swarmproof.fleet._startup.arguments import ALWAYS_SCRIPT_FIRST, SCRIPT_FIRST, SHARED, Answer, Question
 from swarmproof.launcher.argument_check import check_arguments
-from swarmproof.launcher.locust_arguments import ALWAYS_SCRIPT_FIRST, SCRIPT_FIRST, SHARED, Answer, Question
 from swarmproof.launcher.scenarios import find_locustfiles, is_built_in
 from swarmproof.plan.early_environment import early_environment
 from swarmproof.plan.for_locustfile import LOCUSTFILE_SUFFIX
@@ -29,8 +29,10 @@ def read_arguments(
     name = words.pop(at)
     _, plan, _, beside = opener(name)
     files = find_locustfiles(plan.load.locustfile, beside)
-    answer = Answer(words)
-    if len(foreign) > 1 or _needs_check(words, [file for file in files if not is_built_in(file)]):
+    flags = {word.partition("=")[0] for word in words if word.startswith("-")} - SHARED
+    user_files = [file for file in files if not is_built_in(file)]
+    answer = Answer(words, launch={"unchecked_flags": sorted(flags)} if flags and user_files else {})
+    if len(foreign) > 1 or _needs_check(flags, user_files):
         question = Question(
             words,
             dict(run_options),
@@ -78,11 +80,12 @@ def _place_of_plan(words: Sequence[str], foreign: Sequence[int]) -> int | None:
     return None if has_file else next(files, None)
 
 
-def _needs_check(words: Sequence[str], own_files: Sequence[Path]) -> bool:
-    """Whether options of `swarmproof run` may concern the locustfile; otherwise its import is saved."""
-    flags = {word.partition("=")[0] for word in words if word.startswith("-")} - SHARED
+def _needs_check(flags: Set[str], user_files: Sequence[Path]) -> bool:
+    """Whether to import the locustfile before the run, to sort these options of `swarmproof run`."""
     if any(flag.startswith(("-o", "--option")) for flag in flags):
         return True
-    if own_files and flags & (SCRIPT_FIRST | ALWAYS_SCRIPT_FIRST):
+    if user_files and flags & (SCRIPT_FIRST | ALWAYS_SCRIPT_FIRST):
         return True
-    return bool(flags) and any("add_argument" in file.read_text("utf-8", "replace") for file in own_files)
+    # The other flags go to swarmproof in any case, with a warning if the script defines them too. The text only
+    # decides when that is found out: here, or from Locust's parser when the load begins.
+    return bool(flags) and any("add_argument" in file.read_text("utf-8", "replace") for file in user_files)

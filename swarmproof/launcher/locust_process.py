@@ -27,7 +27,7 @@ from swarmproof.fleet._startup.jobs import (
     job_environment,
 )
 from swarmproof.fleet._startup.launch import EVERY_INTERFACE, Launch
-from swarmproof.fleet._startup.plan_options import pack
+from swarmproof.fleet._startup.plan_options import _goes_to_swarmproof, pack
 from swarmproof.fleet._startup.script_output import MARK, ScriptOutput
 from swarmproof.fleet._startup.settings import BUILT_IN, DECIDED_BY_PLAN, MAIN_JOB, NOT_LOCUSTS, USER_SCRIPT
 from swarmproof.launcher.last_words import last_words, why_not_loaded
@@ -234,11 +234,16 @@ class LocustFleet:
     def settings(self) -> dict[str, list[str]]:
         """Locust's settings on this machine: which are "applied" and which "ignored"; {} without any."""
         found = self._found()
-        if not found:
+        if not (found.get("applied") or found.get("ignored") or found.get("refused")):
             return {}
         # The Locust process ignores them, because they have already gone into the plan.
         used = {one for one in found["ignored"] if one.partition(" ")[0] in self._load.launch.from_settings}
         return {"applied": sorted({*found["applied"], *used}), "ignored": sorted({*found["ignored"]} - used)}
+
+    def _option_warnings(self) -> list[str]:
+        """A warning for each option that went to `swarmproof run` although the loaded locustfile defines it too."""
+        defined = self._found().get("options", ())
+        return [_goes_to_swarmproof(flag) for flag in self._load.launch.unchecked_flags if flag in defined]
 
     def refusal(self) -> str:
         """Return why Locust rejected the locustfile or its options, or "" if it did not."""

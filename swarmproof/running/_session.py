@@ -140,6 +140,8 @@ class Session:
     def tell_settings(self) -> None:
         """Print the settings from Locust's configuration files and variables that apply, or that the plan overrides."""
         print_preflight(self._run, self._printer)
+        for warning in self._fleet._option_warnings():
+            self._printer.warn(warning)
         found = self._fleet.settings()
         if applied := found.get("applied"):
             self._printer.say(f"Locust's own settings apply too: {', '.join(applied)}")

@@ -18,20 +18,20 @@ from swarmproof.running._session import LOOK_AGAIN_S, Session
 from swarmproof.running.live import LiveProgress
 from swarmproof.running.run_facts import facts_at_start
 
-#: There is a line of progress every second while there is load; a Locust that says nothing for so long has no test.
+#: Locust writes a line of progress every second during a test. After this long without one, the test has ended.
 SILENT_S: Final = 15.0
 #: After its last line of progress Locust writes its histograms and its part of run.json.
 WRITTEN_WITHIN_S: Final = 30.0
 
-#: Who starts the next test before the last is judged waits so long: less than the control channel does.
+#: How long a new test waits for the previous one's verdict. It is shorter than the control socket's timeout.
 JUDGED_WITHIN_S: Final = 45.0
 
-#: What Locust calls itself when a test is over.
+#: The states of Locust's runner after a test.
 OVER: Final = frozenset({"stopping", "stopped", "cleanup", "ready"})
 
 
 class WebSession(Session):
-    """All tests between the start of the web UI and its end."""
+    """A session for the web UI, in which the user can run several tests on the same targets."""
 
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
@@ -41,7 +41,7 @@ class WebSession(Session):
         self._supervisor.next_run = self.next_run
 
     def next_run(self) -> RunDirectory:
-        """A directory for the test that is about to begin, once the last is judged. Errors: ValueError."""
+        """Create the next test's run directory. Raises ValueError if the previous test is still being checked."""
         if not self._judged.wait(JUDGED_WITHIN_S):
             raise ValueError("the previous test is still being checked; start the next one in a moment")
         with self._lock:
@@ -53,7 +53,7 @@ class WebSession(Session):
             return run
 
     def settle(self) -> None:
-        """At the end of the command: what was not judged yet is read back, then the targets are stopped."""
+        """Run the final reads of a test that has no verdict yet, and stop the targets."""
         if self._judged.is_set():
             self._supervisor.stop_targets()
         else:
@@ -63,7 +63,7 @@ class WebSession(Session):
         """Conclude the last test unless that is done, and return the exit code of the worst one."""
         if not self._judged.is_set():
             self._worst.add(self._run, super().conclude())
-        elif self._problems:  # what went wrong when the last test was over already
+        elif self._problems:  # errors after the last test's verdict
             for problem in self._problems:
                 self._printer.error(problem)
             return _worst(self._worst.exit_code, EXIT_HARNESS)
@@ -93,7 +93,7 @@ class WebSession(Session):
         super()._begin(start_ns)
 
     def _fit_schedule(self, run: RunDirectory) -> None:
-        """The main job kills the leader mid-run, and the start form says how long this test runs."""
+        """Schedule the main job's kill of the leader for the run time that was entered in the start form."""
         run_time_s = (run.read_json(RUN_JSON) or {}).get("load", {}).get("run_time_s") or None
         faults = [FaultTable.model_validate(table) for table in leader_kills(run_time_s)]
         self._plan = self._plan.model_copy(update={"fault": faults})
@@ -102,7 +102,7 @@ class WebSession(Session):
         self.note({name: facts[name] for name in ("plan", "planned_faults", "schedule")})
 
     def _judge(self) -> None:
-        """Heal, read back and judge one test, while the web UI and the targets stay."""
+        """Heal, run the final reads and check one test. The web UI and the targets keep running."""
         self._printer.say("the test has ended: healing faults, running final reads, checking")
         self._supervisor.stage = "settling"
         self._supervisor.engine.end_load()
@@ -124,7 +124,7 @@ class WebSession(Session):
         self._printer.say(f"web UI still at {self._fleet.web_address}; start the next test there, or exit with Ctrl-C")
 
     def _await_written(self) -> dict[str, Any]:
-        """run.json has one writer at a time: Locust first, when it has stopped its users."""
+        """Wait until Locust has written its part of run.json, since the file may have only one writer at a time."""
         deadline = time.monotonic() + WRITTEN_WITHIN_S
         while time.monotonic() < deadline:
             with contextlib.suppress(RunDirectoryError):

@@ -182,6 +182,16 @@ def test_capacity_imports_the_locustfile_once_and_refuses_only_a_real_shape(extr
 
 
 @pytest.mark.extended
+@pytest.mark.parametrize("flag", ["--seed", "--colour"])
+def test_an_option_from_an_imported_module_is_reported_if_swarmproof_takes_it(flag: str, tmp_path: Path) -> None:
+    (tmp_path / "flags.py").write_text("from locust import events" + OPTION.replace("--colour", flag))
+    plan = write_plan(tmp_path, "import flags\n", 'run_time = "1s"')
+    done = swarmproof("run", plan, "--seed", "3", "--only-summary", "--out", "runs", directory=tmp_path)
+    warned = [line.split()[1] for line in done.stderr.splitlines() if line.startswith("warning: -")]
+    assert (done.returncode, warned, imports(tmp_path)) == (0, ["--seed"] if flag == "--seed" else [], 1), done
+
+
+@pytest.mark.extended
 def test_a_script_that_only_mentions_a_scenarios_options_gets_the_plain_host(tmp_path: Path) -> None:
     (tmp_path / "hostile.py").write_text(SCRIPT + "# envelope_host f00d_host echo_host\n")
     done = swarmproof("run", "hostile.py", "-t", "1s", "--host", "tcp://127.0.0.1:0", directory=tmp_path)

@@ -33,6 +33,8 @@ class Launch:
     from_settings: Sequence[str] = ()
     #: As in Locust, the load needs no run time: the script or Ctrl-C ends it.
     may_be_endless: bool = False
+    #: Options of `swarmproof run` that were given without importing the locustfile to see whether it defines them too.
+    unchecked_flags: Sequence[str] = ()
 
     @property
     def is_main_job(self) -> bool:

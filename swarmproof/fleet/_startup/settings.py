@@ -52,6 +52,7 @@ class Settings:
     """Sorts Locust's settings into those that apply and those that the plan overrides.
 
     The file `report` gets {"applied": [...], "ignored": [...]}, and under "refused" why there can be no load.
+    "options" lists the command line options that Locust and the locustfile define.
     """
 
     def __init__(self, source: str, report: Path) -> None:
@@ -60,11 +61,19 @@ class Settings:
         self._report = report
         self._found: dict[str, bool] = {}
         self._refused = ""
+        self._options: list[str] = []
 
     def leave_to_script(self, actions: Mapping[str, Any]) -> None:
         """A setting such as `rate` applies after all if the locustfile defines that option."""
         taken = {name for name in NOT_LOCUSTS if f"--{name}" in actions and not is_own(actions[f"--{name}"])}
         self._decided = (self._decided - taken) | {PREFIX[2:] + name for name in taken}
+
+    def report_options(self, actions: Mapping[str, Any]) -> None:
+        """Report the options of the complete parser, except for those that swarmproof has added."""
+        options = sorted(flag for flag, action in actions.items() if not is_own(action))
+        if options != self._options:
+            self._options = options
+            self._write()
 
     def applies(self, option: str, where: str) -> bool:
         """Return and report whether `option` applies when the file or variable `where` sets it."""
@@ -87,6 +96,7 @@ class Settings:
         found: dict[str, Any] = {
             "applied": sorted(name for name, applies in self._found.items() if applies),
             "ignored": sorted(name for name, applies in self._found.items() if not applies),
+            "options": self._options,
         }
         if self._refused:
             found["refused"] = self._refused
@@ -113,6 +123,7 @@ def install(settings: Settings, *, writes_files: bool = True) -> None:
         if is_complete(parser):
             sys.argv[1:] = fit(sys.argv[1:], parser, for_worker="--worker" in sys.argv)
             settings.leave_to_script(actions_by_flag(parser))
+            settings.report_options(actions_by_flag(parser))
         options["env_vars"] = settings.environment(actions_of(parser), options.get("env_vars", os.environ))
         parser.set_defaults(run_planned=True)  # see `launch.is_planned`
         parsed, unknown = parse(parser, *arguments, **options)
