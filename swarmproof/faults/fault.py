@@ -283,7 +283,7 @@ def implied_links(capabilities: Set[str], nodes: int) -> str:
 
 
 def has_own_network(capabilities: Set[str]) -> bool:
-    """Whether a target has its own packet network, as containers do. Its services are peers, and its clients are outside."""
+    """Whether a target has its own packet network, as containers do, with its clients outside it."""
     return systems.PACKETS in capabilities and systems.NAMESPACES not in capabilities
 
 

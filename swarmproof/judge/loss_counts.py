@@ -13,9 +13,10 @@ NAME: Final = "durability"
 
 
 class FinalReads:
-    """The final reads by key, from pairs of key and read. A read that failed and was repeated counts as answered."""
+    """Groups a run's final reads, given as (key, event) pairs. A read that succeeded on a retry is answered."""
 
     def __init__(self, reads: Iterable[tuple[Any, Event]]) -> None:
+        #: The answered final reads of each key.
         self.of: dict[Any, list[Event]] = {}
         answered: dict[tuple[Any, int | None], bool] = {}
         for key, read in reads:
@@ -23,10 +24,11 @@ class FinalReads:
             if read.status == OK and read.told:
                 answered[key, read.node] = True
                 self.of.setdefault(key, []).append(read)
+        #: Each (key, node) whose final read got no answer.
         self.unanswered = [where for where, is_answered in answered.items() if not is_answered]
 
     def gap(self, acknowledged_ns: dict[Any, int]) -> str:
-        """Why these reads do not cover all writes, or "". `acknowledged_ns`: the last acknowledgement of each key."""
+        """Return why these reads do not cover all writes, or "". `acknowledged_ns` comes from `last_acknowledged`."""
         if not self.of and not self.unanswered:
             return "there was no final read, so the writes were not verified"
         for key, node in self.unanswered:
@@ -42,24 +44,27 @@ class FinalReads:
 
 @dataclass(slots=True)
 class Losses:
-    """The result of one search. `unit`: what a write is called, such as "append".
+    """Counts of lost and duplicated writes, which `as_check` turns into a verdict."""
 
-    `at_least`: more may be lost than the history proves. `undecided`: why finding no loss proves nothing.
-    """
-
+    #: What one write is called in messages, such as "append".
     unit: str
+    #: How many writes were acknowledged, how many of those are missing, and how many took effect more than once.
     acknowledged: int
     lost: int = 0
     duplicated: int = 0
+    #: Whether more may be lost than the history proves.
     at_least: bool = False
+    #: Why finding no loss would prove nothing, such as the result of `FinalReads.gap`; "" if it is a proof.
     undecided: str = ""
     #: Replaces the usual sentence about the counts.
     reason: str = ""
+    #: These become the Check's `counterexample`, and additions to its `evidence` and `not_checked`.
     example: dict[str, Any] | None = None
     evidence: dict[str, Any] = field(default_factory=dict)
     not_checked: tuple[str, ...] = ()
 
     def as_check(self) -> Check:
+        """Return the check "durability": invalid for a loss or duplicate, unknown if undecided or without writes."""
         verdict, reason = self._verdict()
         evidence = {**self.evidence, "acknowledged_writes": self.acknowledged}
         if verdict != UNKNOWN:
@@ -92,7 +97,7 @@ class Losses:
 
 
 def last_acknowledged(writes: Iterable[Event]) -> dict[Any, int]:
-    """By key, when the last of these writes returned."""
+    """Return, for each key, the time in nanoseconds at which the last of these acknowledged writes returned."""
     last: dict[Any, int] = {}
     for write in writes:
         last[write.key] = max(last.get(write.key, end_ns(write)), end_ns(write))

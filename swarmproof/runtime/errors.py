@@ -2,7 +2,7 @@
 
 
 class TargetError(Exception):
-    """A system under test did not do what it must before it can be tested. The text is one sentence."""
+    """A system under test cannot be started, reached or healed. The text is shown to the user: one sentence."""
 
 
 class TargetNotStarted(TargetError):

@@ -8,10 +8,13 @@ from typing import Final
 class StoreOption:
     """A flag of the scenario store_kv and a key of [load.options], for stores that name it in `load_options`."""
 
+    #: With underscores. The flag has hyphens, and the store gets the value as an attribute of this name.
     name: str
     #: Also gives the type. A switch has the default False.
     default: bool | int | str
+    #: Its text in `--help`.
     help: str
+    #: The allowed values of a text; empty allows any.
     choices: tuple[str, ...] = ()
     #: The upper limit of an integer; the lower one is 0.
     maximum: int = 2**63 - 1

@@ -1,4 +1,4 @@
-"""What every store has: how to connect, its operations, and which errors are surely a failure.
+"""The interface to a store's client library: how to connect, its operations, and which errors are certain failures.
 
     class Orders(Store):
         refusals = (redis.ReadOnlyError,)
@@ -24,7 +24,7 @@ from swarmproof.protocols.kv import APPEND, CAS, DELETE, GET, PUT
 from swarmproof.stores.tls import Tls
 
 _OPERATIONS: Final = (GET, PUT, APPEND, CAS, DELETE)
-#: What stores of other things than keys have, for `--workload`.
+#: The methods that the built-in workloads need, besides those for keys.
 FURTHER_METHODS: Final = (
     *("transaction", "transfer", "balances"),
     *("send", "receive"),
@@ -32,33 +32,38 @@ FURTHER_METHODS: Final = (
     *("increment", "count"),
     *("acquire", "release", "guarded_write"),
 )
-#: What a store has in order to be safe on a cluster that swarmproof did not start.
+#: The methods that make a store safe to use on a cluster that swarmproof did not start.
 HOUSEKEEPING_METHODS: Final = ("preflight", "register_run", "list_runs", "remove_run")
 #: A run is registered under the key `<mark>/run`.
 RUN_KEY_SUFFIX: Final = "/run"
 
 
 class NotDone(Exception):
-    """Raised by a method when the store answered that it did nothing, and would do it another time.
+    """Raised by a Store method when the server answered that it did nothing, and the operation may succeed later.
 
-    A transaction that lost against another is one, or a lock that is taken. It is no failure, and the connection stays.
+    Examples are a transaction conflict and a lock that is taken. It is not counted as a failure, and the connection
+    stays open.
     """
 
 
 class Node(NamedTuple):
-    """One node as `--host` names it, counted from 1. `timeout_s` None: this client waits for as long as it takes."""
+    """The server that `Store.connect` must connect to, with the settings of the `--host` URL."""
 
+    #: Its position in the URL, from 1; 0 when the supervisor probes it.
     number: int
     host: str
     port: int
+    #: The timeout to set on the connection and its requests. None: wait without a limit.
     timeout_s: float | None = None
+    #: The URL's login and path, or "".
     user: str = ""
     password: str = ""
     database: str = ""
-    #: None: neither the URL nor --tls-ca asks for TLS.
+    #: The TLS settings; None if neither the URL nor --tls-ca asks for TLS.
     tls: Tls | None = None
     #: The URL's query, decoded, less the login and the TLS settings.
     parameters: Mapping[str, str] = MappingProxyType({})
+    #: The URL's scheme, for a class that serves several.
     scheme: str = ""
 
     def __repr__(self) -> str:  # it may end up in a log
@@ -66,33 +71,40 @@ class Node(NamedTuple):
 
 
 class Standing(NamedTuple):
-    """What a node says about itself: whether it leads, since which term, and how far it has its leader's writes.
+    """A node's role and replication progress, as `Store.standing` returns them."""
 
-    `term` grows with each failover. `position` is a place in the log of changes, the same number at every node that has
-    the same writes. `leader_known` False: a replica that follows nobody at the moment.
-    """
-
+    #: Whether it is the leader.
     leads: bool
+    #: A number that grows with each failover.
     term: int
+    #: How much of the log it has applied. Nodes with the same writes report the same number.
     position: int
+    #: False for a replica that follows no leader at the moment.
     leader_known: bool = True
 
 
 class Preflight(NamedTuple):
-    """What a run would do at a node. `role`: the store's own word for it; by default it follows from `standing`."""
+    """The result of `Store.preflight`, shown before a run on a cluster that swarmproof did not start."""
 
+    #: A phrase for each thing that the run would create, such as a table.
     creates: Sequence[str] = ()
+    #: Risks that the user should know of before the run.
     warnings: Sequence[str] = ()
+    #: The store's own word for the node's role; by default it follows from `standing`.
     role: str = ""
 
 
 class Store:
-    """One connection to one node of a store. Subclasses have `connect`, and of the operations those that there are."""
+    """One connection to one node of a store. Subclasses define `connect`, and the operations that the store supports.
 
-    #: Errors of the client library after which the operation surely was not applied, and never will be. All others
-    #: leave it open.
+    An instance is used by one thread or greenlet at a time. Any method may be `async def`. A write must return only
+    after the server has acknowledged it.
+    """
+
+    #: Errors of the client library after which the operation certainly was not applied, and never will be. After
+    #: any other, its outcome is unknown.
     refusals: ClassVar[tuple[type[BaseException], ...]] = ()
-    #: Options of the scenario store_kv that are for this store; each object has their values as attributes.
+    #: The names of the StoreOptions that apply to this store. Each instance gets their values as attributes.
     load_options: ClassVar[tuple[str, ...]] = ()
     #: The query parameters that `connect` uses; others are refused. None: `check_url` decides.
     url_parameters: ClassVar[Collection[str] | None] = ()
@@ -100,11 +112,11 @@ class Store:
     supports_tls: ClassVar[bool] = False
     #: Set on the connections of the final reads, for a store that has a more reliable way to read.
     reads_are_final: bool = False
-    #: For how long `acquire` gives a lock at most; None: until it is released.
+    #: The seconds after which a lock from `acquire` expires; None if it lasts until it is released.
     lease_s: float | None = None
     #: On a cluster that swarmproof did not start: the run's mark, eight hex digits. Set before `connect`.
     run_mark: str = ""
-    #: What `connect` gave.
+    #: What `connect` returned.
     connection: Any = None
 
     @classmethod
@@ -112,64 +124,64 @@ class Store:
         """Raise ValueError for a login, database or parameter that `connect` could not use. Must not connect."""
 
     def connect(self, node: Node) -> Any:
-        """A connection of the client library. Whatever it raises means that nothing was sent."""
+        """Return a connection to the node, which becomes `self.connection`. An exception means nothing was sent."""
         raise NotImplementedError(f"{type(self).__name__} has no connect(node)")
 
     def disconnect(self) -> Any:
-        """End `connection`."""
+        """Close `self.connection`."""
         return self.connection.close()
 
     def prepare(self) -> Any:
-        """Make what the operations need, such as a table. Called at the leader before the load; may be repeated."""
+        """Create what the operations need, such as a table. Called at the leader before the load; may be repeated."""
 
     def get(self, key: str) -> Any:
-        """The value, text or bytes; None when there is none."""
+        """Return the key's value as text or bytes, or None if the key is absent."""
         raise NotImplementedError
 
     def put(self, key: str, value: str) -> Any:
-        """Set the value, whatever there was."""
+        """Set the key's value, replacing any other."""
         raise NotImplementedError
 
     def append(self, key: str, value: str) -> Any:
-        """Add to the end of the value. An absent key gets `value`."""
+        """Add `value` to the end of the key's value. An absent key gets `value`."""
         raise NotImplementedError
 
     def cas(self, key: str, expect: str | None, value: str) -> Any:
-        """Set the value if the key holds `expect` (None: is absent), in one step; whether it did."""
+        """Atomically set the value if the key holds `expect` (None: if it is absent). Return whether it was set."""
         raise NotImplementedError
 
     def delete(self, key: str) -> Any:
         """Remove the key, if it is there."""
         raise NotImplementedError
 
-    # -- of other things than keys ---------------------------------------------------------------------------------
+    # -- for the other workloads -----------------------------------------------------------------------------------
 
     def transaction(self, steps: Sequence[Sequence[Any]]) -> Any:
-        """Do all of these in one transaction, or nothing: the same steps, with what was read in its place.
+        """Run the steps in one transaction. Return the same steps, with the values that were read filled in.
 
             ["append", key, text]    add to the end of the value, as `append` does, in the server
             ["w", key, text]         set it, as `put` does
-            ["r", key, None]         the answer has the value for None, as `get` gives it
+            ["r", key, None]         read it, as `get` does; the value replaces None in the result
 
-        NotDone when the store refused it for another transaction (SQL: 40001, 40P01), also at the commit. Any other
-        error before COMMIT was sent is one of `refusals`; when the answer to COMMIT is lost, nobody knows.
+        Raise NotDone for a conflict with another transaction (SQL: 40001, 40P01), also at the commit. Any other error
+        before COMMIT was sent should be one of `refusals`. If the reply to COMMIT is lost, the outcome is unknown.
         """
         raise NotImplementedError
 
     def transfer(self, source: str, target: str, amount: int) -> Any:
-        """Move money between two accounts, in one transaction. NotDone when the source has too little."""
+        """Move money between two accounts, in one transaction. Raise NotDone if the source has too little."""
         raise NotImplementedError
 
     def balances(self) -> Any:
-        """What each account holds, read in one transaction: {"a1": 100, "a2": 80}."""
+        """Return the balance of every account, read in one transaction: {"a1": 100, "a2": 80}."""
         raise NotImplementedError
 
     def send(self, queue: str, message: str) -> Any:
-        """Put a message into the queue. Done when the store has acknowledged it."""
+        """Put a message into the queue. Return when the store has acknowledged it."""
         raise NotImplementedError
 
     def receive(self, queue: str) -> Any:
-        """Take the next message and acknowledge it; None when there is none."""
+        """Take the next message, acknowledge it and return it. Return None if the queue is empty."""
         raise NotImplementedError
 
     def add(self, name: str, element: int) -> Any:
@@ -177,27 +189,27 @@ class Store:
         raise NotImplementedError
 
     def members(self, name: str) -> Any:
-        """All elements of the set; none when there is no such set."""
+        """Return all elements of the set; an empty collection if the set does not exist."""
         raise NotImplementedError
 
     def increment(self, name: str, by: int) -> Any:
-        """Add to the counter. One that is absent is 0."""
+        """Add `by` to the counter. A counter that does not exist starts at 0."""
         raise NotImplementedError
 
     def count(self, name: str) -> Any:
-        """What the counter shows."""
+        """Return the counter's value."""
         raise NotImplementedError
 
     def acquire(self, lock: str) -> Any:
-        """Take the lock: its fencing token, a number that rises; True where there are none; None when it is taken."""
+        """Try to take the lock. Return its increasing fencing token, True if there are none, or None if it is held."""
         raise NotImplementedError
 
     def release(self, lock: str, token: Any) -> Any:
-        """Give the lock back, with what `acquire` gave."""
+        """Release the lock. `token` is what `acquire` returned."""
         raise NotImplementedError
 
     def guarded_write(self, lock: str, token: Any) -> Any:
-        """Write to what the lock protects; whether that took it, which it must not after a higher token."""
+        """Write to the resource that the lock protects. Return whether it accepted: it must not after a higher token."""
         raise NotImplementedError
 
     # -- on a cluster that swarmproof did not start; the names of a run's keys, queues, ... begin with `<mark>/` ------
@@ -211,7 +223,7 @@ class Store:
         return self.put(mark + RUN_KEY_SUFFIX, note)
 
     def list_runs(self) -> Any:
-        """The note of each run by mark, None for data without one. Changes nothing, and works without `prepare`."""
+        """Return each run's note by its mark, None for data without one. Changes nothing, and needs no `prepare`."""
         raise NotImplementedError
 
     def remove_run(self, mark: str) -> Any:
@@ -224,19 +236,19 @@ class Store:
     # --------------------------------------------------------------------------------------------------------------
 
     def is_refusal(self, error: BaseException) -> bool:
-        """Whether the operation surely was not applied. For libraries that tell by a code and not by a class."""
+        """Whether this error proves that the operation was not applied. Override it if `refusals` cannot tell."""
         return isinstance(error, self.refusals)
 
     def standing(self) -> Any:
-        """What the node says about itself, a Standing; None where the store does not tell."""
+        """Ask the node for its role and return a Standing; None if the store has no roles."""
         return None
 
     @classmethod
     def offered(cls) -> tuple[str, ...]:
-        """The operations that this class has."""
+        """Return the operations on keys that this class defines."""
         return cls.having(_OPERATIONS)
 
     @classmethod
     def having(cls, names: Iterable[str]) -> tuple[str, ...]:
-        """Those of these methods that this class has."""
+        """Return those of the named methods that this class defines or overrides."""
         return tuple(name for name in names if getattr(cls, name, None) is not getattr(Store, name, None))

@@ -423,6 +423,12 @@ ELSEWHERE = {
     "pip install './swarmproof[controls]'": "downloads; the lock installs the extra for the tests",
     "swarmproof run pysyncobj-compaction": "tests/end_to_end/test_pysyncobj.py::"
     "test_killed_during_its_log_compaction_it_is_convicted_of_a_lost_write",
+    "pip install .": "tests/plugin/test_page.py runs the commands of the page on plugins",
+    'swarmproof run notebook.toml --fault "kill notebook @2s restart 500ms"': "tests/plugin/test_page.py",
+    'swarmproof run notebook.toml --fault "file-limit notebook files=3 @2s for 1s"': "tests/plugin/test_page.py",
+    "swarmproof explore notebook.toml --kind file-limit --max-runs 2": "tests/plugin/test_page.py",
+    'swarmproof run notebook.toml -o workload=notes --fault "kill notebook @2s restart 500ms"': ""
+    "tests/plugin/test_page.py",
     "pip install uv": "downloads",
     "pip install grpcio": "downloads; the lock installs it for the tests",
     "uv pip compile --generate-hashes --no-annotate --no-header --no-emit-index-url --universal --python-version 3.11 "

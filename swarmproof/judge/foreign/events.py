@@ -30,23 +30,28 @@ LARGEST: Final = (1 << 63) - 1
 
 
 class Event(NamedTuple):
-    """One operation with its outcome. ``value`` is what was asked for, or what the answer put in its place.
+    """One recorded operation with its outcome."""
 
-    ``status`` is ok, fail (surely not done) or info (unknown, then without ``return_ns``). ``told`` says whether the
-    answer held a value of its own: a read whose answer held none is no evidence. ``final``: a read after the end, when
-    everything was whole again. ``node``: who answered, counted from 1.
-    """
-
+    #: Identifies the client that sent it.
     client: Any
+    #: The operation's name, such as "read".
     what: str
+    #: The value of the reply if it had one, or else that of the request.
     value: Any
+    #: When it was sent and answered, in nanoseconds. `return_ns` is None if the outcome is unknown.
     call_ns: int
     return_ns: int | None
+    #: "ok" (acknowledged), "fail" (certainly not applied) or "info" (it may have been applied).
     status: str
+    #: Whether `value` comes from the reply. If not, a read is no evidence.
     told: bool = True
+    #: The key, list, queue or other object that it acted on.
     key: Any = None
+    #: The error's text, unless the status is "ok".
     error: Any = None
+    #: Whether it is a final read, made after the load had ended and all faults were healed.
     final: bool = False
+    #: The number of the node that answered, from 1.
     node: int | None = None
 
 

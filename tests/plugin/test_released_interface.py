@@ -1,4 +1,4 @@
-"""A package that pip installs adds a system, a fault, a workload and a plan."""
+"""A plugin that predates `swarmproof.plugins` still adds its system, fault, workload and plan."""
 
 import shutil
 import subprocess
@@ -21,6 +21,7 @@ def run(tmp_path_factory):
     return partial(swarmproof.run_plan, rate=100, out=folder / "runs", env={"PYTHONPATH": str(folder / "site")})
 
 
+@pytest.mark.extended
 def test_the_system_survives_a_built_in_fault(run):
     result = run("notebook", faults=["pause notebook @2s for 500ms"])
     assert code_of_run(result.exit_code, result.directory) == 0, result
