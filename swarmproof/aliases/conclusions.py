@@ -8,7 +8,7 @@ from swarmproof.judge.case import Case
 from swarmproof.judge.checks import thresholds
 from swarmproof.judge.history import read_history
 from swarmproof.judge.verdict import Check
-from swarmproof.records._run_info import RunInfo, read_run_info, update_run_info
+from swarmproof.records._run_info import FinalRead, RunInfo, read_run_info, update_run_info
 from swarmproof.records.faults import read_faults
 from swarmproof.records.latency import LatencyStore
 from swarmproof.records.run_directory import RunDirectory
@@ -40,7 +40,7 @@ def read_and_judge(environment: Any, run: RunDirectory, *, is_audited: bool = Fa
     reads = read_back(environment, run)
     if not reads and not is_audited:
         return None
-    update_run_info(run, RunInfo.from_json({"final_reads": reads}))
+    update_run_info(run, RunInfo(final_reads={name: FinalRead.from_json(one) for name, one in reads.items()}))
     return conclude_in_child(run)
 
 

@@ -33,7 +33,8 @@ from swarmproof.fleet._startup.settings import BUILT_IN, DECIDED_BY_PLAN, MAIN_J
 from swarmproof.launcher.last_words import last_words, why_not_loaded
 from swarmproof.launcher.scenarios import SCENARIOS_PACKAGE, find_scenario, is_built_in, scenario_names
 from swarmproof.own_options import PREFIX
-from swarmproof.records.run_directory import RUN_JSON, RunDirectory
+from swarmproof.records._run_info import read_run_info
+from swarmproof.records.run_directory import RunDirectory
 from swarmproof.redaction import environment_for_children
 from swarmproof.runtime.guard import Guard
 from swarmproof.runtime.node import Node, NodeSpec
@@ -265,11 +266,11 @@ class LocustFleet:
 
     def problem(self) -> str | None:
         """Return a message if Locust or a worker crashed or could not reach the targets, and otherwise None."""
-        load = (self._run.read_json(RUN_JSON) or {}).get("load") or {}
-        if unreachable := load.get("unreachable"):
+        load = read_run_info(self._run).load
+        if unreachable := load.unreachable:
             return str(unreachable)
         # A locustfile may set the exit code. It is 2 when a listener raises, which the check "user code" reports.
-        chosen = load.get("chosen_exit_code") or (2 if load.get("user_errors") else None)
+        chosen = load.chosen_exit_code or (2 if load.user_errors else None)
         if self.commander.exit_code not in (None, *LOCUST_EXITS, EXIT_THRESHOLD, chosen) and not self._stopping:
             return f"Locust {self.commander.describe_end()}; {self.last_words()}"
         if self.lost_workers:

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any, Final, TypeVar
 
 from swarmproof.outages.affected import is_connection_attempt
+from swarmproof.records._formats import check_run_formats
 from swarmproof.records._run_info import RunInfo
 from swarmproof.records.breakers import Breakers, read_breakers
 from swarmproof.records.faults import FaultRecord, read_faults
@@ -31,7 +32,7 @@ from swarmproof.records.run_directory import (
 from swarmproof.records.violations import Violation, read_violations
 from swarmproof.redaction import redact_data
 from swarmproof.report.failures import Failure, failures_of
-from swarmproof.report.json_values import mapping, objects, texts
+from swarmproof.report.json_values import mapping, objects
 from swarmproof.report.numbers import count, times_of
 from swarmproof.report.result import Result, result_of
 
@@ -101,7 +102,7 @@ class Contents:
 
     @property
     def load(self) -> dict[str, Any]:
-        return mapping(self.facts.get("load"))
+        return self.info.load.to_json()
 
     @property
     def failures(self) -> list[Failure]:
@@ -116,22 +117,18 @@ class Contents:
     @property
     def scenario(self) -> str:
         """What all runs of a plan, or of a locustfile, have in common."""
-        return self._given_title or str(self.load.get("locustfile") or self.run.path.name)
+        return self._given_title or self.info.load.locustfile or self.run.path.name
 
     @property
     def _given_title(self) -> str:
-        plan = self.facts.get("plan")
-        if isinstance(plan, dict) and isinstance(plan.get("title"), str):
-            return str(plan["title"])
-        return str(self.facts.get("title") or self.facts.get("name") or "")
+        info = self.info
+        return info.title or info.name if info.stored_plan.title is None else info.stored_plan.title
 
     @property
     def start_ns(self) -> int | None:
         """The monotonic moment that all times of the report count from; None when nothing happened at all."""
-        for facts in (self.load, self.facts):
-            start = facts.get("start_ns")
-            if isinstance(start, int) and not isinstance(start, bool):
-                return start
+        if (start_ns := self.info.zero_ns) is not None:
+            return start_ns
         seconds = self.latency.seconds()
         if seconds:
             return seconds[0] * NS_PER_S
@@ -149,7 +146,8 @@ class Contents:
 
 
 def read_contents(run: RunDirectory) -> Contents:
-    """Read what there is; never fails on what there is not."""
+    """Read a run; missing or damaged files become `notes`. Errors: RunDirectoryError for a newer format."""
+    check_run_formats(run)
     contents = Contents(run)
     contents.facts = _read_object(contents, RUN_JSON, "the run's configuration is unknown (no run.json)")
     contents.verdict = _read_object(
@@ -173,7 +171,11 @@ def read_contents(run: RunDirectory) -> Contents:
     contents.outages = _read(contents, "outages", lambda: redact_data(_read_outages(run)), [])
     contents.services = _read(contents, "resource samples", lambda: _read_services(contents), {})
     contents.breakers = _read(contents, "circuit breakers", lambda: read_breakers(run), Breakers())
-    contents.notes += [f"harness error: {text}" for text in texts(contents.facts.get("harness_problems"))]
+    contents.notes += [f"harness error: {text}" for text in contents.info.harness_problems]
+    if damaged := contents.info.damaged:
+        contents.notes.append(
+            f"{RUN_JSON} is damaged: {count(len(damaged))} of its values were ignored, such as {damaged[0]}"
+        )
     if ending := _why_unfinished(contents):
         contents.notes.insert(0, ending)
     return contents
@@ -220,9 +222,9 @@ def _leave_out_warm_up(contents: Contents) -> None:
 
 def _why_unfinished(contents: Contents) -> str:
     """One sentence about a run that has not ended as runs do, "" for all others."""
-    facts, run = contents.facts, contents.run
-    supervised = "start_ns" in facts
-    if (facts if supervised else contents.load).get("end_ns") is not None or contents.verdict:
+    info, run = contents.info, contents.run
+    is_supervised = info.start_ns is not None
+    if (info.end_ns if is_supervised else info.load.end_ns) is not None or contents.verdict:
         return ""
     silent_s = None
     with contextlib.suppress(OSError):

@@ -116,8 +116,8 @@ def _reasons(contents: Contents) -> str:
 
 
 def _seconds(contents: Contents) -> float:
-    start, end = contents.start_ns, contents.load.get("end_ns", contents.facts.get("end_ns"))
-    return (end - start) / 1e9 if isinstance(end, int) and start is not None else 0.0
+    start, end = contents.start_ns, contents.info.load.end_ns or contents.info.end_ns
+    return (end - start) / 1e9 if end is not None and start is not None else 0.0
 
 
 def _clean(text: str) -> str:

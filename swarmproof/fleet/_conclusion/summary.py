@@ -3,9 +3,10 @@
 import sys
 from typing import Any, TextIO
 
+from swarmproof.records._run_info import read_run_info
 from swarmproof.records.breakers import read_breakers
 from swarmproof.records.latency import LatencyStore
-from swarmproof.records.run_directory import RUN_JSON, RunDirectory
+from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.violations import read_violations
 from swarmproof.report.breakers import breaker_lines
 from swarmproof.report.failures import failures_of
@@ -22,10 +23,10 @@ def stream_of(options: Any) -> TextIO:
 def print_summary(run: RunDirectory, store: LatencyStore, stream: TextIO) -> None:
     """Print percentiles, failures, the generator's health, protocol violations and the run directory."""
     table = table_lines([store.summary(name) for name in store.operations()])
-    load = (run.read_json(RUN_JSON) or {}).get("load") or {}
+    load = read_run_info(run).load
     lines = ["", *table, ""] if table else []
-    lines += [text for _, text in failed_lines(failures_of(load))]
-    lines += [labelled("breaker", text) for text in breaker_lines(read_breakers(run), load.get("start_ns"))]
-    lines += [text for _, text in load_lines(load) + reply_lines(read_violations(run)[0])]
+    lines += [text for _, text in failed_lines(failures_of(load.to_json()))]
+    lines += [labelled("breaker", text) for text in breaker_lines(read_breakers(run), load.start_ns)]
+    lines += [text for _, text in load_lines(load.to_json()) + reply_lines(read_violations(run)[0])]
     lines.append(labelled("records", f"{run.path} (`swarmproof check {run.path}` checks them)"))
     print(*map(printable, lines), sep="\n", file=stream)

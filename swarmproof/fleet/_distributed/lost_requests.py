@@ -44,5 +44,6 @@ class Unreported:
         missing = sum(recorded.outcomes()) - sum(reported.outcomes())
         rates = [sum(counts) / len(counts) for worker in unsalvaged if (counts := self._reports.get(worker))]
         return LoadInfo(
-            unreported_requests=max(0, missing) if self._is_whole else None, unsalvaged_requests_about=round(sum(rates))
+            unreported_requests=max(0, missing) if self._is_comparable else None,
+            unsalvaged_requests_about=round(sum(rates)),
         ).to_json()

@@ -11,7 +11,7 @@ from swarmproof.judge.checks.thresholds import limits_of
 from swarmproof.judge.claims import LINEARIZABLE, claim_in
 from swarmproof.judge.verdict import INVALID, MISSED, VALID, grouped
 from swarmproof.records.violations import INFORMATIONAL
-from swarmproof.report.json_values import mapping, objects, texts
+from swarmproof.report.json_values import mapping, objects
 from swarmproof.report.result import result_of
 
 #: What a run can be called that has no verdict.
@@ -55,7 +55,7 @@ def standing(live: Live) -> Standing:
         return Standing(NO_RUN, _why_no_run(live))
     judged = live.verdict()
     if judged:
-        return _judged(judged, texts(live.facts().get("harness_problems")))
+        return _judged(judged, live.info().harness_problems)
     checks = list(_checks_so_far(live))
     broken = any(says == INVALID for _, says, _ in checks)
     if live.is_loading and broken:
@@ -101,15 +101,15 @@ def _checks_so_far(live: Live) -> Iterator[tuple[str, str, str]]:
     else:
         yield "protocol", SO_FAR, f"{grouped(answered)} replies matched their requests"
     yield "outcomes", SO_FAR, f"{grouped(total.failed)} failed, {grouped(total.unknown)} with unknown outcome"
-    planned = live.facts().get("planned_faults")
+    planned = live.info().planned_faults
     faults = live.faults()
     if faults or planned:
         seen = sum(fault.took_effect for fault in faults)
-        of = f" ({planned} planned)" if isinstance(planned, int) and planned else ""
+        of = f" ({planned} planned)" if planned else ""
         yield "faults", SO_FAR, f"{seen} of {len(faults)} faults took effect{of}"
     yield from _thresholds(live)
     yield "durability", LATER, "every acknowledged write is verified when the run is over"
-    claim = claim_in(live.facts().get("claims"))
+    claim = claim_in(live.info().claims)
     by = "" if claim == LINEARIZABLE else f", against the plan's consistency model: {claim}"
     yield "linearizability", LATER, f"the history is checked after the run{by}"
 
