@@ -10,6 +10,7 @@ from swarmproof.judge.claims import why_uncheckable
 from swarmproof.judge.exports import write_export
 from swarmproof.judge.files import judge_file
 from swarmproof.judge.judging import write_verdict
+from swarmproof.records._formats import check_run_formats
 from swarmproof.records.run_directory import (
     JUNIT_XML,
     REPORT_HTML,
@@ -118,6 +119,7 @@ def export(path: Path, output: Path | None) -> tuple[int, Path | None]:
     run = RunDirectory.open(path)
     if output is not None and str(output) == "-":
         return write_export(run, sys.stdout), None
+    check_run_formats(run)  # before an earlier export is overwritten
     target = output or run.file(EXPORT_NAME)
     try:
         with target.open("w", encoding="utf-8") as file:
