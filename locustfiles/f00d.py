@@ -5,7 +5,6 @@ locust -f locustfiles/f00d.py --headless -u 20 -r 20 -t 10s --host tcp://127.0.0
 
 from locust import constant, task
 
-from swarmproof.fleet import extension  # noqa: F401  (histograms, the run directory, progress)
 from swarmproof.users.f00d import report as f00d_report  # noqa: F401  (--f00d-metrics-port, --performance-report)
 from swarmproof.users.f00d.user import F00DUser
 

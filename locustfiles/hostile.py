@@ -9,7 +9,6 @@ silent connection (their idle timeout and some room), so give short runs servers
 
 from locust import between, constant, task
 
-from swarmproof.fleet import extension  # noqa: F401  (histograms, the run directory, progress)
 from swarmproof.load import options
 from swarmproof.locustfiles import envelope, f00d, websocket_echo
 from swarmproof.users.hostile import HostileEnvelopeUser, HostileF00DUser, HostileWebSocketUser

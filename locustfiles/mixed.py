@@ -10,7 +10,6 @@ milliseconds between requests, so that the protocols share the generator instead
 
 from locust import between
 
-from swarmproof.fleet import extension  # noqa: F401  (histograms, the run directory, progress)
 from swarmproof.load import options
 from swarmproof.locustfiles import envelope, f00d, raft_kv, websocket_echo, websocket_rpc
 

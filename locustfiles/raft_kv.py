@@ -9,7 +9,6 @@ from typing import Any
 
 from locust import constant
 
-from swarmproof.fleet import extension  # noqa: F401  (histograms, the run directory, progress)
 from swarmproof.load import options
 from swarmproof.users.kv.mix import DEFAULT_MIX, parse_mix, tasks_of
 from swarmproof.users.kv.raft import RaftKvUser

@@ -9,7 +9,6 @@ each operation is done; with `--patient 50` half of the users wait for replies w
 from collections.abc import Collection
 from typing import Any
 
-from swarmproof.fleet import extension  # noqa: F401  (histograms, the run directory, progress)
 from swarmproof.load import options
 from swarmproof.load.client import BaseClient
 from swarmproof.protocols.errors import LocalProtocolError

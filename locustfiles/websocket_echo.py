@@ -5,7 +5,6 @@ locust -f locustfiles/websocket_echo.py --headless -u 20 -r 20 -t 10s --host ws:
 
 from locust import constant, task
 
-from swarmproof.fleet import extension  # noqa: F401  (histograms, the run directory, progress)
 from swarmproof.users.websocket.echo import WebSocketEchoUser
 
 

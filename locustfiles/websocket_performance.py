@@ -5,7 +5,6 @@ locust -f locustfiles/websocket_performance.py --headless -u 20 -r 20 -t 10s --h
 
 from locust import constant, task
 
-from swarmproof.fleet import extension  # noqa: F401  (histograms, the run directory, progress)
 from swarmproof.users.websocket.performance import WebSocketPerformanceUser
 
 

@@ -9,7 +9,6 @@ forbidden texts without reconnecting.
 
 from locust import constant, task
 
-from swarmproof.fleet import extension  # noqa: F401  (histograms, the run directory, progress)
 from swarmproof.users.websocket.security import WebSocketSecurityUser
 
 

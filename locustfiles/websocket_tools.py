@@ -9,7 +9,6 @@ import random
 
 from locust import constant, task
 
-from swarmproof.fleet import extension  # noqa: F401  (histograms, the run directory, progress)
 from swarmproof.users.websocket.tools import WebSocketToolsUser
 
 # The reference server streams text of at most 64 Ki characters; the client adds some of its own.

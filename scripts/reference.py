@@ -118,7 +118,7 @@ Most have a variable such as `SWARMPROOF_PAYLOAD_BYTES`. Defaults are in parenth
 {options}
 ## Exit codes
 
-1 takes precedence, then 3. Plain Locust also exits with 1 if any request failed (`--exit-code-on-error`).
+1 takes precedence, then 3. [Plain Locust](verdicts.md#under-plain-locust) also exits with 1 if any request failed.
 
 | Code | Meaning |
 |---|---|

@@ -9,7 +9,11 @@ from swarmproof.exit_codes import EXIT_VALID
 
 @dataclass(frozen=True)
 class CheckResult:
-    """One check of the verdict."""
+    """One check of the verdict, such as "durability" or "ledger orders".
+
+    `reason` is one sentence. `evidence` has the counts behind it, as in verdict.json. `counterexample` is None, or a
+    dict with a `sentence` and the `operations` that prove a violation.
+    """
 
     name: str
     verdict: Literal["valid", "invalid", "unknown", "missed", "not applicable", "not claimed"]
@@ -35,7 +39,10 @@ class Percentiles:
 
 @dataclass(frozen=True)
 class RequestStats:
-    """Counts, requests per second and response times."""
+    """The requests of one name, or of all names.
+
+    `count` includes the `failed` ones and those whose outcome is `unknown`. `rate` is in requests per second.
+    """
 
     count: int
     failed: int
@@ -100,7 +107,12 @@ class ServiceStats:
 
 @dataclass(frozen=True, repr=False)
 class RunResult:
-    """What `run_plan` returns. `verdict` covers correctness only; `ok` also covers thresholds and harness errors."""
+    """What `run_plan` returns. It is true if the run passed, so `assert run_plan(...)` works.
+
+    `verdict` covers correctness only. `exit_code`, `headline` and `ok` also cover thresholds and harness errors, and
+    `reason` explains the headline. `checks`, `requests`, `services` and `ledgers` are keyed by name. `operations` is the
+    size of the checked history, `report` the path of report.html, and `output` what the run printed.
+    """
 
     verdict: Literal["valid", "invalid", "unknown"]
     exit_code: int

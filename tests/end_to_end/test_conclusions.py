@@ -40,7 +40,8 @@ class Ran:
 
 
 def scenario(kind):
-    return str(SCENARIOS / f"{kind}_scenario.py")
+    """The locustfile of a kind; a path stands for itself."""
+    return str(kind if isinstance(kind, Path) else SCENARIOS / f"{kind}_scenario.py")
 
 
 def arguments(kind, url):
@@ -190,7 +191,7 @@ def test_a_plain_load_test_keeps_its_options_and_files(tmp_path, way):
     folder = tmp_path / "empty"
     folder.mkdir()
     with serve("threshold", "unknown") as server:
-        ran = way(folder, "load", server.url, "-f", str(script), "--threshold", "7", "--json-file", "stats")
+        ran = way(folder, script, server.url, "--threshold", "7", "--json-file", "stats")
     assert ran.exit_code == 0, ran.console
     assert "mine is 7" in ran.console
     assert not re.search("^verdict|Traceback", ran.console, re.MULTILINE)
@@ -211,8 +212,8 @@ def test_a_plain_load_test_keeps_its_options_and_files(tmp_path, way):
 )
 def test_exit_codes_when_every_request_fails(tmp_path, kind, options, expected):
     url = f"{'tcp' if kind == 'protocol' else 'http'}://127.0.0.1:{free_ports(1)[0]}"
-    file = scenario("threshold" if kind == "load" else kind)
-    assert under_locust(tmp_path, kind, url, "-f", file, *options).exit_code == expected
+    script = Path(scenario("threshold")) if kind == "load" else kind
+    assert under_locust(tmp_path, script, url, *options).exit_code == expected
 
 
 @pytest.mark.extended
@@ -220,7 +221,7 @@ def test_failed_requests_fail_a_valid_run_in_junit_as_in_the_exit_code(tmp_path)
     script = tmp_path / "locustfile.py"
     script.write_text(read(Path(scenario("ledger"))) + "        self.client.delete('/not-implemented')\n")
     with serve("ledger", "valid") as server:
-        ran = under_locust(tmp_path, "ledger", server.url, "-f", str(script), *JUNIT)
+        ran = under_locust(tmp_path, script, server.url, *JUNIT)
     assert ran.exit_code == 1, ran.console
     assert json.loads(read(tmp_path / "runs" / "latest" / "verdict.json"))["verdict"] == "valid"
     assert [case.get("name") for case in ElementTree.parse(tmp_path / "asked.xml").iterfind(".//failure/..")] == [
@@ -271,12 +272,18 @@ def test_a_killed_run_does_not_leave_the_junit_file_of_an_earlier_one(tmp_path):
 
 
 @pytest.mark.extended
-def test_a_master_that_never_got_its_workers_does_not_pass(tmp_path):
-    master = ("--master", "--master-bind-host", "127.0.0.1", "--master-bind-port", str(free_ports(1)[0]), "--headless")
-    with started(tmp_path, *LOCUST, *arguments("ledger", "http://127.0.0.1:9"), *master) as process:
-        assert any("Waiting for workers" in line for line in process.stdout)
-        process.terminate()
+def test_a_run_that_is_interrupted_before_its_check_does_not_pass(tmp_path):
+    script = tmp_path / "locustfile.py"
+    invariant = "@swarmproof.invariant\ndef slow(client):\n    open('reading', 'w').close()\n    time.sleep(600)\n"
+    script.write_text(f"import time, swarmproof\n{read(Path(scenario('ledger')))}\n{invariant}")
+    with (
+        serve("ledger", "valid") as server,
+        started(tmp_path, *LOCUST, *arguments(script, server.url), "--headless", *LOAD, *JUNIT) as process,
+    ):
+        wait_until((tmp_path / "reading").exists, "the final reads", DEADLINE_S)
+        process.send_signal(signal.SIGINT)
         assert finished(process).exit_code == 2
+    assert not is_green(tmp_path / "asked.xml")
 
 
 @pytest.mark.extended

@@ -32,7 +32,7 @@ class Application(BaseHTTPRequestHandler):
 
     def do_PUT(self):
         value = self.body()
-        if self.server.outcome != "invalid" or not self.path.endswith("/a"):
+        if self.server.outcome != "invalid" or next(self.server.count) != 4:
             self.server.keys[self.path] = value
         self.reply(200)
 

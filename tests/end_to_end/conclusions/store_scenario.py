@@ -23,4 +23,5 @@ class Writer(StoreUser):
 
     @task
     def write(self):
-        self.client.put(f"{self.keys.prefix}/a", str(self.client.new_id()))
+        number = self.client.new_id()
+        self.client.put(f"{self.keys.prefix}/{number}", str(number))
