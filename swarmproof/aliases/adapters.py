@@ -66,3 +66,16 @@ def _as_sum(losses: Any) -> Any:
 
     check = losses.as_check()
     return Sum(check.reason if losses.lost else "", check.evidence)
+
+
+def impacts_in(case: Any) -> Any:
+    return case.impacts
+
+
+def live_seconds(self: Any) -> Any:
+    from swarmproof.aliases.outages import Second
+
+    return [
+        Second(at_s, *outcomes, times.percentile_us(50), times.percentile_us(99), float(times.max_us), times.total > 0)
+        for at_s, times, outcomes in self.store.by_second()
+    ]

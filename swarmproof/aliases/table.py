@@ -85,8 +85,9 @@ NAMES: Final[dict[str, Renamed]] = {
     "fleet._distributed.lost_workers": {"Roll": ":LostWorkers"},
     "fleet._monitoring.metrics": {"MetricsDoor": ":MetricsServer"},
     "fleet._processes.base": _in("fleet._distributed.record_transfer", "HELLO REPORT_KEY RESEND"),
-    "fleet.web.view": {"WORKERS_LAG_S": "fleet._load.abort_thresholds"},
-    "judge.checks.liveness": {"FAIR_CHANCE_NS": "judge.checks.write_liveness"},
+    "fleet._monitoring.live_run": {"Second": "aliases.outages"},
+    "fleet.web.view": {"WORKERS_LAG_S": "fleet._load.abort_thresholds", "MAX_POINTS": "fleet._monitoring.live_charts"},
+    "judge.checks.liveness": {"impacts_in": _ADAPTERS},
     "judge.counterexamples.explain": {
         **_in("judge.counterexamples.sentences", "MAX_VALUE_CHARS shown"),
         "sentence_of": _ADAPTERS,
@@ -127,7 +128,7 @@ NAMES: Final[dict[str, Renamed]] = {
     },
     "judge.order.lineage": _in("judge.findings", "APPLIED_TWICE DISAGREEING Finding"),
     "judge.remaining": {
-        "FAIR_CHANCE_NS": "judge.checks.write_liveness",
+        "FAIR_CHANCE_NS": "judge.checks.liveness",
         "MAX_HUB_LAG_S": "judge.checks.generator",
         "RECOVERY_BOUND_S": "outages.impact",
     },
@@ -165,6 +166,14 @@ NAMES: Final[dict[str, Renamed]] = {
     "plan.text": {"with_home": "targets.tables"},
     "targets.tables": {**_TABLES, "AnyClusterTable": ":ClusterTable"},
     "plan.schema": {**_TABLES, "ClusterTable": "targets.tables"},
+    "outages.costs": {
+        **_in("aliases.outages", "AROUND_NS Costs DELAYED_NS figures_of"),
+        "MAX_PERIODS": "outages._charts",
+    },
+    "outages.impact": {
+        **_in("outages._detection", "IN_FLIGHT_S LUCK MISSING_REQUESTS ON_START_REQUESTS"),
+        "STEADY_PER_S": "outages._periods",
+    },
     "outages.affected": {"PROTOCOLS": "aliases.protocols"},
     "targets.base": {**_in("running.services", "start_all stop_all"), "Surroundings": ":Context"},
     "targets.leader_watch": {"RaftWatch": ":ClusterWatch"},
@@ -216,6 +225,7 @@ ATTRIBUTES: Final[dict[str, dict[str, Renamed]]] = {
 #: Removed methods, and the function of `adapters` that stands in for each.
 METHODS: Final[dict[str, dict[str, Renamed]]] = {
     "fleet._startup.jobs": {"PlanContext": {"from_text": "context_from_text"}},
+    "fleet._monitoring.live_run": {"Live": {"seconds": "live_seconds"}},
     "users.http.urls": {"Base": {"below": "place_below"}},
     "users.websocket.rpc_engine": {"WebSocketRpcFastPath": {"forget": "forget_forms"}},
 }

@@ -16,7 +16,9 @@ from swarmproof.judge.read_back import ReadBack
 from swarmproof.judge.run_events import RunEvents, no_events, run_events
 from swarmproof.judge.stale_reads import StaleReads, stale_reads
 from swarmproof.judge.verdict import Examined, plural
+from swarmproof.outages._history import UserHistory
 from swarmproof.outages.affected import Clients
+from swarmproof.outages.impact import Impact, impacts_of
 from swarmproof.records._formats import check_run_formats
 from swarmproof.records._run_info import RunInfo, read_run_info
 from swarmproof.records._traffic import Traffic, read_traffic
@@ -155,6 +157,14 @@ class Case:
     def lost(self) -> dict[int, tuple[Ints, int]]:
         """Per key the acknowledged writes that a final read lacks, and the last such read."""
         return lost_writes(self.history, self.linearizability.lineage, self.late_replicas[1])
+
+    @cached_property
+    def impacts(self) -> list[Impact]:
+        """The outages after each fault that took effect, as in outages.csv. Without a run they are in whole seconds."""
+        run, history = self._run, None
+        if run and self.fault_periods and self.workloads not in ([], [LEDGER]):  # ledgers have no request names
+            history = UserHistory.read(run)
+        return impacts_of(self.faults, self.latency or LatencyStore(), self.facts, history)
 
     @cached_property
     def read_back(self) -> ReadBack:

@@ -1,10 +1,23 @@
-"""What a fault cost the clients."""
+"""Outages of the users' requests, and what each fault cost them. Each module builds on those before it.
+
+_history     the users' recorded operations, as one table
+_timeline    the requests of one name over time: by seconds, and exact where there is a history
+_symptoms    the seconds of a timeline in which requests failed or hung
+_periods     their exact or rounded begin and end
+_detection   the outages of a timeline, and whether it recovered; needs no fault
+impact       those outages by fault, for the liveness check and the `recovery` threshold
+_figures     counts and response times around an outage
+_charts      the series and outage bands of the live page and the report
+costs        outages.csv
+"""
 
 from typing import Any
 
 
 def __getattr__(name: str) -> Any:
-    """What `swarmproof.outages` had as one module, in release 0.1.0. Nothing loads before it is asked for."""
+    """Resolve the names of release 0.1.0, in which this package was the module that is now `costs`."""
     from importlib import import_module
 
+    if name.startswith("_"):  # `from swarmproof.outages import _figures` asks here first
+        raise AttributeError(name)
     return getattr(import_module(f"{__name__}.costs"), name)

@@ -1,39 +1,30 @@
 """outages.csv: what each fault cost the clients, and min / median / max over the faults of a run.
 
-The window of a fault ends when its users have recovered (`swarmproof.outages.impact`), at the latest at the next fault.
-Only operations of the target's own clients count. Of a key-value store the history holds each of them; of all others
-there is what ended in each second (`swarmproof.outages.whole_seconds`). A figure that nobody can know is an empty cell.
+The outages and recovery times are those of `swarmproof.outages.impact`. The other figures are measured on the combined
+timeline of the target's clients, until they have recovered or the next fault comes. An unknown figure is an empty cell.
 """
 
-import itertools
 import statistics
-from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
 from typing import Any
 
 import numpy as np
 
-from swarmproof.outages.affected import WITH_HISTORY, Clients
-from swarmproof.outages.exact import Exact
-from swarmproof.outages.impact import Impact, impacts_of
-from swarmproof.outages.phases import BACK_FACTOR, NS_PER_S, Moments, as_seconds
+from swarmproof.outages import _figures
+from swarmproof.outages._charts import PERIODS, periods_cell
+from swarmproof.outages._figures import BACK_FACTOR, DELAYED_US, writes_resumed_ns
+from swarmproof.outages._history import UserHistory
+from swarmproof.outages._periods import GAP_NS
+from swarmproof.outages._timeline import NS_PER_S, Timeline, as_seconds
+from swarmproof.outages.affected import Clients
+from swarmproof.outages.impact import Impact, Outage, impacts_of
 from swarmproof.outages.recovery import HISTORY, SECONDS, bound_of
-from swarmproof.outages.whole_seconds import DELAYED_US, WholeSeconds
-from swarmproof.records.events import read_events
+from swarmproof.records._run_info import RunInfo, read_run_info
 from swarmproof.records.faults import FaultRecord, append_fault, read_faults
-from swarmproof.records.history import is_write
 from swarmproof.records.latency import LatencyStore
-from swarmproof.records.ledgers import LEDGER
-from swarmproof.records.operations import CONDITION_FAILED, FAIL, INFO, OK, Operation, read_operations
 from swarmproof.records.plain_text import write_csv
-from swarmproof.records.run_directory import OUTAGES_CSV, RUN_JSON, RunDirectory, RunDirectoryError
-
-# Around the window: a gap begins with the last success before the strike and ends with the first one after it.
-AROUND_NS = 5 * NS_PER_S
-# Slower than this is delayed: many times a healthy answer, shorter than an election.
-DELAYED_NS = NS_PER_S // 10
-# CSV readers limit the size of a cell.
-MAX_PERIODS = 200
+from swarmproof.records.run_directory import OUTAGES_CSV, RunDirectory, RunDirectoryError
 
 COLUMNS = (
     "id",
@@ -62,145 +53,138 @@ COLUMNS = (
     "recovery_s",
     "not_recovered",
     "outage_s",
-    "outage_periods_s",
+    PERIODS,
 )
 SUMMED_UP = ("detection_s", "new_leader_s", "first_ack_s", "recovery_s", "back_to_baseline_s", "worst_client_gap_s")
 
 
 def write_outages(run: RunDirectory) -> dict[str, dict[str, float]]:
-    """Write outages.csv and give {"first_ack_s": {"min", "median", "max", "count"}, ...}; {} without faults.
+    """Write outages.csv, and add the users' recovery times to faults.jsonl. A second call writes the same figures.
 
-    The records in faults.jsonl get the users' figures too.
-
+    Return {"first_ack_s": {"min", "median", "max", "count"}, ...}, or {} if no fault took effect.
     Errors: HistoryError; RunDirectoryError when the latencies are damaged.
     """
     faults = [fault for fault in read_faults(run) if fault.took_effect]
     if not faults:
         return {}
-    operations = [_as_clients_felt(o) for o in read_operations(run) if not o.final and o.process != "supervisor"]
-    facts, latency, exact = _facts_of(run), LatencyStore.load(run), _exact(run, operations)
-    impacts = impacts_of(faults, latency, facts, exact)
+    history, facts, latency = UserHistory.read(run), _facts_of(run), LatencyStore.load(run)
+    impacts = impacts_of(faults, latency, facts, history)
     clients = Clients(facts, latency.operations())
-    periods = []
-    for impact in impacts:
-        # As in the liveness check, the outage covers all names, including those that only depend on the target.
-        longest = sorted(impact.downtime, key=lambda period: period[0] - period[1])[:MAX_PERIODS]
-        periods.append(" ".join(f"{begin:.3f}..{end:.3f}" for begin, end in sorted(longest)))
-        if impact.outage_s or (impact.outage_s == 0 and not clients.misses(impact.fault)):
-            impact.fault.figures["outage_s"] = impact.outage_s
-        if clients.misses(impact.fault):
-            impact.outages = {}
-            impact.fault.figures.pop("first_ack_s", None)
-        elif names := set(clients.affected_by(impact.fault).operations):
-            impact.outages = {name: outage for name, outage in impact.outages.items() if name in names}
-        _add_users_figures(impact, exact)
-        append_fault(run, impact.fault)
-    costs = Costs(facts, operations, latency)
+    direct = [_for_clients(impact, clients) for impact in impacts]
+    for impact, of_clients in zip(impacts, direct, strict=True):
+        fault, is_unused = impact.fault, clients.misses(impact.fault)
+        if "first_ack_s" in fault.figures and "recovery_s" not in fault.figures:  # older runs have no `probe_ack_s`
+            fault.figures.setdefault("probe_ack_s", fault.figures["first_ack_s"])
+        attributed = replace(impact, outages=of_clients.outages | _unexplained(impact, direct))
+        figures = {
+            "outage_s": (impact.outage_s or None) if is_unused else impact.outage_s,
+            "first_ack_s": None if is_unused else _first_ack_s(of_clients, history),
+            "recovery_s": attributed.recovery_s,
+        }
+        fault.figures = {name: value for name, value in fault.figures.items() if name not in figures}
+        fault.figures |= {name: value for name, value in figures.items() if value is not None}
+        fault.not_recovered = attributed.unrecovered
+        append_fault(run, fault)
+    costs = _Costs(facts, history, latency)
     faults = [impact.fault for impact in impacts]
     rows = [
-        costs.of(fault, faults[place + 1 :]) | {"outage_periods_s": periods[place]}
-        for place, fault in enumerate(faults)
+        costs.of(impact.fault, faults[place + 1 :], direct[place]) | {PERIODS: periods_cell(impact.downtime)}
+        for place, impact in enumerate(impacts)
     ]
     with run.file(OUTAGES_CSV).open("w", newline="", encoding="utf-8") as file:
         write_csv(file, [COLUMNS, *([row.get(column) for column in COLUMNS] for row in rows)])
     return summary_of(rows)
 
 
-def _exact(run: RunDirectory, operations: Sequence[Operation]) -> Exact:
-    types = {WITH_HISTORY} if operations else set()
-
-    def rows() -> Iterator[tuple[int, int, bool, bool, bool]]:
-        for o in operations:
-            if o.op != "cas" or not (o.status == FAIL or o.error == CONDITION_FAILED):
-                writes = o.op != "get" and not (o.op == "cas" and not o.ok)
-                yield o.call_ns, o.return_ns or 0, o.status == OK, writes, False
-        for event in read_events(run):
-            if not event.final:
-                types.add(event.model)
-                writes = is_write(event.model, event.what, event.value)
-                yield event.call_ns, event.return_ns or 0, event.status == OK, writes, event.model == LEDGER
-
-    table = np.fromiter(rows(), np.dtype((np.int64, 5)))
-    if types != {LEDGER}:  # writes to an application must not shorten the outage of a store's own clients
-        table = table[table[:, -1] == 0]
-    call, ret, is_ok, writes, _ = table.T
-    return Exact(types, call, ret, is_ok > 0, writes > 0)
+def _for_clients(impact: Impact, clients: Clients) -> Impact:
+    """Narrow an impact to the request names of its target's clients; keep all if nobody knows which those are."""
+    names = () if clients.misses(impact.fault) else set(clients.affected_by(impact.fault).operations or impact.outages)
+    return replace(impact, outages={name: outage for name, outage in impact.outages.items() if name in names})
 
 
-def _add_users_figures(impact: Impact, exact: Exact) -> None:
-    """Until now `first_ack_s` was the probe's, for live views; that stays as `probe_ack_s`."""
-    fault = impact.fault
-    first_ns = None
-    if fault.figures.pop("first_ack_s", None) is not None:
-        first_ns = exact.first_write_ns(fault)
-    elif impact.recovery_s and any(map(exact.covers, impact.outages)):
+def _unexplained(impact: Impact, direct: Sequence[Impact]) -> dict[str, Outage]:
+    """Return the outages after a fault that are not covered by the `direct` impact of any fault on its clients.
+
+    The plan need not state every dependency. These count for the recovery time, as they do for its threshold.
+    """
+    earlier = [one.outages for one in direct if one.first <= impact.first]
+    return {
+        name: outage
+        for name, outage in impact.outages.items()
+        if outage.periods and not any(name in known and known[name].end_s >= outage.end_s for known in earlier)
+    }
+
+
+def _first_ack_s(impact: Impact, history: UserHistory) -> float | None:
+    """Return the time from a fault until the users' writes were acknowledged again, if the history shows it."""
+    fault, figures = impact.fault, impact.fault.figures
+    if figures.get("probe_ack_s") is not None:
+        until_ns = _gap_begins_by_ns(fault)
+    elif impact.recovery_s and any(map(history.covers, impact.outages)):
         # No probe ran. A command takes effect at an unknown moment, so the whole outage is searched,
         # but a gap that begins after the election is a second outage.
-        within_s = min(impact.recovery_s, fault.figures.get("new_leader_s") or impact.recovery_s)
-        first_ns = exact.writes_resumed_ns(fault.requested_ns, fault.requested_ns + int(within_s * NS_PER_S))
-    if first_ns is not None:
-        fault.figures["first_ack_s"] = as_seconds(first_ns - fault.requested_ns)
-    if impact.recovery_s is not None:
-        fault.figures["recovery_s"] = impact.recovery_s
-    fault.not_recovered = impact.unrecovered
+        within_s = min(impact.recovery_s, figures.get("new_leader_s") or impact.recovery_s)
+        until_ns = fault.requested_ns + int(within_s * NS_PER_S)
+    else:
+        return None
+    first_ns = writes_resumed_ns(history, fault.requested_ns, until_ns)
+    return None if first_ns is None else as_seconds(first_ns - fault.requested_ns)
+
+
+def _gap_begins_by_ns(fault: FaultRecord) -> int:
+    """Return the latest time at which a reply can arrive that was sent before the fault took effect."""
+    exited_ns = fault.requested_ns + int((fault.figures.get("exit_s") or 0) * NS_PER_S)
+    return max(fault.effect_ns or 0, exited_ns) + GAP_NS
 
 
 def _facts_of(run: RunDirectory) -> dict[str, Any]:
     try:
-        facts = run.read_json(RUN_JSON)
+        return read_run_info(run).to_json()
     except RunDirectoryError:
         return {}
-    return facts if isinstance(facts, dict) else {}
 
 
-def _as_clients_felt(operation: Operation) -> Operation:
-    """Times and outcomes are all that counts here; a million lists that were read would take gigabytes."""
-    operation.value = operation.expect = operation.out = None
-    if operation.status == FAIL and operation.error == CONDITION_FAILED:
-        operation.status = OK
-    return operation
+class _Costs:
+    """Makes the rows of outages.csv from a run's run.json, history and latencies. Ask for the faults in order."""
 
-
-class Costs:
-    """What the faults of one run cost: its run.json, the operations of its history, and its latencies."""
-
-    def __init__(self, facts: dict[str, Any], operations: Sequence[Operation], latency: LatencyStore) -> None:
-        load = facts.get("load")
-        load_end_ns = load.get("end_ns") if isinstance(load, dict) else None
-        self._load_end_ns = load_end_ns if isinstance(load_end_ns, int) else None
-        self._is_open_load = isinstance(load, dict) and bool(load.get("rate") or load.get("due"))
-        self._operations = operations
-        self._moments = Moments(operations)
-        self._latency = latency
+    def __init__(self, facts: dict[str, Any], history: UserHistory, latency: LatencyStore) -> None:
+        load = RunInfo.from_json(facts).load
+        self._load_end_ns, self._is_open_load = load.end_ns, load.is_open
+        self._history, self._latency = history.key_value_part(), latency
         self._clients = Clients(facts, latency.operations())
-        self._seconds: dict[tuple[str, ...], WholeSeconds] = {}
-        self._charged: set[int] = set()
+        self._timelines: dict[tuple[str, ...], Timeline] = {}
+        self._charged = np.zeros(len(self._history.rows) if self._history else 0, np.bool_)
         # By request name: when the latest fault so far was over.
         self._over_ns: dict[str, int] = {}
 
-    def of(self, fault: FaultRecord, later: Sequence[FaultRecord] = ()) -> dict[str, Any]:
-        """One row; None where there is nothing to know it by. `later`: the faults after it, by time."""
+    def of(self, fault: FaultRecord, later: Sequence[FaultRecord] = (), direct: Impact | None = None) -> dict[str, Any]:
+        """Return the row of one fault, with None for what cannot be known. `later` are the faults after it, by time.
+
+        Requests are counted until the target's clients recovered: as in their `direct` impact, else as in the record.
+        """
+        recovery_s = direct.recovery_s if direct else fault.figures.get("recovery_s")
+        has_recovered = not (direct.unrecovered if direct else fault.not_recovered)
         names, in_history = self._clients.affected_by(fault)
-        if names not in self._seconds:
-            self._seconds[names] = WholeSeconds(self._latency, names, self._load_end_ns)
-        seconds = self._seconds[names]
-        strike_ns, end_ns = fault.requested_ns, self._window_end_ns(fault)
+        line = self._timeline(names)
+        begin_ns, last_ns = fault.requested_ns, int(self._latency.span().end_s * NS_PER_S)
+        end_ns = self._window_end_ns(fault, recovery_s or 0) if has_recovered else max(last_ns, begin_ns)
         rivals = (one for one in later if not names or set(names) & set(self._clients.affected_by(one).operations))
         next_ns = next((one.requested_ns for one in rivals), None)
         end_ns = end_ns if next_ns is None else min(end_ns, next_ns)
-        if in_history and self._operations:
-            source, found = HISTORY, figures_of(self._operations, strike_ns, end_ns, self._charged)
-            found |= self._moments_of(strike_ns, end_ns) if found else {}
-            if found and self._is_open_load:  # the history has the time of sending, not the wait since it was due
-                found["delayed"] = max(found["delayed"], seconds.delayed_at_least(strike_ns, end_ns, next_ns))
-        else:
-            source, found = SECONDS, seconds.figures(strike_ns, end_ns, next_ns)
+        finest = line
+        if in_history and self._history:
+            finest = line.with_history(self._history)
+            if self._load_end_ns is None:  # the history of an unfinished run goes on after its latencies
+                finest.end_s = max(line.end_s, end_ns / NS_PER_S, self._history.rows["end"].max() / NS_PER_S)
+        found = _figures.figures(finest, begin_ns, end_ns, next_ns, self._charged)
+        if found and finest.history and self._is_open_load:  # a history lacks the wait between being due and being sent
+            found["delayed"] = max(found["delayed"], _figures.delayed_at_least(line, begin_ns, end_ns, next_ns))
         back_s = found.get("back_to_baseline_s")
-        over_ns = strike_ns + round(back_s * NS_PER_S) - 1 if back_s is not None else end_ns
+        over_ns = begin_ns + round(back_s * NS_PER_S) - 1 if back_s is not None else end_ns
         previous_ns = max((self._over_ns[name] for name in names if name in self._over_ns), default=None)
-        phases = seconds.percentiles(strike_ns, max(over_ns, strike_ns), previous_ns, next_ns)
+        phases = _figures.percentiles(line, begin_ns, max(over_ns, begin_ns), previous_ns, next_ns)
         self._over_ns |= dict.fromkeys(names, over_ns)
-        if fault.not_recovered or (fault.figures.get("recovery_s") == 0 and not _was_slower(phases)):
+        if not has_recovered or (recovery_s == 0 and not _was_slower(phases)):
             found.pop("back_to_baseline_s", None)  # it never came back, or never left
         return {
             "id": fault.id,
@@ -210,32 +194,27 @@ class Costs:
             "took_effect": fault.took_effect,
             "new_leader_s": fault.figures.get("new_leader_s"),
             "first_ack_s": fault.figures.get("first_ack_s"),
-            "healed_after_s": as_seconds(fault.healed_ns - strike_ns) if fault.healed_ns is not None else None,
-            "source": source if found else "",
+            "healed_after_s": as_seconds(fault.healed_ns - begin_ns) if fault.healed_ns is not None else None,
+            "source": (HISTORY if finest.history else SECONDS) if found else "",
             **found,
             **phases,
-            "recovery_s": fault.figures.get("recovery_s") if found else None,
+            "recovery_s": fault.figures.get("recovery_s") if found else fault.figures.get("recovery_s") or None,
             "outage_s": fault.figures.get("outage_s"),
-            "not_recovered": len(fault.not_recovered) if found else None,
+            "not_recovered": len(fault.not_recovered) if found or fault.not_recovered else None,
         }
 
-    def _moments_of(self, strike_ns: int, end_ns: int) -> dict[str, Any]:
-        back_s = self._moments.back_after_s(strike_ns, end_ns)
-        over_ns = strike_ns + int(back_s * NS_PER_S) if back_s is not None else end_ns
-        if self._load_end_ns is not None:  # what nobody asked for any more was not lost
-            over_ns = min(over_ns, self._load_end_ns)
-        return {
-            "detection_s": self._moments.detected_after_s(strike_ns, end_ns),
-            "back_to_baseline_s": back_s,
-            "lost_operations": self._moments.lost_operations(strike_ns, over_ns),
-        }
+    def _timeline(self, names: tuple[str, ...]) -> Timeline:
+        if names not in self._timelines:
+            end_s = (
+                (self._latency.newest_second() or 0) + 1 if self._load_end_ns is None else self._load_end_ns / NS_PER_S
+            )
+            self._timelines[names] = Timeline(self._latency, names, end_s=end_s)
+        return self._timelines[names]
 
-    def _window_end_ns(self, fault: FaultRecord) -> int:
-        """The users' first acknowledged write, or else the heal or the end of the load; not before their recovery."""
-        if fault.not_recovered:
-            return max(int(self._latency.span().end_s * NS_PER_S), fault.requested_ns)
+    def _window_end_ns(self, fault: FaultRecord, recovery_s: float) -> int:
+        """Return the time of the first acknowledged write, else of the heal or the load's end; not before recovery."""
         # A recovery at the very end of a second must not reach into the next one.
-        recovered_ns = fault.requested_ns + int(max((fault.figures.get("recovery_s") or 0) - 1e-4, 0) * NS_PER_S)
+        recovered_ns = fault.requested_ns + int(max(recovery_s - 1e-4, 0) * NS_PER_S)
         first_ack_s = fault.figures.get("first_ack_s")
         if first_ack_s is not None:
             return max(fault.requested_ns + int(first_ack_s * NS_PER_S), recovered_ns)
@@ -251,32 +230,11 @@ def _was_slower(phases: dict[str, int | None]) -> bool:
     return (phases["p50_during_us"] or 0) > p50 or (phases["p99_during_us"] or 0) > max(p99, DELAYED_US)
 
 
-def figures_of(
-    operations: Sequence[Operation], strike_ns: int, end_ns: int, charged: set[int] | None = None
-) -> dict[str, Any]:
-    """How the operations under way in the window ended, and the longest gaps; {} when there were none around it.
-
-    `charged`: the `id()` of those that an earlier fault has counted; this one's are added.
-    """
-    around = [o for o in operations if strike_ns - AROUND_NS <= o.call_ns <= end_ns + AROUND_NS]
-    touched = [o for o in operations if o.call_ns <= end_ns and (o.return_ns is None or o.return_ns >= strike_ns)]
-    touched = [o for o in touched if o.return_ns is not None or o.call_ns >= strike_ns - AROUND_NS]
-    if not around and not touched:
-        return {}
-    if charged is not None:
-        touched = [o for o in touched if id(o) not in charged]
-        charged.update(map(id, touched))
-    return {
-        "worst_client_gap_s": _worst_gap(around, "client", strike_ns, end_ns),
-        "worst_key_gap_s": _worst_gap(around, "key", strike_ns, end_ns),
-        "failed": sum(o.status == FAIL for o in touched),
-        "unknown": sum(o.status == INFO for o in touched),
-        "delayed": sum(o.status == OK and (o.return_ns or 0) - o.call_ns > DELAYED_NS for o in touched),
-    }
-
-
 def summary_of(rows: Iterable[dict[str, Any]]) -> dict[str, dict[str, float]]:
-    """Min, median and max of each figure over the faults that have it; `whole_seconds`: how many are known by those."""
+    """Return `min`, `median`, `max` and `count` of each figure over the rows of outages.csv that have it.
+
+    `whole_seconds` is the number of those values that are only bounds, because there was no history.
+    """
     rows = list(rows)
     found: dict[str, dict[str, float]] = {}
     for name in SUMMED_UP:
@@ -292,19 +250,3 @@ def summary_of(rows: Iterable[dict[str, Any]]) -> dict[str, dict[str, float]]:
             if rounded:
                 found[name]["whole_seconds"] = rounded
     return found
-
-
-def _worst_gap(operations: Iterable[Operation], by: str, strike_ns: int, end_ns: int) -> float | None:
-    """The longest time between two successes of one client (or on one key) that touches the window."""
-    successes: dict[tuple[str, Any], list[int]] = defaultdict(list)
-    for operation in operations:
-        if operation.status == OK and operation.return_ns is not None:
-            owner = (operation.process, operation.client) if by == "client" else ("", operation.key)
-            successes[owner].append(operation.return_ns)
-    worst = 0
-    for times in successes.values():
-        times.sort()
-        for earlier, later in itertools.pairwise(times):
-            if later >= strike_ns and earlier <= end_ns:
-                worst = max(worst, later - earlier)
-    return as_seconds(worst) if worst else None

@@ -1,13 +1,13 @@
-"""The numbers behind the charts: per stretch of time, per operation, as plain lists ready for JSON."""
+"""The data of the report's charts, as plain lists ready for JSON. Times are seconds since the start of the load."""
 
 import heapq
 import itertools
-import re
 from typing import Any, Final
 
 from swarmproof.judge.checks.limits import PHASES, Stretch
 from swarmproof.judge.checks.thresholds import stretches_of
-from swarmproof.records.faults import FaultRecord
+from swarmproof.outages._charts import Chart, outage_bands, time_axis
+from swarmproof.outages._timeline import Timeline
 from swarmproof.records.histogram import Histogram, highest_equivalent_us, merge
 from swarmproof.records.latency import RESPONSE, LatencyStore
 from swarmproof.records.leadership import Leader
@@ -17,22 +17,17 @@ from swarmproof.report.contents import NS_PER_S, Contents
 from swarmproof.report.json_values import is_number
 from swarmproof.report.wording import node
 
-#: More points than this on a time axis show nothing more; longer runs are shown in wider stretches.
+#: More points than this on a time axis show nothing more; each point of a longer run covers several seconds.
 MAX_POINTS = 600
 
-#: Points of the scatter of slow operations, of each operation: the slowest of those above this percentile.
+#: The scatter chart of a request name has at most so many points: the slowest above this percentile.
 MAX_SLOW_POINTS: Final = 400
 _SLOW_PERCENT: Final = 99.0
 
-#: A cluster that changes its leader more often than this is shown no further.
+#: The leader ribbon ends after this many changes.
 _MAX_RIBBON: Final = 500
 
-#: Of less than this no rate can be told. At the end more is asked for: what was still under way then ends late.
-_LEAST_AT_BEGIN_S: Final = 0.01
-_LEAST_AT_END_S: Final = 0.05
-_END_S: Final = 3
-
-#: The name under which all operations together stand.
+#: The name of the series of all requests together.
 ALL = "all operations"
 _WHOLE_RUN: Final = "whole run"
 
@@ -41,21 +36,11 @@ _CURVE = (0, 10, 20, 30, 40, 50, 60, 70, 75, 80, 85, 90, 92.5, 95, 97, 98, 99, 9
 
 
 def time_series(contents: Contents) -> dict[str, dict[str, list[float | None]]]:
-    """Per operation (and for all): ``t`` seconds, ``p50 p99 max`` in ms, ``ok failed unknown`` per second."""
-    store = contents.latency
-    seconds = store.seconds()
-    if not seconds:
-        return {}
-    first, last = seconds[0], seconds[-1] + 1
-    # Requests that were cancelled as the load ended are no seconds of it.
-    newest = store.by_second(start_s=max(first, last - _END_S))
-    last = max((second + 1 for second, _, outcomes in newest if any(outcomes[:3])), default=last)
-    width = max(1, -(-(last - first) // MAX_POINTS))
-    zero_s = zero_of(contents)
-    return {
-        name or ALL: _series(store, name, range(first, last, width), width, zero_s)
-        for name in tracked("charting response times", _names(store))
-    }
+    """Return the series of each request name and of all together, with the columns of `Chart.series`."""
+    store, zero_s = contents.latency, zero_of(contents)
+    axis = time_axis(Timeline(store, None), MAX_POINTS)
+    names = tracked("charting response times", _names(store) if axis else [])
+    return {name or ALL: Chart().series(Timeline(store, name), axis, zero_s) for name in names}
 
 
 def _names(store: LatencyStore) -> list[str | None]:
@@ -63,41 +48,15 @@ def _names(store: LatencyStore) -> list[str | None]:
 
 
 def zero_of(contents: Contents) -> float:
-    """The second of the monotonic clock that the charts count from."""
+    """Return the time of the monotonic clock, in seconds, that the charts count from."""
     seconds = contents.latency.seconds()
     return (contents.start_ns or (seconds[0] if seconds else 0) * NS_PER_S) / NS_PER_S
 
 
-def _series(
-    store: LatencyStore, name: str | None, starts: range, width: int, zero_s: float
-) -> dict[str, list[float | None]]:
-    series: dict[str, list[float | None]] = {
-        field: [] for field in ("t", "p50", "p99", "max", "ok", "failed", "unknown")
-    }
-    span = store.span()
-    for start in starts:
-        # The load begins and ends within a second, and the run within a stretch: what it did not fill is no lull.
-        ran_s = span.overlap_s(start, start + width)
-        per_s = ran_s if ran_s >= (_LEAST_AT_BEGIN_S if start <= span.begin_s else _LEAST_AT_END_S) else width
-        stop = min(start + width, starts.stop)
-        histogram = store.histogram(name, RESPONSE, start, stop)
-        ok, failed, unknown, _ = store.outcomes(name, start, stop)
-        measured = histogram.total > 0
-        p50_us, p99_us = histogram.percentiles_us((50, 99))
-        series["t"].append(round(start + width / 2 - zero_s, 3))
-        series["p50"].append(p50_us / 1000 if measured else None)
-        series["p99"].append(p99_us / 1000 if measured else None)
-        series["max"].append(histogram.max_us / 1000 if measured else None)
-        series["ok"].append(round(ok / per_s, 3))
-        series["failed"].append(round(failed / per_s, 3))
-        series["unknown"].append(round(unknown / per_s, 3))
-    return series
-
-
 def slow_operations(contents: Contents) -> dict[str, dict[str, list[float]]]:
-    """Per operation (and for all) the slowest, each in the second in which it ended: ``t``, ``ms``, ``count``.
+    """Return the slowest requests of each name and of all together, as columns ``t``, ``ms`` and ``count``.
 
-    From the histograms: the same for every protocol, and no more than a thousandth beside the truth.
+    They come from the histograms, so ``t`` is the middle of the second in which they ended, and ``ms`` is within 0.1%.
     """
     store = contents.latency
     zero_s = zero_of(contents)
@@ -125,8 +84,7 @@ def _slow(store: LatencyStore, name: str | None, zero_s: float) -> dict[str, lis
 
 
 def arrivals(contents: Contents) -> dict[str, list[float]]:
-    """Of an open load: ``t``, and per second what was ``offered`` (due by the schedule) and ``dropped``; {} for a
-    closed load."""
+    """Return the arrivals per second that an open load ``offered`` and ``dropped`` at times ``t``; else {}."""
     try:
         stages = parse_stages(str(contents.load.get("rate") or ""))
     except ValueError:
@@ -146,7 +104,7 @@ def arrivals(contents: Contents) -> dict[str, list[float]]:
 
 
 def rate_at(stages: Stages, at_s: float) -> float:
-    """The rate that a schedule asks for at a moment; 0 when it is over."""
+    """Return the rate that a schedule asks for at a moment, or 0 after its end."""
     for stage in stages:
         if stage.duration_s is None:
             return stage.first_per_s
@@ -157,8 +115,7 @@ def rate_at(stages: Stages, at_s: float) -> float:
 
 
 def percentile_curves(contents: Contents) -> dict[str, dict[str, dict[str, list[float]]]]:
-    """Per operation (and for all) and phase of the run: ``x`` = 1 / (1 - p), for a logarithmic axis, and ``ms``;
-    as far as the samples reach. Without faults there is only the whole run."""
+    """Return the `curve_of` each request name, and of all together, in each of the `phases_of` the run."""
     store = contents.latency
     phases = phases_of(contents)
     curves: dict[str, dict[str, dict[str, list[float]]]] = {}
@@ -175,7 +132,7 @@ def percentile_curves(contents: Contents) -> dict[str, dict[str, dict[str, list[
 
 
 def phases_of(contents: Contents) -> dict[str, list[Stretch]]:
-    """The whole run and, when there were faults, before, during and after them, as thresholds have it."""
+    """Return the seconds of the whole run, and those before, during and after faults as thresholds define them."""
     seconds = contents.latency.seconds()
     if not seconds:
         return {}
@@ -189,7 +146,10 @@ def phases_of(contents: Contents) -> dict[str, list[Stretch]]:
 
 
 def curve_of(histogram: Histogram) -> dict[str, list[float]]:
-    """``x`` and ``ms`` of one histogram; no percentile is shown that fewer than one sample lies above."""
+    """Return a histogram's percentiles: ``x`` is 1 / (1 - p), for a logarithmic axis, and ``ms`` the time.
+
+    The curve ends where less than one sample would lie above it.
+    """
     reached = [percent for percent in _CURVE if percent < 100 * (1 - 1 / (histogram.total + 1)) or percent <= 50]
     return {
         "x": [1 / (1 - percent / 100) for percent in reached],
@@ -198,9 +158,9 @@ def curve_of(histogram: Histogram) -> dict[str, list[float]]:
 
 
 def leader_ribbon(contents: Contents) -> list[dict[str, Any]]:
-    """Who led, as stretches ``from``, ``to`` seconds with ``leader`` (None: nobody), ``term`` and ``cluster``.
+    """Return each period of leadership: ``from``, ``to``, ``leader`` (None if nobody led), ``term`` and ``cluster``.
 
-    From the recorded changes; of a run that has none, from what was seen around its faults.
+    A run that recorded no changes of leader is drawn from the leaders before and after each fault.
     """
     seconds = contents.latency.seconds()
     if not seconds:
@@ -210,8 +170,8 @@ def leader_ribbon(contents: Contents) -> list[dict[str, Any]]:
     first_s = min(0.0, seconds[0] - zero_of(contents))
     stretches: list[dict[str, Any]] = []
     for cluster in dict.fromkeys(change.cluster for change in changes):
-        own = [change for change in changes if change.cluster == cluster]
-        for change, following in zip(own, [*own[1:], None], strict=True):
+        of_cluster = [change for change in changes if change.cluster == cluster]
+        for change, following in zip(of_cluster, [*of_cluster[1:], None], strict=True):
             begin = max(contents.elapsed_s(change.at_ns), first_s)
             end = min(contents.elapsed_s(following.at_ns), end_s) if following is not None else end_s
             if end > begin:
@@ -248,9 +208,10 @@ def _term(state: dict[str, Any]) -> int:
 
 
 def fault_bands(contents: Contents) -> list[dict[str, Any]]:
-    """Per fault: ``from`` its effect ``to`` its heal or the end of the run, and the clients' ``outages``."""
+    """Return a band for each fault, ``from`` its effect ``to`` its heal or the end of the run, and its ``outages``."""
     seconds = contents.latency.seconds()
     end_s = seconds[-1] + 1 - zero_of(contents) if seconds else 0.0
+    rows = {row.get("id"): row for row in contents.outages}
     bands = []
     for fault in contents.faults:
         at_s = contents.fault_at_s(fault)
@@ -261,21 +222,11 @@ def fault_bands(contents: Contents) -> list[dict[str, Any]]:
                 "from": round(at_s, 3),
                 "to": round(max(at_s, until_s) if fault.took_effect else at_s, 3),
                 "healed": round(healed_s, 3) if healed_s is not None and fault.took_effect else None,
-                "outages": _outage_bands(contents, fault, end_s),
+                "outages": outage_bands(
+                    fault, rows.get(str(fault.id), {}), contents.elapsed_s(fault.requested_ns), end_s
+                ),
                 "text": f"{fault.kind} {fault.chosen or fault.target}",
                 "took_effect": fault.took_effect,
             }
         )
     return bands
-
-
-def _outage_bands(contents: Contents, fault: FaultRecord, end_s: float) -> list[tuple[float, float]]:
-    zero_s = contents.elapsed_s(fault.requested_ns)
-    row = next((row for row in contents.outages if row.get("id") == str(fault.id)), {})
-    if "outage_periods_s" in row:
-        periods = [(float(a), float(b)) for a, b in re.findall(r"(\d+\.\d+)\.\.(\d+\.\d+)", row["outage_periods_s"])]
-    elif fault.not_recovered:
-        periods = [(0.0, end_s - zero_s)]
-    else:  # earlier releases recorded only the end
-        periods = [(0.0, fault.figures.get("recovery_s", fault.figures.get("first_ack_s")) or 0.0)]
-    return [(round(zero_s + begin, 3), round(zero_s + end, 3)) for begin, end in periods if end > begin]

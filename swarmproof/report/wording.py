@@ -6,7 +6,8 @@ import re
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any, Final
 
-from swarmproof.outages.impact import IN_FLIGHT_S, IN_TURN
+from swarmproof.outages._detection import IN_FLIGHT_S
+from swarmproof.outages.impact import IN_TURN
 from swarmproof.records.faults import FaultRecord
 from swarmproof.records.leadership import Leader
 from swarmproof.report.failures import cut

@@ -70,7 +70,7 @@ def test_a_history_gives_each_outage_exactly(run: RunDirectory, seed: int, fails
     ids=["two stalls", "fails twice", "fails twice later", "fails partly"],
 )
 def test_whole_seconds_bound_the_longest_outage(seed: int, behaviour: dict[str, Curve]) -> None:
-    (impact,) = liveness.impacts_in(Load(seed, times=[(5, 12)]).send("GET /", 40, **behaviour).case())
+    (impact,) = Load(seed, times=[(5, 12)]).send("GET /", 40, **behaviour).case().impacts
     assert 3.9 <= impact.outage_s <= 6
 
 
@@ -92,7 +92,7 @@ def test_latency_is_an_outage_only_if_requests_fail_or_stop(
     load = Load(seed, times=[(5, 12)]).send("GET /", 20, **behaviour)
     load.faults[0].kind, load.faults[0].how = "link", "up:latency=100ms from=web"
     case = load.case()
-    (impact,) = liveness.impacts_in(case)
+    (impact,) = case.impacts
     assert impact.outage_s == (outage_s and pytest.approx(outage_s + 0.5, abs=0.6))
     assert (liveness.check(case).verdict == INVALID) == (outage_s is None)
 

@@ -177,7 +177,7 @@ def test_brief_stalls_in_a_rolling_restart_do_not_add_up(
     load = Load(seed, times=[(5, 14)])
     load.faults[0].kind = "rolling-restart"
     load.send("GET /", 20, fails, lambda at_s: 0.4 if 5 < at_s < 14 and at_s % 1 < 0.3 else 0.005)
-    (impact,) = liveness.impacts_in(load.case())
+    (impact,) = load.case().impacts
     assert least_s <= impact.recovery_s <= most_s
 
 

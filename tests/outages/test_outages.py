@@ -4,7 +4,8 @@ import csv
 from pathlib import Path
 from typing import Any
 
-from swarmproof.outages.costs import Costs, summary_of, write_outages
+from swarmproof.outages._history import UserHistory
+from swarmproof.outages.costs import _Costs, summary_of, write_outages
 from swarmproof.records import latency
 from swarmproof.records.faults import FaultRecord, append_fault
 from swarmproof.records.latency import LatencyLog, LatencyStore
@@ -50,7 +51,7 @@ HISTORY = [
 
 
 def cost_of(fault: FaultRecord, history: list[Operation], **facts: Any) -> dict[str, Any]:
-    return Costs(facts, history, LatencyStore()).of(fault)
+    return _Costs(facts, UserHistory.of(history), LatencyStore()).of(fault)
 
 
 def test_an_outage_is_counted_from_strike_to_first_acknowledged_write() -> None:

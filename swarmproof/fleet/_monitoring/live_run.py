@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from swarmproof.fleet._load.abort_thresholds import WORKERS_LAG_S
+from swarmproof.fleet._monitoring.live_charts import LiveCharts
 from swarmproof.fleet._monitoring.progress import recent_rate
 from swarmproof.fleet._monitoring.run_files import RunFiles, T  # noqa: F401  (T is a released name)
 from swarmproof.fleet._recording.load_info import user_errors
@@ -40,25 +41,6 @@ STATUS_FRESH_S: Final = 0.5
 STATUS_WITHIN_S: Final = 3.0
 
 NO_SUPERVISOR: Final = "no supervisor manages these targets; to inject faults, use `swarmproof run PLAN --web`"
-
-
-@dataclass(frozen=True, slots=True)
-class Second:
-    """One second of the run, of all operations together; `at_s` is of the monotonic clock."""
-
-    at_s: int
-    ok: int
-    failed: int
-    unknown: int
-    cancelled: int
-    p50_us: float
-    p99_us: float
-    max_us: float
-    is_timed: bool = True
-
-    @property
-    def count(self) -> int:
-        return self.ok + self.failed + self.unknown
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,8 +86,7 @@ class Live:
         self._supervised = RunDirectory(Path(given)) if given else None
         self._status = Status(None, NO_SUPERVISOR)
         self._status_at = float("-inf")
-        self._store: LatencyStore | None = None
-        self._seconds: dict[int, Second] = {}
+        self._charts: LiveCharts | None = None
         self._progress: tuple[Path, ProgressReader, list[dict[str, Any]]] | None = None
         self._files = RunFiles()
         self._resources: tuple[Path, ResourceReader] | None = None
@@ -197,20 +178,12 @@ class Live:
         """Return operations per second: over the last few seconds during the load, and over the whole run after it."""
         return recent_rate(self.store, self.known_until_s(now_ns)) if self.is_loading else self.total().rate
 
-    def seconds(self) -> list[Second]:
-        """Return every second in which a request ended, in order. Unchanged seconds come from a cache."""
-        store = self.store
-        if store is not self._store:
-            self._store, self._seconds = store, {}
-        # Start with the newest second. If counts still differ, a worker has reported earlier seconds late.
-        for start_s in (max(self._seconds, default=None), None):
-            if sum(second.count + second.cancelled for second in self._seconds.values()) == sum(store.outcomes()):
-                break
-            for at_s, histogram, (ok, failed, unknown, cancelled) in store.by_second(start_s=start_s):
-                p50_us, p99_us = histogram.percentiles_us((50, 99))
-                times_us = (p50_us, p99_us, float(histogram.max_us))
-                self._seconds[at_s] = Second(at_s, ok, failed, unknown, cancelled, *times_us, histogram.total > 0)
-        return [self._seconds[at_s] for at_s in sorted(self._seconds)]
+    @property
+    def charts(self) -> LiveCharts:
+        """The series and outages of the current run."""
+        if self._charts is None or self._charts.store is not self.store:
+            self._charts = LiveCharts(self.store)
+        return self._charts
 
     def progress(self) -> list[dict[str, Any]]:
         """The lines of progress.jsonl so far."""

@@ -101,10 +101,9 @@ function bands(parts, f, top, bottom) {
     if (fault.took_effect) {
       const end = f.x(fault.until === null ? f.now : fault.until);
       parts.push(shape("rect", { class: "band", x: begin, y: top, width: Math.max(2, end - begin), height: bottom - top }));
-      const first = fault.figures.first_ack_s;
-      if (first !== null)
-        parts.push(shape("rect", { class: "outage", x: begin, y: top,
-          width: Math.max(2, f.x(fault.at + first) - begin), height: bottom - top }));
+      for (const [from, to] of fault.outages)
+        parts.push(shape("rect", { class: "outage", x: f.x(from), y: top,
+          width: Math.max(2, f.x(to) - f.x(from)), height: bottom - top }));
     }
     parts.push(shape("line", { class: fault.took_effect ? "strike" : "strike none", x1: begin, x2: begin, y1: top, y2: bottom }));
     const text = `${fault.kind} ${fault.target}`;

@@ -2,29 +2,26 @@
 
 from typing import Any, Final
 
-from swarmproof.fleet._monitoring.live_run import Live, Second
+from swarmproof.fleet._monitoring.live_run import Live
 from swarmproof.fleet._monitoring.live_verdict import standing, verdict_class
 from swarmproof.fleet.web.tabs import bounds_of, figures_of
+from swarmproof.outages._charts import PERIODS, outage_bands
+from swarmproof.records.faults import FaultRecord
 from swarmproof.records.run_directory import REPORT_HTML
 from swarmproof.records.violations import INFORMATIONAL
 from swarmproof.report.failures import failure_rows
 from swarmproof.report.services import service_series
 
-#: More points than this on a time axis show nothing more; longer runs are shown in wider stretches.
-MAX_POINTS: Final = 300
-
-#: A part of a second that is shorter is no measure of a rate.
-_LEAST_S: Final = 0.2
-
-#: Marks of violations on the chart; the numbers stand in the table.
+#: The chart marks at most so many violations; the table counts all.
 MAX_MARKS: Final = 200
 
 
 def view(live: Live, now_ns: int) -> dict[str, Any]:
-    """Everything that the page shows, at `now_ns` (monotonic)."""
+    """Return everything that the page shows at the monotonic time `now_ns`."""
     status = live.status()
     now = standing(live)
     counts, examples = live.violations()
+    until_s = live.known_until_s(now_ns) if live.is_loading else None
     return {
         "state": live.state,
         "now": round(live.elapsed_s(now_ns if live.is_loading else live.end_ns or now_ns), 1) if live.start_ns else 0,
@@ -35,8 +32,8 @@ def view(live: Live, now_ns: int) -> dict[str, Any]:
         "total": _total(live),
         "rate": round(live.rate(now_ns), 1),
         "failures": failure_rows(live.failures()),
-        "series": _series(live, now_ns),
-        "faults": [_fault(live, fault, live.outages().get(fault.id, {})) for fault in live.faults()],
+        "series": _series(live, until_s),
+        "faults": _faults(live, until_s),
         "leaders": [
             {
                 "at": round(live.elapsed_s(change.at_ns), 2),
@@ -95,67 +92,38 @@ def _total(live: Live) -> dict[str, float | None]:
     }
 
 
-def _series(live: Live, now_ns: int) -> dict[str, Any]:
-    """Columns of equal length: middle of each stretch, p50 p99 max (None where nothing ended), rates per second."""
-    found = {second.at_s: second for second in live.seconds()}
-    if not found or not live.start_ns:
-        return {"width": 1} | {name: [] for name in ("t", "p50", "p99", "max", "ok", "failed", "unknown", "dropped")}
-    first = min(found)
-    last = max(found) + 1
-    if live.is_loading:  # a second in which nothing ended is an outage, not the end; the present one is not over
-        last = max(first + 1, live.known_until_s(now_ns))
-    width = max(1, -(-(last - first) // MAX_POINTS))
-    starts = range(first, last, width)
-    stretches = [[found[at] for at in range(start, min(start + width, last)) if at in found] for start in starts]
-    dropped = _dropped(live, starts, width)
-    span = live.store.span()
-    end_s = last if live.is_loading else span.end_s
-    lasted = [_lasted_s(start, min(start + width, last), span.begin_s, end_s) for start in starts]
-    columns: dict[str, Any] = {
-        "width": width,
-        "t": [round(live.elapsed_s(start * 1_000_000_000) + width / 2, 2) for start in starts],
-        "dropped": dropped,
-    }
-    for name in ("p50", "p99", "max"):
-        columns[name] = [_worst(stretch, f"{name}_us") for stretch in stretches]
-    for name in ("ok", "failed", "unknown"):
-        columns[name] = [
-            round(sum(getattr(second, name) for second in stretch) / lasted_s, 1)
-            for lasted_s, stretch in zip(lasted, stretches, strict=True)
-        ]
-    return columns
+def _series(live: Live, until_s: int | None) -> dict[str, Any]:
+    """Return the columns of `Chart.series` for all requests, `dropped`, and the `width` of a point in seconds.
 
-
-def _lasted_s(start_s: int, stop_s: int, begin_s: float, end_s: float) -> float:
-    """How much of a stretch had load, which began and ended within a second: the rest is no lull.
-
-    All of it when that is too little to tell a rate.
+    While the load runs, the axis extends to `until_s`: a second in which nothing ended is an outage, not the end.
     """
-    ran_s = min(stop_s, end_s) - max(start_s, begin_s)
-    return ran_s if ran_s >= _LEAST_S else stop_s - start_s
+    axis, series = live.charts.series(live.start_ns / 1e9, until_s)
+    return {**series, "width": axis.step, "dropped": _dropped(live, axis)}
 
 
-def _worst(stretch: list[Second], name: str) -> float | None:
-    """The worst second of a stretch: percentiles of several seconds cannot be averaged."""
-    return max((round(getattr(second, name) / 1000, 3) for second in stretch if second.is_timed), default=None)
-
-
-def _dropped(live: Live, starts: range, width: int) -> list[float]:
-    """Arrivals of an open load that nobody could issue, per second: progress counts them up."""
-    rates = [0.0] * len(starts)
+def _dropped(live: Live, axis: range) -> list[float]:
+    """Return the rate of an open load's arrivals that no user was free to issue, at each point of the axis."""
+    rates = [0.0] * len(axis)
     before = 0
     for line in live.progress():
         count, at_ns = line.get("dropped"), line.get("at_ns")
         if not isinstance(count, int) or not isinstance(at_ns, int):
             continue
-        place = (at_ns // 1_000_000_000 - 1 - starts.start) // width
+        place = (at_ns // 1_000_000_000 - 1 - axis.start) // axis.step
         if count > before and 0 <= place < len(rates):
-            rates[place] += (count - before) / width
+            rates[place] += (count - before) / axis.step
         before = count
     return rates
 
 
-def _fault(live: Live, fault: Any, outage: dict[str, str]) -> dict[str, Any]:
+def _faults(live: Live, until_s: int | None) -> list[dict[str, Any]]:
+    """Describe each fault. Its outages are those of outages.csv, or until that is written those found so far."""
+    faults = live.faults()
+    rows = live.outages() or live.charts.outage_rows(faults, live.facts(), until_s)
+    return [_fault(live, fault, rows.get(fault.id, {PERIODS: ""})) for fault in faults]
+
+
+def _fault(live: Live, fault: FaultRecord, outage: dict[str, str]) -> dict[str, Any]:
     begin = live.elapsed_s(fault.effect_ns or fault.requested_ns)
     figures = figures_of(fault, outage)
     return {
@@ -166,6 +134,7 @@ def _fault(live: Live, fault: Any, outage: dict[str, str]) -> dict[str, Any]:
         "until": round(live.elapsed_s(fault.healed_ns), 2) if fault.healed_ns is not None else None,
         "took_effect": fault.took_effect,
         "pending": fault.effect_ns is None and fault.healed_ns is None and not fault.error,
+        "outages": outage_bands(fault, outage, live.elapsed_s(fault.requested_ns), live.elapsed_s(live.end_ns)),
         "seen": fault.observed,
         "error": fault.error,
         "bounds": bounds_of(fault, outage),

@@ -1,29 +1,39 @@
-"""The liveness check: does every request name that worked before a fault work again by the recovery deadline?"""
+"""The liveness check: did everything that worked before a fault work again by the recovery deadline?
+
+The request names are judged by their outages (`Case.impacts`). Two kinds of write have no request name of their own,
+so they are looked up in the history: those that share a name with reads, as in transactions, and a ledger's writes
+through a client such as psycopg, which reports no requests to Locust.
+"""
 
 from collections import defaultdict
 from collections.abc import Sequence
+from pkgutil import resolve_name
 from typing import Any
 
 import numpy as np
 
-from swarmproof.judge.case import Case
-from swarmproof.judge.checks import write_liveness
-from swarmproof.judge.checks.ledger_liveness import unrecovered_ledgers
-from swarmproof.judge.history import CAS, STATUS_FAIL, STATUS_OK
+from swarmproof.judge.case import NS_PER_S, Case
+from swarmproof.judge.history import NEVER, STATUS_OK
+from swarmproof.judge.run_events import Activity, Ints
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, plural
+from swarmproof.outages._detection import MISSING_REQUESTS, ON_START_REQUESTS, RELAPSE_S
 from swarmproof.outages.affected import WITH_HISTORY
-from swarmproof.outages.exact import Exact
-from swarmproof.outages.impact import RECOVERY_BOUND_S, Impact, Outage, State, impacts_of
+from swarmproof.outages.impact import RECOVERY_BOUND_S, Impact, Outage, State
 from swarmproof.records.latency import LatencyStore
+from swarmproof.records.ledgers import LEDGER
+from swarmproof.records.workloads import installed
 
 NAME = "liveness"
 
 #: A sentence lists so many request names; the evidence has all.
 NAMES_SHOWN = 3
+#: A write sent less than this (or half the bound) before the deadline says nothing about whether the store recovered.
+FAIR_CHANCE_NS = NS_PER_S
 
 
 def check(case: Case) -> Check:
-    impacts = impacts_in(case)
+    """Check that every request name, and the users' writes, recovered from each fault that took effect."""
+    impacts = case.impacts
     if not impacts:
         return Check(NAME, NOT_APPLICABLE, "no fault took effect in this run")
     bound_s = case.required("recovery_within_s", RECOVERY_BOUND_S)
@@ -37,11 +47,11 @@ def check(case: Case) -> Check:
     requests = [_row(name, outages) for name, outages in sorted(by_name.items())]
     latency = case.latency or LatencyStore()
     end_s = latency.span().end_s
-    verdict, reason = _answer(names, bound_s, end_s - impacts[-1].healed_s)
-    brief = _what_clients_saw(impacts, requests) if requests else reason
+    verdict, reason = _verdict_on_names(names, bound_s, end_s - impacts[-1].healed_s)
+    brief = _longest_outage(impacts, requests) if requests else reason
     evidence: dict[str, Any] = {"bound_s": bound_s, "requests": requests}
     examined = sum(latency.outcomes(None, impacts[0].first)[:3])
-    if writes := write_liveness.check(case, bound_s):
+    if writes := _check_writes(case, bound_s):
         evidence |= writes.evidence
         examined = examined or writes.evidence["writes_tried_after"]
         is_worse = writes.verdict == INVALID or (writes.verdict == UNKNOWN and verdict != INVALID)
@@ -64,31 +74,13 @@ def check(case: Case) -> Check:
     return Check(NAME, verdict, reason, evidence, brief=brief, examined=period, not_checked=tuple(not_checked))
 
 
-def impacts_in(case: Case) -> list[Impact]:
-    """What the users saw of each fault that took effect."""
-    if not case.faults:
-        return []
-    history, events = case.history, case.events.activity
-    # A cas that fails may only have found another value.
-    own = ~history.final & ~((history.kind == CAS) & (history.status == STATUS_FAIL))
-    # Writes to an application must not shorten the outage of a store's own clients.
-    direct = ~np.broadcast_to(case.events.in_ledger, events.call.shape)
-    exact = Exact(
-        recorded_types(case),
-        np.concatenate([history.call[own], events.call[direct]]),
-        np.concatenate([history.ret[own], events.ret[direct]]),
-        np.concatenate([history.status[own] == STATUS_OK, events.is_ok[direct]]),
-        np.concatenate([history.is_write[own], events.changes[direct]]),
-    )
-    return impacts_of(case.faults, case.latency or LatencyStore(), case.facts, exact)
-
-
 def recorded_types(case: Case) -> set[str]:
-    """The request types whose operations are recorded one by one."""
+    """Return the request types whose operations are recorded one by one."""
     return {*case.events.workloads, *([] if case.history.final.all() else [WITH_HISTORY])}
 
 
 def _state_of(outages: Sequence[Outage]) -> State:
+    """Return the worst state of a request name over all faults, or else its last."""
     states = [outage.state for outage in outages]
     return next((state for state in (State.FAILS, State.OPEN) if state in states), states[-1])
 
@@ -102,8 +94,8 @@ def _row(name: str, outages: Sequence[Outage]) -> dict[str, Any]:
     }
 
 
-def _answer(names: dict[State, list[str]], bound_s: float, watched_s: float) -> tuple[str, str]:
-    """`watched_s`: how long the load went on after the last heal."""
+def _verdict_on_names(names: dict[State, list[str]], bound_s: float, watched_s: float) -> tuple[str, str]:
+    """Return the verdict on the request names and its reason. The load ran for `watched_s` after the last heal."""
     if failing := names[State.FAILS]:
         return INVALID, f"{_listed(failing)} did not recover: still failing or unanswered {bound_s:g} s after the heal"
     if undecided := names[State.OPEN]:
@@ -119,7 +111,7 @@ def _answer(names: dict[State, list[str]], bound_s: float, watched_s: float) -> 
     return VALID, f"{plural(len(names[State.WORKS]), 'request name')} worked {when}"
 
 
-def _what_clients_saw(impacts: Sequence[Impact], requests: Sequence[dict[str, Any]]) -> str:
+def _longest_outage(impacts: Sequence[Impact], requests: Sequence[dict[str, Any]]) -> str:
     if unrecovered := impacts[-1].unrecovered:
         return f"{_listed(unrecovered)} had not recovered when the load ended"
     worst = max(requests, key=lambda row: row["outage_s"])
@@ -132,3 +124,97 @@ def _what_clients_saw(impacts: Sequence[Impact], requests: Sequence[dict[str, An
 def _listed(names: Sequence[str]) -> str:
     more = f" and {len(names) - NAMES_SHOWN} more" if len(names) > NAMES_SHOWN else ""
     return ", ".join(names[:NAMES_SHOWN]) + more
+
+
+def _check_writes(case: Case, bound_s: float) -> Check | None:
+    """Check that a write succeeded within `bound_s` of the last heal; None without a heal or recorded writes."""
+    healed = [fault.healed_ns for fault in case.faults if fault.took_effect and fault.healed_ns is not None]
+    writes = _writes(case)
+    if not healed or not len(writes.call):
+        return None
+    last = max(healed)
+    bound_ns = int(bound_s * NS_PER_S)
+    # A write that had waited through the outage counts as well as a new one.
+    ended_after = (writes.ret >= last) & (writes.ret != NEVER)
+    after = (writes.call >= last) | ended_after
+    # One that was called just before the bound could not be acknowledged by then, whatever the store did.
+    chance_ns = min(FAIR_CHANCE_NS, bound_ns // 2)
+    tried = int(np.count_nonzero(after & (writes.call <= last + bound_ns - chance_ns)))
+    done = writes.ret[after & writes.is_ok]
+    evidence: dict[str, Any] = {
+        "last_heal_s": round(case.seconds(last), 3),
+        "writes_tried_after": int(np.count_nonzero(after)),
+        "writes_tried_within_bound": tried,
+        "writes_acknowledged_after": len(done),
+        "bound_s": bound_s,
+    }
+    if len(done):
+        took_s = (int(done.min()) - last) / NS_PER_S
+        evidence["first_write_after_s"] = round(took_s, 3)
+        if took_s <= bound_s:
+            return Check(NAME, VALID, f"writes succeeded again {took_s:.2f} s after the last heal", evidence)
+    watched_s = (_watched_until(case, writes) - last) / NS_PER_S
+    if watched_s * NS_PER_S < chance_ns:
+        return Check(NAME, NOT_APPLICABLE, "the load ended with the last heal, or before it", evidence)
+    if not tried:
+        when = "after the last heal" if not after.any() else f"in the {bound_s:g} s after the last heal"
+        return Check(NAME, UNKNOWN, f"no write was tried {when}", evidence)
+    if watched_s < bound_s and not len(done):
+        reason = f"no write succeeded after the last heal, but the load ended {max(watched_s, 0):.1f} s after it"
+        return Check(NAME, UNKNOWN, reason, evidence)
+    reason = f"no write succeeded within {bound_s:g} s of the last heal, though {tried} were tried"
+    return Check(NAME, INVALID, f"{reason}: the store did not recover", evidence)
+
+
+def _watched_until(case: Case, writes: Activity) -> int:
+    """Return until when writes were tried: the end of the load, or of the last write if that is later."""
+    last_ns = int(np.where(writes.ret != NEVER, writes.ret, writes.call).max())
+    return max(case.info.load.end_ns or 0, last_ns)
+
+
+def _writes(case: Case) -> Activity:
+    """Return the users' writes of all workloads, whatever their outcome."""
+    history, activity = case.history, case.events.activity
+    writes, others = history.is_write, activity.changes
+    if case.latency is not None and case.latency.end_ns is not None and case.latency.operations():
+        others = others & (activity.call <= case.latency.end_ns)  # draining a queue after the load is no user's write
+    if case.latency is not None and case.latency.operations():
+        others = others & ~case.events.in_ledger  # a ledger's write spans retries, so its requests are checked instead
+    return Activity(
+        np.concatenate([history.call[writes], activity.call[others]]),
+        np.concatenate([history.ret[writes], activity.ret[others]]),
+        np.concatenate([history.status[writes] == STATUS_OK, activity.is_ok[others]]),
+        np.ones(int(writes.sum() + others.sum()), np.bool_),
+        np.concatenate([np.zeros(int(writes.sum()), np.bool_), activity.reads[others]]),
+    )
+
+
+def unrecovered_ledgers(case: Case, impacts: Sequence[Impact]) -> list[str]:
+    """Return the names of the ledgers whose writes succeeded once, and failed, hung or ceased after a fault."""
+    ledgers = _ledgers(case).items()
+    return [name for name, ledger in ledgers if _is_unrecovered(case, impacts, *ledger.writes.times())]
+
+
+def _ledgers(case: Case) -> Any:
+    events = case.events
+    if LEDGER in events.others:
+        return resolve_name(str(installed()[LEDGER].pack))(events.others[LEDGER])
+    return events.packed if events.packed_workload == LEDGER else {}
+
+
+def _is_unrecovered(case: Case, impacts: Sequence[Impact], sent: Ints, acknowledged: Ints, failed: Ints) -> bool:
+    """Judge one ledger. `sent` and `acknowledged` time its acknowledged writes, and `failed` the end of the others."""
+    first_ns, last_fault = impacts[0].fault.requested_ns, impacts[-1].fault
+    effect_ns = last_fault.effect_ns or last_fault.requested_ns
+    healed_ns = max(impacts[-1].healed_s * NS_PER_S, effect_ns)
+    if not len(sent) or (last_ns := int(acknowledged.max())) >= healed_ns:
+        return False
+    load = case.info.load
+    end_ns = load.end_ns if load.end_ns is not None else int(case.events.activity.call.max())
+    is_long_ago = end_ns - last_ns > RELAPSE_S * NS_PER_S
+    if np.any(failed > max(last_ns, first_ns)):
+        return bool(is_long_ago or sent.max() < effect_ns or end_ns - healed_ns >= FAIR_CHANCE_NS)
+    # No write is recorded if the script fails before its block, for example when it connects.
+    is_routine = load.users is not None and len(sent) > ON_START_REQUESTS * load.users
+    expected = len(sent) * (end_ns - last_ns) / max(last_ns - int(sent.min()), NS_PER_S)
+    return is_routine and is_long_ago and last_ns >= first_ns - NS_PER_S and expected >= MISSING_REQUESTS

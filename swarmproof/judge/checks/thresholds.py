@@ -95,10 +95,8 @@ def evaluate(case: "Case", left: str, right: str) -> tuple[float | None, bool, s
 
 
 def _recovery(case: "Case", limit: Limit) -> tuple[float | None, bool, str]:
-    """The slowest of all faults and request names."""
-    from swarmproof.judge.checks.liveness import impacts_in  # see the import of Case
-
-    impacts = impacts_in(case)
+    """Evaluate a limit on the longest recovery time of any request name after any fault."""
+    impacts = case.impacts
     if unrecovered := [name for impact in impacts for name in impact.unrecovered]:
         return None, False, f"{limit.left}: {unrecovered[0]} had not recovered when the load ended"
     times = [seconds for impact in impacts if (seconds := impact.recovery_s) is not None]

@@ -176,7 +176,7 @@ def kill_by_the_button(page: Page, address: str, seen: Story) -> None:
     said = page.get_by_role("status")
     expect(said).to_contain_text("is gone", timeout=WITHIN_MS)
     seen.said = said.inner_text()
-    page.locator("#response rect.outage").wait_for(state="attached")  # drawn when a write was acknowledged again
+    page.locator("#response rect.outage").wait_for(state="attached")  # drawn once the requests show the outage
     seen.bands = page.locator("#response rect.band").count()
     wait_until(lambda: page.locator("#response .term").count() >= 2, "another leader in the ribbon")
     # Confirmed, and asked again before the browser has told of the answer.

@@ -9,11 +9,12 @@ import pytest
 from locust.stats import StatsError
 
 from swarmproof.fleet._load.abort_thresholds import WORKERS_LAG_S
+from swarmproof.fleet._monitoring.live_charts import MAX_POINTS
 from swarmproof.fleet._monitoring.live_run import NO_SUPERVISOR, Live, Status
 from swarmproof.fleet._monitoring.live_verdict import standing
 from swarmproof.fleet.web.routes import BadRequest, carry_out
 from swarmproof.fleet.web.tabs import COLUMNS, FAULTS, extended_stats, percentile_rows
-from swarmproof.fleet.web.view import MAX_POINTS, view
+from swarmproof.fleet.web.view import view
 from swarmproof.records.faults import FaultRecord, append_fault
 from swarmproof.records.latency import FAILED, OK, LatencyRecorder, LatencyStore
 from swarmproof.records.leadership import Leader, append_leader
@@ -81,11 +82,11 @@ def test_a_late_report_of_a_worker_changes_seconds_that_seemed_complete(run: Run
     start = time.monotonic_ns() // SECOND * SECOND - 10 * SECOND
     store = recorded(start, 10)
     live = Live(extension_of(run, "running", start_ns=start, store=store))
-    assert sum(second.ok for second in live.seconds()) == 100
+    assert view(live, start + 10 * SECOND)["series"]["ok"] == [10.0] * 10
     late = LatencyRecorder()
     late.record("kv put", start, start, start + 5_000_000)
     store.add(late.take())
-    assert live.seconds()[0].ok == 11
+    assert view(live, start + 10 * SECOND)["series"]["ok"] == [11.0] + [10.0] * 9
 
 
 def test_a_long_run_is_shown_in_wider_stretches_with_the_same_sum(run: RunDirectory) -> None:
@@ -207,8 +208,9 @@ def test_after_the_test_the_rate_is_that_of_the_whole_run(run: RunDirectory) -> 
 
 def test_the_last_stretch_of_a_long_run_is_no_slower_for_being_shorter(run: RunDirectory) -> None:
     start = time.monotonic_ns() // SECOND * SECOND - 1000 * SECOND
-    live = Live(extension_of(run, "stopped", start_ns=start, store=recorded(start, MAX_POINTS + 1)))
-    series = view(live, time.monotonic_ns())["series"]
+    store = recorded(start, MAX_POINTS + 1)
+    store.start_ns, store.end_ns = start, start + (MAX_POINTS + 1) * SECOND
+    series = view(Live(extension_of(run, "stopped", start_ns=start, store=store)), time.monotonic_ns())["series"]
     assert (series["width"], set(series["ok"])) == (2, {10.0})
 
 
