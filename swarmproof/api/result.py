@@ -110,8 +110,8 @@ class RunResult:
     """What `run_plan` returns. It is true if the run passed, so `assert run_plan(...)` works.
 
     `verdict` covers correctness only. `exit_code`, `headline` and `ok` also cover thresholds and harness errors, and
-    `reason` explains the headline. `checks`, `requests`, `services` and `ledgers` are keyed by name. `operations` is the
-    size of the checked history, `report` the path of report.html, and `output` what the run printed.
+    `reason` explains the headline. `checks`, `requests`, `services` and `ledgers` are keyed by name. `operations` is
+    the size of the checked history, `report` the path of report.html, and `output` what the run printed.
     """
 
     verdict: Literal["valid", "invalid", "unknown"]
