@@ -1,14 +1,22 @@
-"""Released functions for final reads that no run uses any more."""
+"""Released names for final reads that no run uses any more."""
 
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
 from swarmproof.faults.probe_history import FINAL_READ_CLIENT, SupervisorHistory
+from swarmproof.launcher.locust_process import LocustFleet
 from swarmproof.protocols.kv import GET, UNKNOWN, KvReply, KvRequest
+from swarmproof.records._read_protocol import APPLICATION, DONE, LOADING
 from swarmproof.records.operations import read_operations
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.records.workloads import KEYS
+from swarmproof.records.writers import Written
+from swarmproof.running._read_job import read_stores
+from swarmproof.running._read_phase import ReadPhase
+from swarmproof.running.read_back import describe
+from swarmproof.running.supervisor import Supervisor
 from swarmproof.runtime.process import State
 from swarmproof.targets.cluster import ClusterMember, ClusterTarget
 from swarmproof.targets.kv_client import TRY_AGAIN, KvUnavailable
@@ -49,3 +57,48 @@ def _read_at(member: ClusterMember, keys: Sequence[str], history: SupervisorHist
                 time.sleep(RETRY_AFTER_S)
             history.complete(identity, reply, node=node)
     return answered
+
+
+def read_by_users(
+    fleet: LocustFleet,
+    run: RunDirectory,
+    keys: Sequence[str],
+    say: Callable[[str], None],
+    names: Mapping[str, Sequence[str]] | None = None,
+) -> dict[str, Any]:
+    """Run `read_stores` for a locustfile with one store. `names` has the sets, queues and so on to read, by model."""
+    wanted = {**({KEYS: keys} if keys else {}), **(names or {})}
+    (found,) = read_stores(fleet, run, [Written(None, {model: list(some) for model, some in wanted.items()})])
+    for line in describe(found):
+        say(line)
+    return found
+
+
+class AuditWatch(ReadPhase):
+    """The part of the final reads that concerns ledgers and invariants."""
+
+    def __init__(self, run: RunDirectory, supervisor: Supervisor) -> None:
+        super().__init__(run, supervisor, None)  # type: ignore[arg-type]
+
+    @property
+    def late_nodes(self) -> dict[str, list[str]] | None:
+        """The result of `wait_for_clusters`, once it has been called."""
+        return self._late_nodes
+
+    def finish(self, fleet: LocustFleet, within_s: float) -> None:
+        """End the load if it still runs, and let Locust read and exit."""
+        if (stage := self.poll().stage) == LOADING:
+            fleet.commander.terminate()
+        if stage != DONE and self.read(fleet, within_s):
+            self.end_locust()
+
+    def read(self, fleet: LocustFleet, ready_within_s: float) -> bool:
+        """Heal the faults and let Locust read, once it is ready. Returns whether that happened."""
+        self._fleet, deadline = fleet, time.monotonic() + ready_within_s
+        while self.poll().stage == LOADING and time.monotonic() < deadline and fleet.commander.pid is not None:
+            time.sleep(RETRY_AFTER_S)
+        if can_read := self._can_take(APPLICATION):
+            self._recover()
+            self._take(APPLICATION)
+        self.release_locust()
+        return can_read

@@ -11,7 +11,6 @@ from swarmproof.fleet._startup.jobs import InspectJob, LoadJob, PlanContext, Rea
 from swarmproof.fleet._startup.settings import Settings
 from swarmproof.fleet.locust_with_records import _prepare, _run_planned
 
-ANSWER_SUFFIX = ".answer"
 PLANNED_LOCUST = USERS_ROLES = FINAL_READS = "swarmproof.fleet.locust_with_records"
 
 

@@ -113,12 +113,22 @@ NAMES: Final[dict[str, Renamed]] = {
         **_in("fleet._startup.plan_options", "OF_OUR_USERS UNRECOGNIZED why_unrecognized"),
     },
     "fleet._startup.node_roles": {"main": f"{_PROGRAMS}:roles_main"},
-    "fleet._final_reads.stores": {"main": f"{_PROGRAMS}:read_main"},
+    "fleet._final_reads.stores": {"main": f"{_PROGRAMS}:read_main", "ANSWER_SUFFIX": "records._read_protocol"},
     "launcher.argument_check": {"main": f"{_PROGRAMS}:inspect_main"},
     "launcher.locust_process": _in(_PROGRAMS, "FINAL_READS PLANNED_LOCUST USERS_ROLES"),
     "judge.claims": {"ANY_CLAIMS": "aliases.claims"},
     "judge.foreign.models": {"KEYS": "records.workloads", "model_of": "judge.files"},
-    "running.final_reads": _in(
+    "running._read_job": {"read_by_users": "aliases.final_reads", "STORE": "records.writers"},
+    "running._read_phase": {"AuditWatch": "aliases.final_reads"},
+    "records._read_protocol": {
+        "AuditStatus": ":ReadStatus",
+        "healed_marker": ":task_file",
+        **_in("records._invariants", "HELD INVARIANTS UNDECIDED VIOLATED"),
+    },
+    "fleet._final_reads.phase": {"AUDITORS": ":READERS", "Audit": ":FinalReadPhase", "Auditor": ":FinalReader"},
+    "workloads.ledger.invariants": {"InvariantAuditor": ":InvariantFinalReader"},
+    "workloads.ledger.reading": {"LedgerAuditor": ":LedgerFinalReader"},
+    "running.read_back": _in(
         "aliases.final_reads", "READ_WITHIN_S REPLY_WITHIN_S RETRY_AFTER_S keys_of read_everything"
     ),
     "records.events": {
@@ -209,6 +219,7 @@ _TURNS: Final = {"exchange": "connection", "places": "slots"}
 #: Members of a class that programs read, set or call.
 ATTRIBUTES: Final[dict[str, dict[str, Renamed]]] = {
     "faults.fault": {"Injection": {**_BOARD, "links_board": "required_links"}},
+    "fleet._final_reads.phase": {"FinalReader": {"audit": "phase"}},
     "judge.run_events": {"RunEvents": {"appends": "packed"}},
     "judge.history": {"History": _HISTORY},
     "judge.order.lineage": {"Lineage": {"add_nodes": "add_versions", "node_key": "version_key"}},
@@ -250,6 +261,8 @@ ARGUMENTS: Final[dict[str, dict[str, Renamed]]] = {
     "faults.network": {"links_of": _STRIKE},
     "faults.sequences": {"wait_until_back": _STRIKE},
     "faults.preconditions": {"check_live": _BOARD},
+    "fleet._final_reads.phase": {"FinalReader.__init__": {"audit": "phase"}},
+    "workloads.ledger.proof": {"Proof.__init__": {"audit": "phase"}},
     "fleet._startup.locustfile": {"apply_plan": {"told": "context"}},
     "fleet._startup.settings": {"Settings.__init__": {"whose": "source"}},
     "judge.run_events": {"RunEvents.__init__": {"appends": "packed"}},

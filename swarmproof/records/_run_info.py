@@ -143,7 +143,7 @@ class FinalRead(JsonRecord):
 
 
 class InvariantOutcome(JsonRecord):
-    """The result of one `@invariant`; `records.audit` has the outcomes."""
+    """The result of one `@invariant`; `records._invariants` has the outcomes."""
 
     name: str = "?"
     outcome: str = ""

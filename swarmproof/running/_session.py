@@ -2,7 +2,7 @@
 
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, nullcontext
+from contextlib import ExitStack, contextmanager, nullcontext
 from pathlib import Path
 from typing import Any, NoReturn
 
@@ -17,12 +17,12 @@ from swarmproof.report._conclusion import conclude
 from swarmproof.report.contents import Contents
 from swarmproof.report.printer import Printer
 from swarmproof.running._load import describe_load
+from swarmproof.running._read_phase import ReadPhase
 from swarmproof.running._request import HarnessFailed, LoadRefused, RunRequest
 from swarmproof.running._traffic_watch import watch_if_needed
-from swarmproof.running.audit import AuditWatch
 from swarmproof.running.leadership import LeadershipLog
 from swarmproof.running.live import LiveProgress
-from swarmproof.running.read_back import print_cleanup, print_preflight, read_back
+from swarmproof.running.read_back import print_cleanup, print_preflight
 from swarmproof.running.recovery_wait import finish_failover
 from swarmproof.running.run_facts import _limits, facts_at_start, origin_of
 from swarmproof.running.supervisor import Supervisor
@@ -55,9 +55,11 @@ class Session:
         self._schedule = schedule
         self._printer = printer
         self._create_run_json(supervisor.run)
-        self._open(supervisor.run)
         load = describe_load(request, scenario, supervisor.targets)
-        self._fleet = LocustFleet(self._run, load, supervisor.guard, printer.say)
+        self._fleet = LocustFleet(supervisor.run, load, supervisor.guard, printer.say)
+        self._open(supervisor.run)
+        self._has_seen_ctrl_c = False
+        self._watching = ExitStack()  # the traffic, from `load` to the end of `settle`
         may_stray = not is_built_in(scenario) or self._plan.load.host is not None
         self._traffic = watch_if_needed(supervisor, self._fleet.processes, may_stray=may_stray)
 
@@ -71,16 +73,15 @@ class Session:
         self._run = run
         self._reader = ProgressReader(run)
         self._leadership = LeadershipLog(run, self._supervisor.clusters)
-        self._audit = AuditWatch(run, self._supervisor)
+        self._read_phase = ReadPhase(run, self._supervisor, self._fleet, self._request.launch.stop_timeout_s)
         self._problems: list[str] = []
         self._interrupted = False
         self.contents = Contents(run)
 
     def load(self) -> None:
-        """Run Locust to its end, with the faults on schedule."""
-        with self._traffic or nullcontext():
-            self._run_locust()
-            self._save_traffic()
+        """Run the load to its end, with the faults on schedule. Locust then waits for the final reads."""
+        self._watching.enter_context(self._traffic or nullcontext())
+        self._run_locust()
 
     def _save_traffic(self) -> None:
         if self._traffic:
@@ -98,44 +99,48 @@ class Session:
             upcoming = [(fault.due_s, fault.spec.what) for fault in self._schedule]
             with LiveProgress(printer, clusters, self._plan.load.run_time, active=active, upcoming=upcoming) as live:
                 self._follow(live)
-            if self._audit.is_ready:
-                self._stop_locust(ends_early=False)
         except KeyboardInterrupt:
             if self._request.launch.is_main_job and not ProgressReader(self._supervisor.run).read_new():
                 self._printer.say("Ctrl-C before any load: there is nothing to check")
+                self._read_phase.release_locust()
                 fleet.stop()
                 raise
-            self._interrupted |= not self._audit.is_ready
-            doing = "finishing the final reads" if self._audit.is_ready else "ending the load early"
-            self._printer.say(f"Ctrl-C: {doing}; press it again to exit without a verdict")
+            self._interrupted |= not self._read_phase.is_ready
+            self._announce_ctrl_c("finishing the final reads" if self._read_phase.is_ready else "ending the load early")
             if self._request.launch.is_main_job:
                 finish_failover(self._supervisor, self._run)
-            self._stop_locust()
+            self._read_phase.end_load()
         except HarnessFailed as error:
             self._problems.append(str(error))
-            self._stop_locust()
+            self._read_phase.end_load()
         except (RuntimeError, MemoryError) as error:
             if not is_out_of_memory(error):
                 raise
             self._problems.append(OUT_OF_MEMORY)  # what was seen until then is judged
-            self._stop_locust()
-        fleet.wait_for_workers()
-        fleet.output.show_new()
-        problem = fleet.problem()
-        if problem:
-            self._problems.append(problem)
+            self._read_phase.end_load()
 
-    def _stop_locust(self, *, ends_early: bool = True) -> None:
-        self._audit.finish(self._fleet, OVERTIME_S + self._request.launch.stop_timeout_s)
-        if ends_early or self._fleet.commander.pid is not None:
-            self._fleet.stop()
+    def _announce_ctrl_c(self, doing: str) -> None:
+        self._has_seen_ctrl_c = True
+        self._printer.say(f"Ctrl-C: {doing}; press it again to exit without a verdict")
 
     def settle(self) -> None:
-        """Heal the faults, run the final reads, and stop the targets."""
-        self._supervisor.engine.end_load()
-        self.read_back()
-        self._supervisor.stop_targets()
+        """Heal the faults, run the final reads, and stop Locust and the targets."""
+        with self._watching:
+            try:
+                self.read_back()
+            except KeyboardInterrupt:
+                if self._has_seen_ctrl_c:
+                    raise
+                self._announce_ctrl_c("finishing the final reads")
+                self.read_back()
+        self._stop()
         self.note_end()
+
+    def _stop(self) -> None:
+        self._read_phase.end_locust()
+        if problem := self._fleet.problem():
+            self._add_problem(problem)
+        self._supervisor.stop_targets()
 
     def tell_settings(self) -> None:
         """Print the settings from Locust's configuration files and variables that apply, or that the plan overrides."""
@@ -167,12 +172,14 @@ class Session:
         if sentence not in self._problems:
             self._problems.append(sentence)
 
-    def read_back(self) -> None:
-        """Run the final reads: one more write, then every key at every node. The faults must be healed."""
+    def read_back(self, *, keeps_locust: bool = False) -> None:
+        """Heal the faults and run the final reads. With `keeps_locust`, the web UI stays for another test."""
         self._reads: dict[str, Any] = {}
-        self._lost_disks = lost_disks([member for target in self._supervisor.targets for member in target.members])
         with self._writing("the final reads"):
-            self._reads = read_back(self._supervisor, self._fleet, self._run, self._printer.say, self._audit.late_nodes)
+            # Reads at every node would look like load, so the traffic is saved before them.
+            self._reads = self._read_phase.run(self._save_traffic, keeps_locust=keeps_locust)
+        self._read_phase.release_locust()
+        self._lost_disks = lost_disks([member for target in self._supervisor.targets for member in target.members])
         print_cleanup(self._run, self._printer)
 
     def note_end(self) -> None:
@@ -206,7 +213,7 @@ class Session:
         while self._locust_is_running():
             self._read_progress(live)
             self._check_targets()
-            if self._audit.is_ready:
+            if self._read_phase.is_ready:
                 break
             if not self._supervisor.progress and self._request.launch.expect_workers:
                 began = time.monotonic()  # the user may take any time to start the workers
@@ -235,18 +242,19 @@ class Session:
                 self._begin(int(line.get("start_ns", line["at_ns"])))
             self._supervisor.progress, self._progress_at = line, time.monotonic()
             live.show(line)
-        self._audit.poll()
+        self._read_phase.poll()
         live.refresh()
 
     def _begin(self, start_ns: int) -> None:
         self.tell_settings()
         if self._traffic:
             self._traffic.note_load()
-        self._supervisor.engine.hold = self._audit.why_faults_wait
+        self._supervisor.engine.hold = self._read_phase.why_faults_wait
         self._supervisor.engine.begin(self._schedule, start_ns)
 
     def _fail_without_load(self) -> NoReturn:
         if refusal := self._fleet.refusal():
+            self._read_phase.release_locust()
             self._fleet.stop()
             raise LoadRefused(refusal)
         raise HarnessFailed(f"Locust ended before any load; {self._fleet.last_words()}")

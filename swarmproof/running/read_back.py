@@ -1,6 +1,7 @@
-"""The supervisor's part in the final reads: wait for the clusters, then have the classes that wrote read everything."""
+"""The final reads of stores, as the supervisor sees them: what is to be read, and which nodes the results are about."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 from typing import Any, Final
 
 from swarmproof.launcher.locust_process import LocustFleet
@@ -9,8 +10,7 @@ from swarmproof.records.periods import show_s
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.writers import Written, store_names, written_in
 from swarmproof.report.printer import Printer
-from swarmproof.running.final_reads import describe
-from swarmproof.running.own_reads import read_stores
+from swarmproof.running._read_job import read_stores
 from swarmproof.running.store_nodes import members_at, nodes_left_out, with_all_nodes
 from swarmproof.running.supervisor import Supervisor
 from swarmproof.runtime.process import State
@@ -28,8 +28,14 @@ def read_back(
     run: RunDirectory,
     say: Callable[[str], None],
     late: dict[str, list[str]] | None = None,
+    *,
+    read: Callable[[Sequence[Written]], list[dict[str, Any]]] | None = None,
 ) -> dict[str, Any]:
-    """`final_reads` of run.json. Call it when all faults are healed. Errors: HistoryError, OSError."""
+    """Have all stores read, print the results, and return `final_reads` of run.json. The faults must be healed.
+
+    `late` is the result of `wait_for_clusters`. `read` does the reading; by default a new Locust process does.
+    Raises HistoryError or OSError.
+    """
     late = wait_for_clusters(supervisor, say) if late is None else late
     stores = written_in(run)
     homes = [_cluster_of(store, supervisor.clusters) for store in stores]
@@ -40,7 +46,7 @@ def read_back(
             store.writer = store.writer._replace(host=with_all_nodes(store.writer.host, cluster))
     hosts = [store.writer.host for store in stores if store.writer]
     must_clean = any(one.is_pending for one in read_clusters(run))  # the process of the final reads does that, too
-    answers = read_stores(fleet, run, stores) if stores or must_clean else []
+    answers = (read or partial(read_stores, fleet, run))(stores) if stores or must_clean else []
     reads: dict[str, Any] = {}
     for name, store, cluster, found in zip(store_names(stores), stores, homes, answers, strict=True):
         if store.writer:
@@ -63,13 +69,28 @@ def read_back(
     return reads
 
 
+def in_words(keys: int, nodes: int) -> str:
+    """Return a console line such as `final read of 40 keys at 1 node`."""
+    return f"final read of {keys} key{'s' * (keys != 1)} at {nodes} node{'s' * (nodes != 1)}"
+
+
+def describe(found: Mapping[str, Any]) -> list[str]:
+    """Return the console lines for one entry of `final_reads` in run.json."""
+    lines = [f"no final read: {found['problem']}"] if "problem" in found else []
+    lines += [f"final read: {node} {why}" for node, why in found.get("unread", {}).items()]
+    lines += [f"final read: {node} had not caught up" for node in found.get("late", ())]
+    if reached := sum(answered > 0 for answered in found["nodes"].values()):
+        lines.append(in_words(found["keys"], reached))
+    return lines
+
+
 def wait_for_clusters(supervisor: Supervisor, say: Callable[[str], None]) -> dict[str, list[str]]:
-    """By cluster, the nodes that have not rejoined and caught up."""
+    """Wait until all nodes have rejoined and caught up. Returns, by cluster, the nodes that have not in time."""
     return {cluster.name: _wait_for(cluster, supervisor, say) for cluster in supervisor.clusters}
 
 
 def print_preflight(run: RunDirectory, printer: Printer) -> None:
-    """What Locust found at existing clusters before the load."""
+    """Print what Locust found out about existing clusters before the load."""
     for cluster in read_clusters(run):
         for line in cluster.preflight_lines():
             printer.say(line)
@@ -78,14 +99,14 @@ def print_preflight(run: RunDirectory, printer: Printer) -> None:
 
 
 def print_cleanup(run: RunDirectory, printer: Printer) -> None:
-    """What became of the run's data in existing clusters."""
+    """Print whether the run's data was removed from existing clusters."""
     for cluster in read_clusters(run):
         if cluster.cleanup != UNSUPPORTED:
             (printer.warn if cluster.removed is None else printer.say)(cluster.cleanup_line())
 
 
 def _wait_for(cluster: ClusterTarget, supervisor: Supervisor, say: Callable[[str], None]) -> list[str]:
-    """Wait until all nodes are back and have replicated one more write; the names of those that have not."""
+    """Wait until all nodes are back and have replicated one more write. Returns the names of the late ones."""
     if silent := cluster.wait_until_all_answer(ALL_BACK_WITHIN_S, skip_the_dead=True):
         say(f"not recovered within {show_s(ALL_BACK_WITHIN_S)}: {', '.join(silent)}")
     supervisor.last_write(cluster, LAST_WRITE_WITHIN_S)
@@ -93,7 +114,7 @@ def _wait_for(cluster: ClusterTarget, supervisor: Supervisor, say: Callable[[str
 
 
 def _cluster_of(store: Written, clusters: Sequence[ClusterTarget]) -> ClusterTarget | None:
-    """The cluster that has all of the store's addresses."""
+    """Return the cluster that has all of the store's addresses, if there is one."""
     return next((one for one in clusters if store.writer and all(members_at(store.writer.host, [one]))), None)
 
 
@@ -116,7 +137,7 @@ def _add_cluster_state(
 
 
 def _name_nodes(found: dict[str, Any], store: Written, nodes: Sequence[str], targets: Sequence[Target]) -> None:
-    """Users number nodes by their place in the host. Call them as the plan does, whose n1 may be something else."""
+    """Rename the nodes in `found` from their position in the users' host (n1, n2, ...) to their names in the plan."""
     taken = {member.name for target in targets for member in target.members}
     names = {}
     for number, (host, port) in enumerate(store.writer.host.addresses if store.writer else (), 1):

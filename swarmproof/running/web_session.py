@@ -55,7 +55,8 @@ class WebSession(Session):
     def settle(self) -> None:
         """Run the final reads of a test that has no verdict yet, and stop the targets."""
         if self._judged.is_set():
-            self._supervisor.stop_targets()
+            with self._watching:
+                self._stop()
         else:
             super().settle()
 
@@ -82,10 +83,6 @@ class WebSession(Session):
         if not self._supervisor.progress and self._worst.run is None:
             self._fail_without_load()
 
-    def _save_traffic(self) -> None:
-        if not self._judged.is_set():
-            super()._save_traffic()
-
     def _begin(self, start_ns: int) -> None:
         self._supervisor.stage = "loading"
         if self._request.launch.is_main_job and self._supervisor.clusters:
@@ -110,9 +107,7 @@ class WebSession(Session):
         self._interrupted = bool(facts.get("interrupted"))
         if unreachable := facts.get("load", {}).get("unreachable"):
             self._add_problem(unreachable)
-        self._audit.read(self._fleet, WRITTEN_WITHIN_S)
-        self._save_traffic()
-        self.read_back()
+        self.read_back(keeps_locust=True)
         self.note_end()
         self._supervisor.history.flush()
         self._supervisor.sampler.stop()

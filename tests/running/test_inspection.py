@@ -9,6 +9,8 @@ SCRIPT = """
 import os
 from pathlib import Path
 from locust import User, events, task
+from swarmproof import Ledger
+orders = Ledger("orders", read=lambda client: [])
 if os.environ.get("STAGED"):
     from stages import Stages
 with Path(__file__).with_name("imports").open("a") as file:
@@ -39,6 +41,7 @@ def test_an_imported_shape_is_found_and_a_required_option_is_no_obstacle(tmp_pat
     script = _script(tmp_path)
     info = inspect_locustfile([script], {"STAGED": "1"})
     assert (list(info.shapes), list(info.user_classes), "--colour" in info.options) == (["Stages"], ["Buyer"], True)
+    assert info.final_reads == {"ledgers": ["orders"]}
     assert inspect_locustfile([script], {"STAGED": "1"}) == info
     assert (tmp_path / "imports").read_text() == "x"
     assert not inspect_locustfile([script]).has_shape

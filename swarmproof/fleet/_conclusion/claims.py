@@ -9,7 +9,7 @@ none of these: a plain load test                         no       no
 
 from typing import Any, Final
 
-from swarmproof.fleet._final_reads.applications import AUDITORS
+from swarmproof.fleet._final_reads import declared_reads
 from swarmproof.own_options import own_option
 from swarmproof.records.request_names import MAX_NAMES
 
@@ -27,8 +27,7 @@ def record_every_test() -> None:
 
 def has_claims(environment: Any) -> bool:
     """Whether the test checks stored data or has thresholds."""
-    has_store = any(hasattr(user, "read_written") for user in environment.user_classes)
-    return bool(AUDITORS or has_store or own_option(environment.parsed_options, "threshold"))
+    return bool(declared_reads(environment.user_classes) or own_option(environment.parsed_options, "threshold"))
 
 
 def needs_verdict(environment: Any) -> bool:

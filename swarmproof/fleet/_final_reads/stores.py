@@ -1,36 +1,98 @@
-"""The final reads through the classes that wrote: in a Locust master or local runner, or in a process of their own."""
+"""The final reads of stores. Each is read through the user class that wrote to it."""
 
-import json
 import logging
 import os
 import sys
 import traceback
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Final
 
+from locust import events
+from locust.runners import MasterRunner
+
+from swarmproof.fleet._final_reads.phase import FinalReader
 from swarmproof.fleet._startup.jobs import ReadJob
+from swarmproof.fleet._startup.launch import is_planned
+from swarmproof.locust_adapter.listeners import listeners_of
 from swarmproof.own_options import own_option
+from swarmproof.records._read_protocol import STORES, failed, read_task, task_file, write_answers
+from swarmproof.records._run_info import RunInfo, update_run_info
 from swarmproof.records.operations import OperationLog
-from swarmproof.records.run_directory import RunDirectory, write_atomically
+from swarmproof.records.recorder import recorder
+from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.writers import Written, store_names, written_in
 
 PROCESS: Final = "final-reads"
-ANSWER_SUFFIX: Final = ".answer"
+
+
+class StoreReader(FinalReader):
+    """Reads everything that the users wrote, at every node. Then it removes the run's data from existing clusters."""
+
+    kind, step, rank = "stores", STORES, 100
+
+    @classmethod
+    def declared(cls, user_classes: Sequence[type]) -> list[str]:
+        """Return the names of the user classes that can read back what they wrote."""
+        return [one.__name__ for one in user_classes if hasattr(one, "read_written")]
+
+    @classmethod
+    def reads_in(cls, environment: Any) -> bool:
+        """Return False also if the script's listeners may leave this process without a working client.
+
+        They may close a shared connection after the load, or open it only in workers. A supervisor then starts a
+        `read` job, in which the script is set up afresh.
+        """
+        hooks = [environment.events.test_stopping, environment.events.test_stop, environment.events.quitting]
+        hooks += [environment.events.init] if isinstance(environment.runner, MasterRunner) else []
+        packages = {getattr(one, "__module__", "").partition(".")[0] for hook in hooks for one in listeners_of(hook)}
+        needs_new_process = is_planned(environment.parsed_options) and not packages <= {"swarmproof", "locust"}
+        return super().reads_in(environment) and not needs_new_process
+
+    def read(self) -> None:
+        """Read the stores that the supervisor names, or without one, all that the history shows."""
+        environment, run = self.phase.environment, self.phase.run
+        if self.phase.is_supervised:
+            _do_task(environment, run, task_file(run, STORES))
+        else:
+            update_run_info(run, RunInfo.from_json({"final_reads": read_back(environment, run)}))
 
 
 def read_back(environment: Any, run: RunDirectory) -> dict[str, Any]:
-    """Do the final reads in this Locust process, after the test; returns `final_reads` of run.json.
-
-    Errors: HistoryError, OSError.
-    """
-    from swarmproof.records.recorder import recorder
-
+    """Read all stores in the run's history, and return `final_reads` of run.json. Raises HistoryError or OSError."""
     recorder.stop()
     stores = written_in(run)
     reads = dict(zip(store_names(stores), _read_stores(environment, run, stores), strict=True)) if stores else {}
     _clean_up(environment, run)
     return reads
+
+
+def read_instead_of_loading(job: ReadJob) -> None:
+    """Make this process do the job's task and exit, when the `init` listeners of the locustfile have run."""
+
+    def on_init(environment: Any, **_: Any) -> None:
+        try:
+            _do_task(environment, RunDirectory(Path(own_option(environment.parsed_options, "run_dir"))), Path(job.task))
+        except BaseException:  # Locust would log it and start a second load
+            traceback.print_exc()
+        sys.stderr.flush()
+        os._exit(0)  # the user's libraries may have threads that never end
+
+    @events.init_command_line_parser.add_listener  # type: ignore[untyped-decorator]
+    def after_the_locustfile(**_: Any) -> None:
+        if on_init not in listeners_of(events.init):
+            events.init.add_listener(on_init)
+
+
+def _do_task(environment: Any, run: RunDirectory, task: Path) -> None:
+    """Read the stores in the supervisor's task file, and write the answers beside it. Raises OSError."""
+    try:
+        write_answers(task, _read_stores(environment, run, read_task(task)))
+    finally:
+        try:
+            _clean_up(environment, run)
+        except Exception:  # the supervisor reports that data is left
+            logging.getLogger("swarmproof.fleet").exception("the cleanup failed")
 
 
 def _classes_with(environment: Any, method: str) -> list[Any]:
@@ -43,14 +105,7 @@ def _clean_up(environment: Any, run: RunDirectory) -> None:
         able[0].remove_written(environment, run)
 
 
-def failed(store: Written, problem: str) -> dict[str, Any]:
-    """The entry of a store that could not be read."""
-    return {"keys": store.count, "nodes": {}, "problem": problem}
-
-
 def _read_stores(environment: Any, run: RunDirectory, stores: Sequence[Written]) -> list[dict[str, Any]]:
-    from swarmproof.records.recorder import recorder
-
     log = OperationLog(run.operations_dir / f"{PROCESS}.msgpack", PROCESS)
     recorder.operations = log  # what `on_start` writes belongs to the history, too
     recorder.keep_events(run, PROCESS)
@@ -79,40 +134,9 @@ def _read_store(environment: Any, run: RunDirectory, store: Written, log: Operat
     try:
         found: dict[str, Any] = able[0].read_written(environment, store, run, log)
     except Exception as error:  # in the user's code: the other stores are still read
-        from swarmproof.stores.housekeeping import redact_password  # not before Locust has patched the process
+        from swarmproof.stores.housekeeping import redact_password  # a load without stores never needs it
 
         password = own_option(environment.parsed_options, "store_password")
         sys.stderr.write(redact_password(traceback.format_exc(), password))
         return failed(store, redact_password(f"{type(error).__name__}: {error}", password))
     return found
-
-
-def _read_instead_of_loading(task: Path) -> Callable[..., None]:
-    def on_init(environment: Any, **_: Any) -> None:
-        stores = [Written.from_json(one) for one in json.loads(task.read_text("utf-8"))]
-        run = RunDirectory(Path(own_option(environment.parsed_options, "run_dir")))
-        try:
-            write_atomically(task.with_suffix(ANSWER_SUFFIX), json.dumps(_read_stores(environment, run, stores)))
-        except OSError as error:  # Locust would log it and start a second load
-            sys.stderr.write(f"{error}\n")
-        try:
-            _clean_up(environment, run)
-        except Exception:  # likewise; the supervisor reports that data is left
-            logging.getLogger("swarmproof.fleet").exception("the cleanup failed")
-        sys.stderr.flush()
-        os._exit(0)  # the user's libraries may have threads that never end
-
-    return on_init
-
-
-def read_instead_of_loading(job: ReadJob) -> None:
-    from locust import events
-
-    from swarmproof.locust_adapter.listeners import listeners_of
-
-    read = _read_instead_of_loading(Path(job.task))
-
-    @events.init_command_line_parser.add_listener  # type: ignore[untyped-decorator]
-    def when_the_locustfile_is_there(**_: Any) -> None:
-        if read not in listeners_of(events.init):  # its own listeners go first
-            events.init.add_listener(read)

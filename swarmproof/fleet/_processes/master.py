@@ -23,7 +23,7 @@ from swarmproof.fleet._distributed.lost_requests import Unreported
 from swarmproof.fleet._distributed.lost_workers import LostWorkers
 from swarmproof.fleet._distributed.master_watch import this_process
 from swarmproof.fleet._distributed.record_transfer import HELLO, REPORT_KEY, RESEND, Receiver
-from swarmproof.fleet._final_reads.applications import AUDITORS, Audit
+from swarmproof.fleet._final_reads import FinalReadPhase, begin_final_reads
 from swarmproof.fleet._load.abort_thresholds import Watch
 from swarmproof.fleet._monitoring.metrics import MetricsServer
 from swarmproof.fleet._monitoring.metrics import serve as serve_metrics
@@ -42,7 +42,6 @@ from swarmproof.own_options import own_name, own_option
 from swarmproof.records.clock import read_clock
 from swarmproof.records.latency import Delta, LatencyStore
 from swarmproof.records.offered import Offered
-from swarmproof.records.operations import HistoryError
 from swarmproof.records.progress import ProgressWriter
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError
@@ -92,7 +91,7 @@ class Commander(RunExtension):
         self._results = Results()
         self.stopped_by_hand = False  # by the Stop button of the web UI
         self._judging: Any = None  # the greenlet that reads back and judges the last test
-        self._audit: Audit | None = None
+        self._final_reads: FinalReadPhase | None = None
         self._verdicts = Verdicts(environment)
         self._metrics: MetricsServer | None = serve_metrics(self)
 
@@ -126,7 +125,7 @@ class Commander(RunExtension):
     def _begin(self) -> bool:
         if self._judging is not None:  # new writes must not meet the final reads of the previous test
             self._judging.join()
-        self._judging = self._audit = None
+        self._judging = self._final_reads = None
         self._outstanding, self._unreachable, self.stopped_by_hand = Outstanding(), "", False
         self._stopping_ns, self._stopped_by_script = 0, False
         self._results.forget()
@@ -141,9 +140,7 @@ class Commander(RunExtension):
         self.problem = ""
         if self.run is None:
             return False
-        if AUDITORS:
-            self._audit = Audit(self.environment, self.run)
-            self._audit.begin()
+        self._final_reads = begin_final_reads(self.environment, self.run)
         # Workers get these with the other options.
         setattr(options, own_name(options, "run_dir"), str(self.run.path.absolute()))
         options.run_token = mark(self.run)
@@ -318,7 +315,7 @@ class Commander(RunExtension):
         try:
             if self._judging is not None:
                 self._judging.join()
-            elif self.is_recording and (self._audit or self._verdicts.is_due):
+            elif self.is_recording and (self._final_reads or self._verdicts.is_due):
                 self._finish(is_last=True)
                 self._judge()
             if self.run is not None and not self._verdicts.is_due and not is_planned(environment.parsed_options):
@@ -331,15 +328,9 @@ class Commander(RunExtension):
     def _judge(self) -> None:
         """Do the final reads of the test that has ended, and conclude it unless a supervisor does."""
         assert self.run is not None
-        if self._audit:
-            self._audit.read()
+        if self._final_reads:
+            self._final_reads.read()
         if self._verdicts.is_due:
-            from swarmproof.fleet._final_reads.stores import read_back
-
-            try:
-                self.run.update_json(RUN_JSON, {"final_reads": read_back(self.environment, self.run)})
-            except (HistoryError, OSError) as error:
-                logger.error("no final reads: %s", error)
             self._verdicts.conclude(self.run)
 
     def _judge_and_print(self) -> None:

@@ -101,6 +101,8 @@ class LocustfileInfo:
     options: Sequence[str] = ()
     #: Whether all user classes follow `--rate`.
     follows_rate: bool = False
+    #: The names of what the final reads will read, under "ledgers", "invariants" and "stores".
+    final_reads: Mapping[str, Sequence[str]] = field(default_factory=dict)
 
     @property
     def has_shape(self) -> bool:

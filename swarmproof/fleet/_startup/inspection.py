@@ -67,6 +67,7 @@ def _inspect(question: Question) -> dict[str, Any]:
     from locust import main as locust_main
 
     from swarmproof.fleet import extension  # noqa: F401  (adds its options)
+    from swarmproof.fleet._final_reads import declared_reads
 
     install(_Settings(question))
     if question.is_built_in:
@@ -92,6 +93,7 @@ def _inspect(question: Question) -> dict[str, Any]:
         shapes=list(shapes),
         options=[flag for flag in actions_by_flag(parser) if flag.startswith("--")],
         follows_rate=all(getattr(one, "follows_rate", False) is True for one in user_classes.values()),
+        final_reads=declared_reads(list(user_classes.values())),
     )
     answer.follows_rate, answer.shapes = answer.defines.follows_rate, list(shapes)
     return {"answer": asdict(answer), "files": files}

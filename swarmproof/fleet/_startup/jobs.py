@@ -68,6 +68,7 @@ class ReadJob(PlannedJob):
     """Do the final reads of the stores in place of the process that ran the load."""
 
     kind: ClassVar[str] = "read"
+    #: The task file; see `swarmproof.records._read_protocol`.
     task: str = ""
 
 

@@ -4,8 +4,8 @@ from typing import Any
 
 from swarmproof.judge.case import Case
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined
+from swarmproof.records._invariants import HELD, VIOLATED
 from swarmproof.records._run_info import InvariantOutcome
-from swarmproof.records.audit import HELD, VIOLATED
 
 
 def checks(case: Case) -> list[Check]:

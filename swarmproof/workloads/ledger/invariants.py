@@ -3,19 +3,19 @@
 import inspect
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any, Final, NamedTuple, TypeVar, overload
 
 import gevent
 
 from swarmproof.fleet import extension  # noqa: F401  (attaches itself, so plain `locust` records and judges)
-from swarmproof.fleet._final_reads.applications import AUDITORS, Audit, Auditor
+from swarmproof.fleet._final_reads.phase import READERS, FinalReader, FinalReadPhase
 from swarmproof.locust_adapter.frames import is_rerun
+from swarmproof.records._invariants import HELD, UNDECIDED, VIOLATED
 from swarmproof.records._run_info import InvariantOutcome, RunInfo, update_run_info
-from swarmproof.records.audit import HELD, UNDECIDED, VIOLATED
 from swarmproof.records.durations import parse_duration_s
 from swarmproof.workloads.ledger.read_client import RECOVERY_S, ReadClient, describe, time_limit
-from swarmproof.workloads.ledger.reading import DRAIN_S, LedgerAuditor
+from swarmproof.workloads.ledger.reading import DRAIN_S, LedgerFinalReader
 
 F = TypeVar("F", bound=Callable[..., Any])
 Login = Callable[[Any], Any]
@@ -70,7 +70,7 @@ def invariant(
         if title in _DECLARED and not is_rerun(_DECLARED[title].module, module):
             raise ValueError(f"there is already an invariant named {title!r}")
         _DECLARED[title] = Invariant(function, _takes_client(title, function), login, host, timeout_s, module)
-        AUDITORS.add(InvariantAuditor)
+        READERS.add(InvariantFinalReader)
         return function
 
     return declare(name) if callable(name) else declare
@@ -90,8 +90,8 @@ def _takes_client(title: str, function: Callable[..., Any]) -> bool:
 
 
 def evaluate(one: Invariant, environment: Any) -> tuple[str, str]:
-    """The outcome and its message."""
-    logins = (ledger.login for ledger in LedgerAuditor.ledgers.values() if ledger.login and ledger.host == one.host)
+    """Run an invariant. Returns its outcome (HELD, VIOLATED or UNDECIDED) and a message."""
+    logins = (ledger.login for ledger in LedgerFinalReader.ledgers.values() if ledger.login and ledger.host == one.host)
     login = one.login or next(logins, None)
     deadline, has_started = time.monotonic() + one.timeout_s, False
     overdue = f"it did not finish within {one.timeout_s:g} s; see timeout="
@@ -118,26 +118,33 @@ def evaluate(one: Invariant, environment: Any) -> tuple[str, str]:
         return (UNDECIDED, describe(client.error)) if client.error else (VIOLATED, message)
 
 
-class InvariantAuditor(Auditor):
+class InvariantFinalReader(FinalReader):
     """Records each invariant as undecided at the start, so that one which never runs cannot be overlooked."""
 
-    rank = LedgerAuditor.rank + 1
+    kind = "invariants"
+    rank = LedgerFinalReader.rank + 1
 
-    def __init__(self, audit: Audit) -> None:
-        super().__init__(audit)
+    def __init__(self, phase: FinalReadPhase) -> None:
+        super().__init__(phase)
         self._outcomes = dict.fromkeys(_DECLARED, (UNDECIDED, "Locust ended before it had run to its end"))
         self._record()
 
+    @classmethod
+    def declared(cls, user_classes: Sequence[type]) -> list[str]:
+        """Return the names of the invariants."""
+        return list(_DECLARED)
+
     def read(self) -> None:
-        if not LedgerAuditor.ledgers:
+        """Run each invariant once, and record its outcome."""
+        if not LedgerFinalReader.ledgers:
             gevent.sleep(DRAIN_S)  # the application may still be serving the last requests
         for name, one in list(_DECLARED.items()):
-            self.audit.say(f"checking the invariant {name!r}")
-            self._outcomes[name] = evaluate(one, self.audit.environment)
+            self.phase.say(f"checking the invariant {name!r}")
+            self._outcomes[name] = evaluate(one, self.phase.environment)
             self._record()
 
     def _record(self) -> None:
         entries = [
             InvariantOutcome(name=name, outcome=how, message=text) for name, (how, text) in self._outcomes.items()
         ]
-        update_run_info(self.audit.run, RunInfo(invariants=entries))
+        update_run_info(self.phase.run, RunInfo(invariants=entries))

@@ -8,7 +8,7 @@ from typing import Final
 import gevent
 from gevent.event import Event
 
-from swarmproof.fleet._final_reads.applications import Audit
+from swarmproof.fleet._final_reads.phase import FinalReadPhase
 from swarmproof.records.events import EventLog
 from swarmproof.records.faults import read_faults
 from swarmproof.records.ledgers import LedgerLog
@@ -50,14 +50,14 @@ def why_unproved(acknowledged: Sequence[Write], snapshot: Snapshot) -> str:
 class Proof:
     """All calls of readers before the end of the load. They run one at a time, as they may share a connection."""
 
-    def __init__(self, audit: Audit, readers: Sequence[Reader], log: EventLog) -> None:
-        self._audit, self._readers, self._log = audit, readers, log
+    def __init__(self, phase: FinalReadPhase, readers: Sequence[Reader], log: EventLog) -> None:
+        self._phase, self._readers, self._log = phase, readers, log
         self._problems: dict[Reader, str] = {}
         self._stopped, self._has_baseline = Event(), Event()
-        run_time_s = getattr(audit.environment.parsed_options, "run_time", None) or float("inf")
+        run_time_s = getattr(phase.environment.parsed_options, "run_time", None) or float("inf")
         hold_s = min(HOLD_S + max(reader.ledger.within_s or 0 for reader in readers), run_time_s / 2)
         self._hold_until = time.monotonic() + hold_s
-        audit.hold_faults("a ledger's reader had not yet found a write", hold_s)
+        phase.hold_faults("a ledger's reader had not yet found a write", hold_s)
         baseline_s = min(BASELINE_S, run_time_s / 4)
         gevent.get_hub().loop.update_now()
         self._greenlet = gevent.spawn(self._run, time.monotonic() + baseline_s)
@@ -80,10 +80,10 @@ class Proof:
         while pending and time.monotonic() < self._hold_until and self._pause(pause_s):
             pending = self._prove_all(pending)
             pause_s = min(pause_s * _BACKOFF, 1.0)
-        self._audit.hold_faults("")
+        self._phase.hold_faults("")
         for reader in pending:
             if problem := self._problems.get(reader):
-                self._audit.say(f"ledger {reader.ledger.name}: the reader is not proved yet: {problem}")
+                self._phase.say(f"ledger {reader.ledger.name}: the reader is not proved yet: {problem}")
         pause_s = 1.0
         while (pending or lists) and self._pause(pause_s):
             lists = [reader for reader in lists if reader in pending or (reader.is_proved and self._sample(reader))]
@@ -92,12 +92,12 @@ class Proof:
 
     def _pause(self, seconds: float) -> bool:
         """Whether the load still runs afterwards."""
-        return not (self._stopped.wait(seconds) or self._audit.load_has_ended)
+        return not (self._stopped.wait(seconds) or self._phase.load_has_ended)
 
     def _prove_all(self, readers: list[Reader]) -> list[Reader]:
         """Returns those that need another attempt."""
         try:
-            writes = writes_of(self._audit.run, {one.origin for one in readers}, max_acknowledged=_CANDIDATES)
+            writes = writes_of(self._phase.run, {one.origin for one in readers}, max_acknowledged=_CANDIDATES)
         except HistoryError:  # the final read reports it
             return []
         return [reader for reader in readers if not self._prove(reader, writes[reader.origin])]
@@ -112,7 +112,7 @@ class Proof:
                 reader.answers.clear()
             snapshot = self._read(reader, writes) if writes else Snapshot()
         except BrokenReader as error:
-            self._audit.say(f"ledger {name}: {describe(error)}")
+            self._phase.say(f"ledger {name}: {describe(error)}")
             return True
         except Exception as error:
             self._problems[reader] = describe(error)
@@ -120,7 +120,7 @@ class Proof:
         if write := next(filter(snapshot.has, writes), None):
             reader.is_proved, reader.usual_redirects = True, reader.trace.redirects
             LedgerLog(self._log, name).proof(write.ref)
-            self._audit.say(f"ledger {name}: the reader found an acknowledged write")
+            self._phase.say(f"ledger {name}: the reader found an acknowledged write")
         else:
             self._problems[reader] = why_unproved(writes, snapshot)
             reader.close()  # its login may have come before the account existed
@@ -129,7 +129,7 @@ class Proof:
     def _sample(self, reader: Reader) -> bool:
         """Note how a list grows, which reveals a page limit. Returns whether it is still short enough for that."""
         with contextlib.suppress(Exception):  # only the final read has to succeed
-            if reader.samples and all(fault.healed_ns or fault.error for fault in read_faults(self._audit.run)):
+            if reader.samples and all(fault.healed_ns or fault.error for fault in read_faults(self._phase.run)):
                 return self._read(reader, []).rows <= MAX_SAMPLED_ROWS
         return bool(reader.samples)
 

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, ClassVar, Final
 
 import gevent
 
-from swarmproof.fleet._final_reads.applications import AUDITORS, Audit, Auditor
+from swarmproof.fleet._final_reads.phase import READERS, FinalReader, FinalReadPhase
 from swarmproof.records.events import EventLog
 from swarmproof.records.faults import read_faults
 from swarmproof.records.ledgers import LedgerLog, Reading
@@ -155,21 +155,28 @@ class FinalRead:
         )
 
 
-class LedgerAuditor(Auditor):
+class LedgerFinalReader(FinalReader):
     """Declares, proves and reads all ledgers."""
 
+    kind = "ledgers"
     ledgers: ClassVar[dict[str, "Ledger"]] = {}
 
-    def __init__(self, audit: Audit) -> None:
-        super().__init__(audit)
-        self._log = EventLog(audit.run.events_dir / f"{PROCESS}.msgpack", PROCESS)
-        self._readers = {name: Reader(ledger, audit.environment) for name, ledger in self.ledgers.items()}
+    def __init__(self, phase: FinalReadPhase) -> None:
+        super().__init__(phase)
+        self._log = EventLog(phase.run.events_dir / f"{PROCESS}.msgpack", PROCESS)
+        self._readers = {name: Reader(ledger, phase.environment) for name, ledger in self.ledgers.items()}
         for name, ledger in self.ledgers.items():
             follows = ledger.follows.name if ledger.follows else None
             LedgerLog(self._log, name).declare(within_s=ledger.within_s, follows=follows)
-        self._proof = Proof(audit, list(self._readers.values()), self._log)
+        self._proof = Proof(phase, list(self._readers.values()), self._log)
+
+    @classmethod
+    def declared(cls, user_classes: Sequence[type]) -> list[str]:
+        """Return the names of the ledgers."""
+        return list(cls.ledgers)
 
     def read(self) -> None:
+        """Poll every ledger until its result is settled, and record that."""
         try:
             self._proof.stop()
             self._poll(self._final_reads())
@@ -177,7 +184,7 @@ class LedgerAuditor(Auditor):
             self._log.close()
 
     def _final_reads(self) -> dict[str, FinalRead]:
-        run = self.audit.run
+        run = self.phase.run
         faults_ns = [fault.effect_ns for fault in read_faults(run) if fault.effect_ns is not None]
         writes = writes_of(run, {reader.origin for reader in self._readers.values()})
         reads: dict[str, FinalRead] = {}
@@ -189,7 +196,7 @@ class LedgerAuditor(Auditor):
     def _poll(self, reads: dict[str, FinalRead]) -> None:
         """A ledger and its followers are read until all are settled, so that their results are of the same moment."""
         numbers = {name: LedgerLog(self._log, name).begin_read() for name in reads}
-        self.audit.say(f"reading the ledgers: {', '.join(reads)}")
+        self.phase.say(f"reading the ledgers: {', '.join(reads)}")
         began = time.monotonic()
         report_at = began + CONFIRM_S
         while reads:
@@ -203,12 +210,12 @@ class LedgerAuditor(Auditor):
                 if read.reader.origin not in unsettled:
                     reads.pop(name).record(LedgerLog(self._log, name), numbers[name])
                 if name not in reads or (is_due and not read.is_settled):
-                    self.audit.say(f"ledger {name}: {read.progress()}")
+                    self.phase.say(f"ledger {name}: {read.progress()}")
             if reads:
                 gevent.sleep(max(POLL_S, (time.monotonic() - began) / 50))
 
 
 def register(ledger: "Ledger") -> None:
     """Have the ledger read in every test from now on."""
-    LedgerAuditor.ledgers[ledger.name] = ledger
-    AUDITORS.add(LedgerAuditor)
+    LedgerFinalReader.ledgers[ledger.name] = ledger
+    READERS.add(LedgerFinalReader)

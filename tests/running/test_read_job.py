@@ -1,4 +1,4 @@
-"""The process that reads a user's own store after a run: it may hang, crash, or say that it cannot."""
+"""The process that reads the stores in place of Locust: it may hang, crash, or say that it cannot."""
 
 import json
 import sys
@@ -9,7 +9,9 @@ from typing import Any
 import pytest
 
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.running import own_reads
+from swarmproof.records.writers import Written
+from swarmproof.running import _read_job
+from swarmproof.running.read_back import describe
 from swarmproof.runtime.guard import Guard
 from swarmproof.runtime.process import ChildProcess
 
@@ -35,14 +37,14 @@ def read(tmp_path: Path) -> Iterator[Read]:
     with Guard() as guard:
 
         def read(program: str) -> tuple[dict[str, Any], list[str]]:
-            said: list[str] = []
             fleet: Any = Fleet(guard, program)
-            return own_reads.read_by_users(fleet, run, ["a", "b"], said.append), said
+            (found,) = _read_job.read_stores(fleet, run, [Written(None, {"keys": ["a", "b"]})])
+            return found, describe(found)
 
         yield read
 
 
-def test_what_it_found_is_told(read: Read) -> None:
+def test_what_it_found_is_printed(read: Read) -> None:
     answer = '[{"keys": 2, "nodes": {"n1": 2, "n3": 0}, "unread": {"n2": "refuses reads", "n3": "did not answer"}}]'
     facts, said = read(f"import sys; open(sys.argv[1].replace('.json', '.answer'), 'w').write('{answer}')")
     assert facts == json.loads(answer)[0]
@@ -54,7 +56,7 @@ def test_what_it_found_is_told(read: Read) -> None:
 
 
 def test_one_that_hangs_is_stopped(read: Read, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(own_reads, "ENDED_WITHIN_S", 0.3)
+    monkeypatch.setattr(_read_job, "ENDED_WITHIN_S", 0.3)
     facts, said = read("import time; time.sleep(1000)")
     assert facts == {"keys": 2, "nodes": {}, "problem": "it did not finish within 0.3 s and was stopped"}
     assert said[0] == f"no final read: {facts['problem']}"

@@ -1,0 +1,130 @@
+"""Locust's side of the final reads: the master or only process reads ledgers, invariants and stores after the load.
+
+Under a supervisor it waits before each step until the faults are healed; see `swarmproof.running._read_phase`.
+"""
+
+import contextlib
+import logging
+import time
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any, Final
+
+import gevent
+
+from swarmproof.fleet._startup.launch import is_planned
+from swarmproof.records._read_protocol import APPLICATION, DONE, READY, ReadStatus, release_file, task_file
+from swarmproof.records.operations import HistoryError
+from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
+from swarmproof.redaction import redact
+
+logger = logging.getLogger("swarmproof.fleet")
+
+POLL_S: Final = 0.02
+
+
+class FinalReader:
+    """Reads one kind of data after the load. An instance serves one test, and is created before its users start."""
+
+    #: What it reads, in the plural, such as "ledgers".
+    kind = ""
+    #: The step of `swarmproof.records._read_protocol` in which it reads.
+    step = APPLICATION
+    #: Lower ranks read first.
+    rank = 0
+
+    def __init__(self, phase: "FinalReadPhase") -> None:
+        self.phase = phase
+
+    @classmethod
+    def declared(cls, user_classes: Sequence[type]) -> list[str]:
+        """Return the names of what it would read after a test with these user classes."""
+        return [cls.__name__]
+
+    @classmethod
+    def reads_in(cls, environment: Any) -> bool:
+        """Return whether it takes part in the test that this Locust process is about to begin."""
+        return bool(cls.declared(environment.user_classes))
+
+    def read(self) -> None:
+        """Read the final state and record it in the run directory."""
+        raise NotImplementedError
+
+
+#: Ledgers and invariants add their readers when the locustfile declares one.
+READERS: Final[set[type[FinalReader]]] = set()
+
+
+class FinalReadPhase:
+    """The final reads of one test. Call `begin` before the users start, and `read` when they have stopped."""
+
+    def __init__(self, environment: Any, run: RunDirectory, kinds: Iterable[type[FinalReader]] = READERS) -> None:
+        self.environment, self.run = environment, run
+        self.load_has_ended = False
+        self.is_supervised = is_planned(environment.parsed_options)
+        self._kinds = sorted(kinds, key=lambda kind: kind.rank)
+        self._status = ReadStatus(pending=list(dict.fromkeys(kind.step for kind in self._kinds)))
+        self._readers: list[FinalReader] = []
+
+    def begin(self) -> None:
+        """Announce the steps to the supervisor, and create the readers."""
+        self._publish()
+        self._readers = [kind(self) for kind in self._kinds]
+
+    def say(self, line: str) -> None:
+        """Print a line on the user's console."""
+        logger.info("%s", redact(line))
+        self._status.lines.append(redact(line))
+        self._publish()
+
+    def hold_faults(self, reason: str, at_most_s: float = 0.0) -> None:
+        """Make scheduled faults wait. An empty reason releases them."""
+        self._status.hold, self._status.hold_until_s = reason, time.monotonic() + at_most_s
+        self._publish()
+
+    def read(self) -> None:
+        """Take all steps. The records of the users must be complete in the run directory."""
+        self.load_has_ended, self._status.stage = True, READY
+        heartbeat = gevent.spawn(self._beat)
+        try:
+            self._attempt(self._take_steps)
+        finally:
+            heartbeat.kill()
+            self._status.stage, self._status.pending = DONE, []
+            self._publish()
+
+    def _take_steps(self) -> None:
+        for step in list(self._status.pending):
+            if self.is_supervised and not self._wait_for_task(step):
+                return
+            for reader in self._readers:
+                if reader.step == step:
+                    self._attempt(reader.read)
+            self._status.pending.remove(step)
+
+    def _wait_for_task(self, step: str) -> bool:
+        """Return whether the supervisor wants this step. Raises OSError, so that no step begins unannounced."""
+        self._status.write(self.run)
+        while not release_file(self.run).exists():  # if the supervisor dies, its guard ends this process
+            if task_file(self.run, step).exists():
+                self._status.begun.append(step)
+                self._status.write(self.run)
+                return True
+            gevent.sleep(POLL_S)
+        return False
+
+    def _attempt(self, action: Callable[[], None]) -> None:
+        try:
+            action()
+        except (HistoryError, RunDirectoryError, OSError) as error:
+            self.say(f"no final read: {error}")
+
+    def _beat(self) -> None:
+        while True:
+            gevent.sleep(1)
+            self._status.heartbeat += 1
+            self._publish()
+
+    def _publish(self) -> None:
+        if self.is_supervised:
+            with contextlib.suppress(OSError):  # the supervisor's waits are bounded
+                self._status.write(self.run)
