@@ -4,6 +4,7 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
+from swarmproof.records._run_info import RunInfo, TargetInfo
 from swarmproof.records.faults import FaultRecord
 from swarmproof.stores.systems import SYSTEMS
 
@@ -45,18 +46,16 @@ class Clients:
 
     def __init__(self, facts: Mapping[str, Any], names: Sequence[str]) -> None:
         self._names = tuple(names)
-        self._targets = _targets_in(facts)
-        load = facts.get("load")
-        host = load.get("host") if isinstance(load, dict) else None
-        ports = _ports(host) if isinstance(host, str) else frozenset()
+        info = RunInfo.from_json(facts)
+        self._targets = _targets_in(info)
+        ports = _ports(info.load.host or "")
         self._loaded = [target for target in self._targets if target.ports & ports]
         self._addressed = tuple(self._loaded)
         clusters = [target for target in self._targets if target.is_cluster]
         #: Of several clusters, the names of those that the users did not address. The history is not about them.
         self.other_clusters: set[str] = set()
         if len(clusters) > 1:
-            reads = facts.get("final_reads")
-            written = [one for one in clusters if isinstance(reads, dict) and one.name in reads]
+            written = [one for one in clusters if one.name in info.final_reads]
             self._loaded += written if self._loaded else []
             self.other_clusters = {one.name for one in clusters if one not in (*self._loaded, *written)}
         self._other_nodes = {name for one in clusters if one.name in self.other_clusters for name in one.members}
@@ -113,40 +112,33 @@ class Clients:
         return tuple(name for name in (self._names if names is None else names) if name.startswith(f"{protocol} "))
 
 
-def _targets_in(facts: Mapping[str, Any]) -> list[_Target]:
-    """What run.json says of the targets; none of what it says in another form."""
-    plan = facts.get("plan")
-    tables = _objects(plan.get("target")) if isinstance(plan, dict) else []
-    ready = {str(table.get("name") or table.get("kind")): str(table.get("ready") or "") for table in tables}
+def _targets_in(info: RunInfo) -> list[_Target]:
+    tables = info.stored_plan.target
+    ready = {table.name or table.kind: str(table.ready or "") for table in tables}
     ready = {name: probe for name, probe in ready.items() if probe.startswith("tcp:")}  # `log:80` is no address
-    targets = _objects(facts.get("targets"))
-    shared = [table.get("name") or table.get("kind") for table in tables if table.get("ports")]
-    shared += [name for one in targets if isinstance(one.get("depends_on"), list) for name in one["depends_on"]]
+    shared = {table.name or table.kind for table in tables if table.ports}
+    shared.update(name for one in info.targets for name in one.depends_on)
     return [
         _Target(
-            str(target.get("name")),
-            str(target.get("kind")),
-            frozenset({str(member.get("name")) for member in _objects(target.get("members"))}),
-            _ports(str(target.get("address"))) | _ports(ready.get(str(target.get("name")), "")),
+            target.name,
+            target.kind,
+            frozenset(member.name for member in target.members),
+            _ports(target.address) | _ports(ready.get(target.name, "")),
             protocol=_protocol(target),
-            is_cluster=bool(target.get("cluster")),
-            is_shared=target.get("name") in shared or bool(target.get("in_load_env")),
-            has_dependencies=bool(target.get("depends_on")),
+            is_cluster=target.cluster,
+            is_shared=target.name in shared or target.in_load_env,
+            has_dependencies=bool(target.depends_on),
         )
-        for target in targets
+        for target in info.targets
     ]
 
 
-def _protocol(target: Mapping[str, Any]) -> str:
-    if "protocol" in target:
-        return str(target["protocol"])
-    system = SYSTEMS.get(str(target.get("kind")))  # older runs do not record it
+def _protocol(target: TargetInfo) -> str:
+    if target.protocol is not None:
+        return target.protocol
+    system = SYSTEMS.get(target.kind)  # older runs do not record it
     return system.protocol if system else ""
 
 
 def _ports(text: str) -> frozenset[int]:
     return frozenset(int(port) for port in _PORT.findall(text))
-
-
-def _objects(value: Any) -> list[dict[str, Any]]:
-    return [item for item in value if isinstance(item, dict)] if isinstance(value, list) else []

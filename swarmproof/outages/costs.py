@@ -20,7 +20,7 @@ from swarmproof.outages._timeline import NS_PER_S, Timeline, as_seconds
 from swarmproof.outages.affected import Clients
 from swarmproof.outages.impact import Impact, Outage, impacts_of
 from swarmproof.outages.recovery import HISTORY, SECONDS, bound_of
-from swarmproof.records._run_info import RunInfo, read_run_info
+from swarmproof.records._run_info import RunInfo, Spread, read_run_info
 from swarmproof.records.faults import FaultRecord, append_fault, read_faults
 from swarmproof.records.latency import LatencyStore
 from swarmproof.records.plain_text import write_csv
@@ -240,13 +240,9 @@ def summary_of(rows: Iterable[dict[str, Any]]) -> dict[str, dict[str, float]]:
     for name in SUMMED_UP:
         values = [float(row[name]) for row in rows if row.get(name) is not None]
         if values:
-            found[name] = {
-                "min": min(values),
-                "median": round(statistics.median(values), 4),
-                "max": max(values),
-                "count": len(values),
-            }
             rounded = sum(row.get(name) is not None and bool(bound_of(name, row.get("source"))) for row in rows)
-            if rounded:
-                found[name]["whole_seconds"] = rounded
+            median = round(statistics.median(values), 4)
+            found[name] = Spread(
+                min=min(values), median=median, max=max(values), count=len(values), whole_seconds=rounded or None
+            ).to_json()
     return found

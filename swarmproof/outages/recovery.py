@@ -7,6 +7,8 @@
 from collections.abc import Mapping
 from typing import Final
 
+from swarmproof.records._run_info import Spread
+
 #: Figures of outages.csv in the order in which they are told.
 WORDS: Final = {
     "detection_s": "first error or silence",
@@ -42,20 +44,20 @@ def bound_of(name: str, source: object) -> str:
 
 def bound_over_faults(name: str, figures: Mapping[str, float]) -> str:
     """The same of min, median and max over several faults (run.json's `recovery`)."""
-    return bound_of(name, SECONDS if figures.get("whole_seconds") else HISTORY)
+    return bound_of(name, SECONDS if Spread.from_json(figures).whole_seconds else HISTORY)
 
 
 def recovery_lines(recovery: Mapping[str, Mapping[str, float]]) -> list[str]:
     """The figures over the faults of a run; of a single one those that its own line does not have."""
     lines = []
     for name in _TOLD:
-        figures = recovery.get(name)
-        if figures is None or (name == "recovery_s" and not figures["max"]):
+        spread = Spread.from_json(recovery.get(name, {}))
+        if not spread.is_complete or (name == "recovery_s" and not spread.max):
             continue
-        when = _SPOKEN[bound_over_faults(name, figures)]
-        if figures["count"] > 1:
-            low, middle, high = (f"{figures[which]:.2f} s" for which in ("min", "median", "max"))
-            lines.append(f"{WORDS[name]} {when} {low} to {high} (median {middle}, {figures['count']:.0f} faults)")
+        when = _SPOKEN[bound_over_faults(name, recovery[name])]
+        if spread.count != 1:
+            low, middle, high = (f"{value:.2f} s" for value in (spread.min, spread.median, spread.max))
+            lines.append(f"{WORDS[name]} {when} {low} to {high} (median {middle}, {spread.count:.0f} faults)")
         elif name not in _TOLD_WITH_THE_FAULT:
-            lines.append(f"{WORDS[name]} {when} {figures['max']:.2f} s")
+            lines.append(f"{WORDS[name]} {when} {spread.max:.2f} s")
     return lines

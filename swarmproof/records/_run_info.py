@@ -170,9 +170,9 @@ class Spread(JsonRecord):
     min: float | None = None
     median: float | None = None
     max: float | None = None
-    count: int | None = None
+    count: float | None = None
     #: How many of the values are only known to a whole second.
-    whole_seconds: int | None = None
+    whole_seconds: float | None = None
 
     @property
     def is_complete(self) -> bool:

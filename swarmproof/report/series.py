@@ -86,7 +86,7 @@ def _slow(store: LatencyStore, name: str | None, zero_s: float) -> dict[str, lis
 def arrivals(contents: Contents) -> dict[str, list[float]]:
     """Return the arrivals per second that an open load ``offered`` and ``dropped`` at times ``t``; else {}."""
     try:
-        stages = parse_stages(str(contents.load.get("rate") or ""))
+        stages = parse_stages(contents.info.load.rate)
     except ValueError:
         return {}
     lines = [line for line in contents.progress if is_number(line.get("elapsed_s")) and is_number(line.get("dropped"))]

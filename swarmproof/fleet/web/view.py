@@ -26,7 +26,7 @@ def view(live: Live, now_ns: int) -> dict[str, Any]:
         "state": live.state,
         "now": round(live.elapsed_s(now_ns if live.is_loading else live.end_ns or now_ns), 1) if live.start_ns else 0,
         "run": live.run.path.name if live.run else "",
-        "title": str(live.facts().get("title") or ""),
+        "title": live.info().title,
         "problem": live.problem,
         "users": live.users,
         "total": _total(live),
