@@ -220,6 +220,7 @@ _TURNS: Final = {"exchange": "connection", "places": "slots"}
 ATTRIBUTES: Final[dict[str, dict[str, Renamed]]] = {
     "faults.fault": {"Injection": {**_BOARD, "links_board": "required_links"}},
     "fleet._final_reads.phase": {"FinalReader": {"audit": "phase"}},
+    "fleet._recording.user_records": {"Loading": {"reckon": "tick", "hand_on": "flush"}},
     "judge.run_events": {"RunEvents": {"appends": "packed"}},
     "judge.history": {"History": _HISTORY},
     "judge.order.lineage": {"Lineage": {"add_nodes": "add_versions", "node_key": "version_key"}},

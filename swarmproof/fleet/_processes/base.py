@@ -153,7 +153,7 @@ class RunExtension:
         """Flush the records so far, so that they are reset with Locust's table. The files keep the whole run."""
         if self.loading and recorder.run:
             recorder.gather()
-            self.loading.hand_on()
+            self.loading.flush()
 
     @property
     def _is_warming_up(self) -> bool:
@@ -164,7 +164,7 @@ class RunExtension:
         """End the warm-up. Its records are marked but kept, because the correctness checks need them."""
         if self.loading and recorder.warming_up:
             recorder.gather()
-            self.loading.hand_on()
+            self.loading.flush()
             recorder.warming_up = False
 
     def _tick_forever(self) -> None:

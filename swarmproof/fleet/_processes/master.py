@@ -185,7 +185,7 @@ class Commander(RunExtension):
     def _tick(self) -> Iterator[None]:
         self._workers.look()
         if self.loading:
-            yield from self.loading.reckon()
+            yield from self.loading.tick()
             yield
             self.health.add("standalone", self.loading.probe.take())
             self.offered.add(recorder.offered.take())

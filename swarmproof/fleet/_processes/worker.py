@@ -81,7 +81,7 @@ class Worker(RunExtension):
         if self._master_watch.has_died():
             logger.error("the master has died: stopping users, writing records and exiting")
             gevent.spawn(self.environment.runner.quit)  # not from the ticker, which the end of the run kills
-        yield from self.loading.reckon()
+        yield from self.loading.tick()
 
     def _ship(self, delta: Delta) -> None:
         if self._shipper:
@@ -89,7 +89,7 @@ class Worker(RunExtension):
 
     def _on_report_to_master(self, data: dict[str, Any], **_: Any) -> None:
         if self._shipper:
-            self.loading.hand_on()
+            self.loading.flush()
             data[REPORT_KEY] = self._shipper.take() | {
                 "health": self.loading.probe.take(),
                 "offered": recorder.offered.take(),

@@ -21,7 +21,7 @@ Sink = Callable[[Delta], None]
 class Loading:
     """Records the users of one process, one test after another.
 
-    For each test, call `start`, then `reckon` once a second, `stopping`, a last `reckon`, and `stop`.
+    For each test, call `start`, then `tick` once a second, `stopping`, a last `tick`, and `stop`.
     """
 
     def __init__(self, environment: Any, add: Sink) -> None:
@@ -51,7 +51,7 @@ class Loading:
         self._destinations.stop()
         recorder.latency.stopped_ns = now_ns + int((self._environment.stop_timeout or 0.0) * 1e9)
 
-    def reckon(self) -> Iterator[None]:
+    def tick(self) -> Iterator[None]:
         """Write the new records and pass them to the sink, in parts (see `time_slices`).
 
         If the iterator is abandoned, the next call does the remaining work.
@@ -67,7 +67,7 @@ class Loading:
         lanes = lanes_of(self._environment, users)
         self.little.look(users, lanes, recorder.think_ns, self._stopping_ns or time.monotonic_ns())
 
-    def hand_on(self) -> None:
+    def flush(self) -> None:
         """Write the records so far and pass them to the sink, without yielding."""
         if recorder.run:
             self._written.append(recorder.flush())
