@@ -9,6 +9,7 @@ from swarmproof.faults.probe_history import FINAL_READ_CLIENT, SupervisorHistory
 from swarmproof.launcher.locust_process import LocustFleet
 from swarmproof.protocols.kv import GET, UNKNOWN, KvReply, KvRequest
 from swarmproof.records._read_protocol import APPLICATION, DONE, LOADING
+from swarmproof.records._run_info import FinalRead
 from swarmproof.records.operations import read_operations
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.workloads import KEYS
@@ -39,7 +40,7 @@ def read_everything(
     answered = {member.name: _read_at(member, keys, history, within_s) for member in cluster.members}
     history.flush()
     unread = {node: f"did not answer in {within_s:g} s" for node, count in answered.items() if count < len(keys)}
-    return {"keys": len(keys), "nodes": answered, **({"unread": unread} if unread else {})}
+    return (FinalRead(keys=len(keys), nodes=answered) | FinalRead(unread=unread).without_empty()).to_json()
 
 
 def _read_at(member: ClusterMember, keys: Sequence[str], history: SupervisorHistory, within_s: float) -> int:

@@ -10,6 +10,7 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any, Final
 
+from swarmproof.records._run_info import FinalRead
 from swarmproof.records.run_directory import RunDirectory, write_atomically
 from swarmproof.records.writers import Written
 
@@ -94,4 +95,4 @@ def read_answers(task: Path, stores: Sequence[Written], problem: str) -> list[di
 
 def failed(store: Written, problem: str) -> dict[str, Any]:
     """Return the entry of `final_reads` in run.json for a store that could not be read."""
-    return {"keys": store.count, "nodes": {}, "problem": problem}
+    return FinalRead(keys=store.count, nodes={}, problem=problem).to_json()

@@ -5,6 +5,7 @@ from functools import partial
 from typing import Any, Final
 
 from swarmproof.launcher.locust_process import LocustFleet
+from swarmproof.records._run_info import FinalRead
 from swarmproof.records.existing_clusters import UNSUPPORTED, read_clusters
 from swarmproof.records.periods import show_s
 from swarmproof.records.run_directory import RunDirectory
@@ -48,23 +49,29 @@ def read_back(
     must_clean = any(one.is_pending for one in read_clusters(run))  # the process of the final reads does that, too
     answers = (read or partial(read_stores, fleet, run))(stores) if stores or must_clean else []
     reads: dict[str, Any] = {}
-    for name, store, cluster, found in zip(store_names(stores), stores, homes, answers, strict=True):
-        if store.writer:
+    for name, store, cluster, answer in zip(store_names(stores), stores, homes, answers, strict=True):
+        found = FinalRead.from_json(answer)
+        if store.writer and not found.damaged:  # rewriting a user class's malformed answer would hide it from the judge
             nodes = members_at(store.writer.host, supervisor.targets)
-            _name_nodes(found, store, nodes, supervisor.targets)
+            names = _node_names(store, nodes, supervisor.targets)
+            found = _renamed(found, names)
+            # Stored names tell the judge that the history's numbers are not those of the cluster.
+            if names and not (cluster and nodes == [member.name for member in cluster.members]):
+                found |= FinalRead(node_names={plain[1:]: node for plain, node in names.items()})
             if cluster:
-                _add_cluster_state(found, store, nodes, cluster, late[cluster.name])
-            for node in nodes_left_out(store.writer.host, hosts, supervisor.targets):
-                found.setdefault("unread", {})[node] = "is not in the users' host; list all nodes in [load] host"
+                found = _with_cluster_state(found, store, nodes, cluster, late[cluster.name])
+            if left_out := nodes_left_out(store.writer.host, hosts, supervisor.targets):
+                why = "is not in the users' host; list all nodes in [load] host"
+                found |= FinalRead(unread={**found.unread, **dict.fromkeys(left_out, why)})
         elsewhere = [
             other for other, home in zip(stores, homes, strict=True) if cluster and home not in (None, cluster)
         ]
         if shared := {workload for other in elsewhere for workload in store.overlap(other)}:
-            found["shared_workloads"] = sorted(shared)
+            found |= FinalRead(shared_workloads=sorted(shared))
         wanted = cluster.name if cluster and cluster.name not in reads else name
-        reads[wanted if wanted not in reads else f"{wanted}-{len(reads) + 1}"] = found
-    for name, found in reads.items():
-        for line in describe(found):
+        reads[wanted if wanted not in reads else f"{wanted}-{len(reads) + 1}"] = found.to_json()
+    for name, entry in reads.items():
+        for line in describe(entry):
             say(f"{name}: {line}" if len(reads) > 1 else line)
     return reads
 
@@ -76,11 +83,12 @@ def in_words(keys: int, nodes: int) -> str:
 
 def describe(found: Mapping[str, Any]) -> list[str]:
     """Return the console lines for one entry of `final_reads` in run.json."""
-    lines = [f"no final read: {found['problem']}"] if "problem" in found else []
-    lines += [f"final read: {node} {why}" for node, why in found.get("unread", {}).items()]
-    lines += [f"final read: {node} had not caught up" for node in found.get("late", ())]
-    if reached := sum(answered > 0 for answered in found["nodes"].values()):
-        lines.append(in_words(found["keys"], reached))
+    read = FinalRead.from_json(found)
+    lines = [] if read.problem is None else [f"no final read: {read.problem}"]
+    lines += [f"final read: {node} {why}" for node, why in read.unread.items()]
+    lines += [f"final read: {node} had not caught up" for node in read.late]
+    if reached := sum(answered > 0 for answered in read.nodes.values()):
+        lines.append(in_words(read.keys or 0, reached))
     return lines
 
 
@@ -118,36 +126,39 @@ def _cluster_of(store: Written, clusters: Sequence[ClusterTarget]) -> ClusterTar
     return next((one for one in clusters if store.writer and all(members_at(store.writer.host, [one]))), None)
 
 
-def _add_cluster_state(
-    found: dict[str, Any], store: Written, nodes: Sequence[str], cluster: ClusterTarget, late: Sequence[str]
-) -> None:
+def _with_cluster_state(
+    found: FinalRead, store: Written, nodes: Sequence[str], cluster: ClusterTarget, late: Sequence[str]
+) -> FinalRead:
     """Add what only the supervisor knows about the nodes that were read."""
-    if nodes == [member.name for member in cluster.members]:
-        found.pop("node_names", None)  # it would tell the judge that the history's numbers are not the cluster's
+    answered, unread = dict(found.nodes), dict(found.unread)
     for member in cluster.members:
-        if member.name in found.get("unread", ()):
+        if member.name in unread:
             if store.has_only_built_in_keys:  # every node serves these, so a refusal is missing evidence
-                found["nodes"].setdefault(member.name, 0)
+                answered.setdefault(member.name, 0)
             if member.process.state is State.EXITED:
-                found["unread"][member.name] = "is not running"
+                unread[member.name] = "is not running"
+    found |= FinalRead(nodes=answered, unread=unread).without_empty()
     behind = {cluster.member_of(number).name for number in cluster.outdated_readers(late)}
     if outdated := [number for number, node in enumerate(nodes, 1) if node in behind]:
-        found["late"] = sorted({*found.get("late", ()), *late})
-        found["outdated_nodes"] = sorted({*found.get("outdated_nodes", ()), *outdated})
+        found |= FinalRead(late=sorted({*found.late, *late}), outdated_nodes=sorted({*found.outdated_nodes, *outdated}))
+    return found
 
 
-def _name_nodes(found: dict[str, Any], store: Written, nodes: Sequence[str], targets: Sequence[Target]) -> None:
-    """Rename the nodes in `found` from their position in the users' host (n1, n2, ...) to their names in the plan."""
+def _node_names(store: Written, nodes: Sequence[str], targets: Sequence[Target]) -> dict[str, str]:
+    """Map each position in the users' host (n1, n2, ...) to the node's name in the plan; {} if all are the same."""
     taken = {member.name for target in targets for member in target.members}
     names = {}
     for number, (host, port) in enumerate(store.writer.host.addresses if store.writer else (), 1):
         plain = f"n{number}"
         node = nodes[number - 1] if nodes.count(nodes[number - 1]) == 1 else ""
         names[plain] = node or (f"{host}:{port}" if plain in taken else plain)
-    if all(plain == name for plain, name in names.items()):
-        return
-    found["node_names"] = {plain[1:]: name for plain, name in names.items()}
-    for field in found.keys() & {"nodes", "unread"}:
-        found[field] = {names.get(node, node): value for node, value in found[field].items()}
-    if "late" in found:
-        found["late"] = [names.get(node, node) for node in found["late"]]
+    return {} if all(plain == name for plain, name in names.items()) else names
+
+
+def _renamed(found: FinalRead, names: Mapping[str, str]) -> FinalRead:
+    renamed = FinalRead(
+        nodes={names.get(node, node): count for node, count in found.nodes.items()},
+        unread={names.get(node, node): why for node, why in found.unread.items()},
+        late=[names.get(node, node) for node in found.late],
+    )
+    return found | renamed.without_empty()

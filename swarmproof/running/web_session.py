@@ -12,7 +12,8 @@ from swarmproof.exit_codes import EXIT_HARNESS, _worst
 from swarmproof.faults.schedule import build_schedule
 from swarmproof.plan.fault_table import FaultTable
 from swarmproof.plan.main_job import leader_kills
-from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError
+from swarmproof.records._run_info import RunInfo, read_run_info
+from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
 from swarmproof.report._junit_file import WorstTest
 from swarmproof.running._session import LOOK_AGAIN_S, Session
 from swarmproof.running.live import LiveProgress
@@ -91,21 +92,22 @@ class WebSession(Session):
 
     def _fit_schedule(self, run: RunDirectory) -> None:
         """Schedule the main job's kill of the leader for the run time that was entered in the start form."""
-        run_time_s = (run.read_json(RUN_JSON) or {}).get("load", {}).get("run_time_s") or None
+        run_time_s = read_run_info(run).load.run_time_s or None
         faults = [FaultTable.model_validate(table) for table in leader_kills(run_time_s)]
         self._plan = self._plan.model_copy(update={"fault": faults})
         self._schedule = build_schedule(self._plan.faults(), self._plan.seed, run_time_s)
         facts = facts_at_start(self._request.name, self._plan, "", self._schedule, self._supervisor.targets)
-        self.note({name: facts[name] for name in ("plan", "planned_faults", "schedule")})
+        info = RunInfo.from_json(facts)
+        self.note(RunInfo(plan=info.plan, planned_faults=info.planned_faults, schedule=info.schedule).to_json())
 
     def _judge(self) -> None:
         """Heal, run the final reads and check one test. The web UI and the targets keep running."""
         self._printer.say("the test has ended: healing faults, running final reads, checking")
         self._supervisor.stage = "settling"
         self._supervisor.engine.end_load()
-        facts = self._await_written()
-        self._interrupted = bool(facts.get("interrupted"))
-        if unreachable := facts.get("load", {}).get("unreachable"):
+        info = self._await_written()
+        self._interrupted = info.interrupted
+        if unreachable := info.load.unreachable:
             self._add_problem(unreachable)
         self.read_back(keeps_locust=True)
         self.note_end()
@@ -118,13 +120,12 @@ class WebSession(Session):
         self._judged.set()
         self._printer.say(f"web UI still at {self._fleet.web_address}; start the next test there, or exit with Ctrl-C")
 
-    def _await_written(self) -> dict[str, Any]:
+    def _await_written(self) -> RunInfo:
         """Wait until Locust has written its part of run.json, since the file may have only one writer at a time."""
         deadline = time.monotonic() + WRITTEN_WITHIN_S
         while time.monotonic() < deadline:
             with contextlib.suppress(RunDirectoryError):
-                facts: dict[str, Any] = self._run.read_json(RUN_JSON) or {}
-                if facts.get("load", {}).get("end_ns"):
-                    return facts
+                if (info := read_run_info(self._run)).load.end_ns:
+                    return info
             time.sleep(LOOK_AGAIN_S)
-        return {}
+        return RunInfo()

@@ -17,7 +17,7 @@ from swarmproof.fleet._startup.launch import is_planned
 from swarmproof.locust_adapter.listeners import listeners_of
 from swarmproof.own_options import own_option
 from swarmproof.records._read_protocol import STORES, failed, read_task, task_file, write_answers
-from swarmproof.records._run_info import RunInfo, update_run_info
+from swarmproof.records._run_info import FinalRead, RunInfo, update_run_info
 from swarmproof.records.operations import OperationLog
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run_directory import RunDirectory
@@ -55,7 +55,8 @@ class StoreReader(FinalReader):
         if self.phase.is_supervised:
             _do_task(environment, run, task_file(run, STORES))
         else:
-            update_run_info(run, RunInfo.from_json({"final_reads": read_back(environment, run)}))
+            reads = {name: FinalRead.from_json(one) for name, one in read_back(environment, run).items()}
+            update_run_info(run, RunInfo(final_reads=reads))
 
 
 def read_back(environment: Any, run: RunDirectory) -> dict[str, Any]:

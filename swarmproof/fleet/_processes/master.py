@@ -39,12 +39,14 @@ from swarmproof.fleet._startup.run_directory import RunHome, mark
 from swarmproof.locust_adapter.final_csv import complete_csv_files
 from swarmproof.locust_adapter.listeners import prepend_listener
 from swarmproof.own_options import own_name, own_option
+from swarmproof.records._load_info import LoadInfo, RequestError, UsedUpFeed
+from swarmproof.records._run_info import RunInfo, read_run_info, update_load_info, update_run_info
 from swarmproof.records.clock import read_clock
 from swarmproof.records.latency import Delta, LatencyStore
 from swarmproof.records.offered import Offered
 from swarmproof.records.progress import ProgressWriter
 from swarmproof.records.recorder import recorder
-from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError
+from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
 from swarmproof.report.failures import errors_of
 from swarmproof.stores.address import without_passwords
 
@@ -157,10 +159,10 @@ class Commander(RunExtension):
         self.store = LatencyStore(self._clock, self.start_ns)
         self.limits = thresholds.given(options)
         thresholds.note(self.run, self.limits)
-        self._watch, self._aborted = Watch(self.run.read_json(RUN_JSON) or {}), ""
+        self._watch, self._aborted = Watch(read_run_info(self.run).to_json()), ""
         role = "master" if self.is_master else "standalone"
         described = describe_load(self.environment, role, self.start_ns, self._clock, self.offered.rate)
-        self.run.update_json(RUN_JSON, {"load": described | {"run_time_s": getattr(options, "run_time", None)}})
+        update_run_info(self.run, RunInfo(load=LoadInfo.from_json(described)))
         self._progress = ProgressWriter(self.run)
         if self.loading:
             self.loading.start(self.run.path, f"standalone-{os.getpid()}")
@@ -259,8 +261,7 @@ class Commander(RunExtension):
             self.environment.parsed_options.run_warming_up = False
             now_ns = time.monotonic_ns()
             self.store.end_warm_up(now_ns)
-            load = (self.run.read_json(RUN_JSON) or {}).get("load", {})
-            self.run.update_json(RUN_JSON, {"load": load | {"warm_up_end_ns": now_ns}})
+            update_load_info(self.run, LoadInfo(warm_up_end_ns=now_ns))
 
     def _on_reset_stats(self, **_: Any) -> None:
         super()._on_reset_stats()
@@ -366,37 +367,37 @@ class Commander(RunExtension):
     def _finish(self, *, is_last: bool) -> None:
         """Write what is made of the whole run; may be called again when more has arrived."""
         if self.run is not None:
-            load = self._note_end(self.run, is_last=is_last) | evidence_of(self.recorded())
-            self.run.update_json(RUN_JSON, {"load": load})
-            self._results.write(self.run, load["end_ns"], load.get("start_time", 0.0))
+            self._note_end(self.run, is_last=is_last)
+            load = update_load_info(self.run, LoadInfo.from_json(evidence_of(self.recorded())))
+            self._results.write(self.run, load.end_ns or self.end_ns, load.start_time or 0.0)
 
-    def _note_end(self, run: RunDirectory, *, is_last: bool) -> dict[str, Any]:
-        """What run.json says of the load when it is over. `is_last`: all workers have been heard out."""
-        workers = self._workers.facts()
-        lost = workers["lost_workers"]
-        missing = (
-            self._unreported.facts(self.store, self.recorded(), lost, workers["unsalvaged_workers"]) if lost else {}
+    def _note_end(self, run: RunDirectory, *, is_last: bool) -> None:
+        """Add to run.json how the load ended. `is_last`: all workers have sent their last report."""
+        environment, load = self.environment, read_run_info(run).load
+        workers = LoadInfo.from_json(self._workers.facts())
+        lost, unsalvaged = list(workers.lost_workers), list(workers.unsalvaged_workers)
+        feeds = environment.used_up_feeds() if hasattr(environment, "used_up_feeds") else []
+        load |= workers | LoadInfo(
+            end_ns=self.end_ns or time.monotonic_ns(),
+            end_time=load.end_time or time.time(),
+            aborted=self._aborted,
+            used_up_feeds=[UsedUpFeed.from_json(one) for one in feeds],
+            errors=[RequestError.from_json(one) for one in errors_of(environment.runner)],
         )
-        if is_last and lost and self.offered.rate and hasattr(self.environment, "open_load_due"):
-            missing["lost_arrivals_about"] = self.offered.lost_about(self.environment.open_load_due())
-        if is_last and self.chosen_exit_code:
-            missing["chosen_exit_code"] = self.chosen_exit_code
-        load: dict[str, Any] = (run.read_json(RUN_JSON) or {}).get("load", {})
-        load |= {
-            "end_ns": self.end_ns or time.monotonic_ns(),
-            "end_time": load.get("end_time") or time.time(),
-            **workers,
-            **(self._clocks.facts() if self._clocks else {}),
-            "aborted": self._aborted,
-            **({"ended_by_script": True} if self._stopped_by_script and not lost else {}),
-            **({"unreachable": self._unreachable} if self._unreachable else {}),
-            **self.health.facts(),
-            **kernel_times(self.environment.parsed_options, self.health),
-            **self.offered.facts(),
-            **(self._little.facts() if applies(self.environment, self.offered.rate) else {}),
-            **missing,
-            "used_up_feeds": self.environment.used_up_feeds() if hasattr(self.environment, "used_up_feeds") else [],
-            "errors": errors_of(self.environment.runner),
-        }
-        run.update_json(RUN_JSON, {"load": load, **({"interrupted": True} if self.stopped_by_hand else {})})
-        return load
+        for entries in (
+            self._clocks.facts() if self._clocks else {},
+            self.health.facts(),
+            kernel_times(environment.parsed_options, self.health),
+            self.offered.facts(),
+            self._little.facts() if applies(environment, self.offered.rate) else {},
+            self._unreported.facts(self.store, self.recorded(), lost, unsalvaged) if lost else {},
+        ):
+            load |= LoadInfo.from_json(entries)
+        if is_last and lost and self.offered.rate and hasattr(environment, "open_load_due"):
+            load |= LoadInfo(lost_arrivals_about=self.offered.lost_about(environment.open_load_due()))
+        load |= LoadInfo(
+            ended_by_script=bool(self._stopped_by_script and not lost),
+            unreachable=self._unreachable,
+            chosen_exit_code=self.chosen_exit_code if is_last else None,
+        ).without_empty()
+        update_run_info(run, RunInfo(load=load, interrupted=bool(self.stopped_by_hand)).without_empty())
