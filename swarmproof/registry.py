@@ -8,7 +8,7 @@ import traceback
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from functools import cache, cached_property
-from importlib.metadata import EntryPoint, EntryPoints, entry_points
+from importlib.metadata import Distribution, EntryPoint, EntryPoints, entry_points
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -49,8 +49,14 @@ def _package_of(module: str) -> str:
     return module.partition(":")[0].partition(".")[0]
 
 
+@cache
+def _name_of(distribution: Distribution) -> str:
+    """Cached, because each access parses the package's metadata."""
+    return distribution.name
+
+
 def _distribution_of(point: EntryPoint) -> str:
-    return point.dist.name if point.dist else _package_of(point.value)
+    return _name_of(point.dist) if point.dist else _package_of(point.value)
 
 
 def _is_plugin(point: EntryPoint) -> bool:
@@ -164,7 +170,7 @@ class Registry(Mapping[str, T]):
         return found
 
     def usable(self) -> dict[str, T]:
-        """Those that can be loaded, for listings and searches. The others raise their error when they are named."""
+        """The entry points that can be loaded, for listings and searches. The others raise when they are named."""
         found = {}
         for name in self:
             with suppress(PluginError):

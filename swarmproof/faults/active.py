@@ -36,7 +36,7 @@ REPLACED_WITHIN_S = 3.0
 
 
 class ActiveFault:
-    """A fault that has been decided: `run` carries it out and returns when all is healed and observed."""
+    """One injection whose nodes are chosen. `run` injects it, and returns when it is healed and recorded."""
 
     def __init__(
         self,
@@ -74,7 +74,7 @@ class ActiveFault:
         self._ended: list[Member] = []
 
     def start(self) -> None:
-        """Carry it out in a thread of its own. Without memory for one it is not, and the record says so."""
+        """Carry it out in a thread of its own. If no thread can be started, the record gets the error."""
         try:
             threading.Thread(target=self.run, name=f"fault-{self.record.id}", daemon=True).start()
         except (RuntimeError, MemoryError):
@@ -139,7 +139,7 @@ class ActiveFault:
         self._heal_now.set()
 
     def abandon(self) -> None:
-        """Continue what is paused, restart nothing: the targets are about to be stopped."""
+        """Heal now, but restart no process, because the targets are about to be stopped."""
         self._abandoned.set()
         self._heal_now.set()
 
@@ -198,7 +198,7 @@ class ActiveFault:
         self.effect_seen.set()
 
     def _observe_outage(self, cluster: ClusterTarget) -> None:
-        """Who leads next, and when a write is acknowledged again; in seconds from the injection."""
+        """Record the seconds from the injection to the next leader, and to the next acknowledged write."""
         watch = cluster.watch
         if watch is None:
             return

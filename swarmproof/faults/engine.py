@@ -53,7 +53,7 @@ class FaultRefused(ValueError):
 
 
 class FaultEngine:
-    """One per run. `write` stores a record (again each time it changes), `say` tells a person."""
+    """One per run. `write` stores a record (again each time it changes), `say` prints a line."""
 
     def __init__(
         self,
@@ -102,7 +102,7 @@ class FaultEngine:
         return self.inject_spec(FaultSpec(kind, normal_target(target), at_s=0.0, heal_after_s=heal_after_s))
 
     def inject_spec(self, spec: FaultSpec) -> FaultRecord:
-        """As `inject`, with everything that a fault can be told.
+        """As `inject`, with options and toxics.
 
         Errors, all without a record: FaultMistake and NoSuchTarget when it can never be done here, FaultRefused when
         it cannot be done now.
@@ -252,7 +252,7 @@ class FaultEngine:
     def _in_the_way_of(self, target: str) -> str:
         """Why a live fault on `target` is not even waited for; "" for nothing.
 
-        Two people who ask for the same mean it once; and what is down has nobody to kill.
+        A second request for the same node is probably a duplicate, and a node that is down cannot be hit.
         """
         if self._ending.is_set():
             return LOAD_IS_OVER
@@ -265,7 +265,7 @@ class FaultEngine:
         return f"{', '.join(down)} is not running" if down else ""
 
     def _not_yet(self, target: str, choice: Choice) -> str:
-        """Why these must not be hit now; empty when they may."""
+        """Why the chosen nodes must not get a fault yet; empty if they may."""
         down = {member.name for active in self._unfinished() if active.silences for member in active.choice.members}
         members = choice.members
         of_the_cluster = split_target(target)[0] in CLUSTER_SELECTORS

@@ -91,27 +91,32 @@ class Claimed:
 
 @dataclass(slots=True)
 class Check:
-    """One question and its answer. ``reason`` is one sentence; ``evidence`` the counts behind it.
+    """The result of one check, such as `Check("order", INVALID, "note 7 was read before note 6")`."""
 
-    ``invalid_keys`` and ``unknown_keys`` of all checks together are those of the verdict.
-    """
-
+    #: Its name in the report, and in the claims that it establishes.
     name: str
+    #: VALID, INVALID, UNKNOWN or NOT_APPLICABLE.
     verdict: str
+    #: One sentence that explains the verdict.
     reason: str
+    #: The counts behind it, as JSON data.
     evidence: dict[str, Any] = field(default_factory=dict)
+    #: One violation as JSON data, with a ``sentence`` that describes it.
     counterexample: dict[str, Any] | None = None
+    #: The keys that violate the check, and those that it could not decide. The verdict lists those of all checks.
     invalid_keys: tuple[str, ...] = ()
     unknown_keys: tuple[str, ...] = ()
     #: The reason in a few words, for a sentence about several checks.
     brief: str = ""
-    #: What happened in the store's own words, and what prevents it: ``sentence``, and the ``page`` that says so.
+    #: The cause in the store's own terms and its remedy: a ``sentence``, and the ``page`` of the store's manual.
     explanation: dict[str, str] | None = None
+    #: The operations, nodes and period that it covers. It is filled in for the checks of a Checker.
     examined: Examined | None = None
     #: What the check left out, such as a skipped search or an unread node: one short phrase each.
     not_checked: tuple[str, ...] = ()
 
     def to_json(self) -> dict[str, Any]:
+        """Return its entry in verdict.json."""
         result: dict[str, Any] = {
             "name": self.name,
             "verdict": self.verdict,

@@ -17,7 +17,7 @@ COMPLETION_BUFFER_BYTES = 64 * 1024
 
 
 class HistoryError(Exception):
-    """A history that cannot be read; the text names file and place."""
+    """A history cannot be read, or has operations that its workload does not. The text says where."""
 
 
 class RecordLog:

@@ -209,7 +209,7 @@ class Store:
         raise NotImplementedError
 
     def guarded_write(self, lock: str, token: Any) -> Any:
-        """Write to the resource that the lock protects. Return whether it accepted: it must not after a higher token."""
+        """Write to the lock's resource. Return whether it accepted, which it must not after a higher token."""
         raise NotImplementedError
 
     # -- on a cluster that swarmproof did not start; the names of a run's keys, queues, ... begin with `<mark>/` ------

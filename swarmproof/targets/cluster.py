@@ -37,7 +37,7 @@ NODE_COUNTS = (1, 3, 5)
 class ClusterMember(Member):
     """One node. `node_id` is its number from 1 on, `name` how it is shown."""
 
-    #: How it is spoken to.
+    #: The class of the supervisor's connections to it.
     connection_class: ClassVar[type[NodeConnection]] = KvConnection
     host = LOOPBACK
 
@@ -111,14 +111,15 @@ class ClusterTarget(Target):
 
     _members: Sequence[ClusterMember]
     members: Sequence[ClusterMember]
-    #: Whether it can read back what the probe has written: only then does that belong into the history.
+    #: Whether the supervisor's probe writes can be read back. Only then are they recorded in the history.
     has_keys = True
-    #: Whether the supervisor can write to it.
+    #: Whether the supervisor can make probe writes, which time an outage.
     takes_probe = True
     #: Whether `wait_until_all_answer` shows that the nodes serve all that the leader has.
     tracks_replicas = True
+    #: How long the nodes may take to elect their first leader.
     leader_within_s: ClassVar[float] = LEADER_WITHIN_S
-    #: For nodes that would first hand over their roles when asked to stop.
+    #: Whether the nodes are stopped with SIGKILL, because a graceful stop would first hand over their roles.
     stops_by_kill: ClassVar[bool] = False
 
     def __init__(
@@ -152,6 +153,7 @@ class ClusterTarget(Target):
 
     @property
     def has_leader(self) -> bool:
+        """Whether one node leads, according to the capability LEADER."""
         return LEADER in self.capabilities
 
     def references(self) -> Mapping[str, str]:
@@ -178,6 +180,7 @@ class ClusterTarget(Target):
 
     @property
     def has_peer_links(self) -> bool:
+        """Whether the traffic between its nodes goes through the proxy."""
         return PEERS in self._links and self._count > 1
 
     def _node_ports(self) -> Sequence[int]:
@@ -190,12 +193,12 @@ class ClusterTarget(Target):
         return node_names(self.name, self._count, "" if self._around.has_other_clusters else self.kind)
 
     def prepare(self) -> None:
-        """What must be there before a node starts. Part of `start`; for those who start the nodes one by one."""
+        """Set up what the nodes need before they start. `start` calls it."""
         if self._around.link_control is not None and self._link_plans:
             self._around.link_control.open(LOOPBACK, self._link_plans)
 
     def _client_ports(self, names: Sequence[str], ports: Sequence[int], *, framed: bool = False) -> Sequence[int]:
-        """The ports that clients are told: those of the nodes, or of links in front of them."""
+        """Return the ports that clients connect to: those of the nodes, or of links in front of them."""
         self._link_plans = []
         if CLIENTS not in self._links:
             return ports
@@ -274,18 +277,19 @@ class ClusterTarget(Target):
         super().stop()
 
     def leader(self) -> Leadership | None:
-        """Who leads now, as the watch knows; None before `start`."""
+        """Return the current leader according to the latest polls; None if there is none, or before `start`."""
         return self.watch.leader() if self.watch is not None and self.has_leader else None
 
     def why_leader_is_unknown(self) -> str:
-        """Why `leader()` has returned None."""
+        """Return the reason why `leader()` has returned None, for a message."""
         return "the cluster had no leader"
 
     def member_of(self, node_id: int) -> ClusterMember:
+        """Return the node with this number, counted from 1."""
         return self._members[node_id - 1]
 
     def wait_for_leader(self, timeout_s: float | None = None) -> Leadership:
-        """Errors: TargetNotReady when nobody leads in time."""
+        """Wait until a node leads, and return it. Errors: TargetNotReady after the timeout."""
         timeout_s = self.leader_within_s if timeout_s is None else timeout_s
         found = self.start_watching().wait_for_leader(timeout_s)
         if found is None:
@@ -294,9 +298,9 @@ class ClusterTarget(Target):
         return found
 
     def wait_until_all_answer(self, timeout_s: float, *, skip_the_dead: bool = False) -> list[str]:
-        """Wait until every node answers and knows who leads; the names of those that do not by then.
+        """Wait until every node answers and knows the leader. Return the names of those that did not in time.
 
-        `skip_the_dead`: nobody will start again what has ended, so it is not waited for.
+        `skip_the_dead`: do not wait for nodes that have exited.
         """
         watch = self.start_watching()
         began_ns = time.monotonic_ns()  # what a node said before may be from before its death
@@ -311,7 +315,7 @@ class ClusterTarget(Target):
                 time.sleep(0.02)
 
     def outdated_readers(self, late: Sequence[str]) -> list[int]:
-        """Nodes whose answers may lack what was acknowledged, without a loss, while those named in `late` are."""
+        """Return the numbers of the nodes that may serve stale reads while the nodes named in `late` lag behind."""
         return []
 
     def rows(self) -> list[MemberRow]:
@@ -345,6 +349,6 @@ class ClusterTarget(Target):
 
 
 def node_names(cluster: str, nodes: int, kind: str = "raft") -> list[str]:
-    """What the nodes are called: n1, n2 ...; with the cluster's name in front when it has one of its own."""
+    """Return the nodes' names: n1, n2 ..., prefixed with the cluster's name if that differs from its kind."""
     prefix = "" if cluster == kind else f"{cluster}-"
     return [f"{prefix}n{node}" for node in range(1, nodes + 1)]

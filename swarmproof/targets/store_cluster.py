@@ -1,4 +1,4 @@
-"""What the stores that people run have in common as targets: replicas that follow a leader at their own pace."""
+"""The base of clusters that are probed through a client library, and whose replicas may lag behind the leader."""
 
 import importlib.util
 import shutil
@@ -31,12 +31,12 @@ class StoreTarget(ClusterTarget):
 
     @abstractmethod
     def _take_settings(self, settings: Mapping[str, Setting]) -> None:
-        """Called once, before there are nodes. Errors: TargetNotStarted for those that are not the plan's."""
+        """Called once, before there are nodes. Errors: TargetNotStarted for settings that a plan may not change."""
 
     def wait_until_all_answer(self, timeout_s: float, *, skip_the_dead: bool = False) -> list[str]:
-        """Also until each node follows the leader and has what that had: a replica that is late has lost nothing.
+        """Wait until every node answers and has the leader's writes. Return the names of those that did not in time.
 
-        One that led before a failover and still says so is no replica yet, and knows nothing of the time since.
+        A former leader that still claims its role counts as lagging.
         """
         began_ns = time.monotonic_ns()  # what the leader said before lacks the last writes
         deadline = time.monotonic() + timeout_s
@@ -66,7 +66,7 @@ class StoreTarget(ClusterTarget):
                 time.sleep(LOOK_AGAIN_S)
 
     def outdated_readers(self, late: Sequence[str]) -> list[int]:
-        """A replica answers reads with what it has."""
+        """Return the numbers of the nodes named in `late`: a lagging replica serves stale reads."""
         return [member.node_id for member in self.members if member.name in late]
 
 

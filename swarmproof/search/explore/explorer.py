@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from swarmproof.exit_codes import EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.schedule import FaultSpec
 from swarmproof.plan.errors import PlanError
 from swarmproof.search.explore.candidates import Candidate, candidates_of, services_of, why_impossible
@@ -47,6 +48,8 @@ def check_scope(base: BasePlan, scope: Scope) -> None:
     if unknown := [name for name in scope.services if name not in names]:
         raise PlanError(f"--service: there is no {unknown[0]!r} in the plan; there are: {', '.join(names)}")
     if scope.kinds:
+        for kind in scope.kinds:
+            CATALOGUE.get(kind)  # a broken plugin raises its error
         nodes = {node for table in base.plan.target for node in table.names_among(base.plan.target)}
         found = _in_scope(candidates_of(base.plan, nodes, all_faults=scope.all_faults), scope)
         usable = {one.spec.kind for one in found if not one.excluded}
