@@ -74,7 +74,8 @@ def test_up_shows_addresses_and_status_fault_heal_and_down_act_on_it(up: Up, tmp
 def test_a_live_fault_is_refused_for_the_same_reason_as_a_planned_one(up: Up, tmp_path: Path) -> None:
     (tmp_path / "plan.toml").write_text(
         '[[target]]\nkind = "envelope"\nlinks = true\n'
-        '[[target]]\nkind = "command"\nname = "worker"\ncommand = "sh -c \'echo up; exec sleep 600\'"\nready = "log:up"\n'
+        '[[target]]\nkind = "command"\nname = "worker"\n'
+        'command = "sh -c \'echo up; exec sleep 600\'"\nready = "log:up"\n'
         '[load]\nlocustfile = "envelope"\nrun_time = "5s"\n'
     )
     up("plan.toml")
