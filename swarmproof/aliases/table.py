@@ -262,6 +262,7 @@ ARGUMENTS: Final[dict[str, dict[str, Renamed]]] = {
     "faults.network": {"links_of": _STRIKE},
     "faults.sequences": {"wait_until_back": _STRIKE},
     "faults.preconditions": {"check_live": _BOARD},
+    "running.building": {"build_targets": {"around": "context"}},
     "fleet._final_reads.phase": {"FinalReader.__init__": {"audit": "phase"}},
     "workloads.ledger.proof": {"Proof.__init__": {"audit": "phase"}},
     "fleet._startup.locustfile": {"apply_plan": {"told": "context"}},

@@ -183,6 +183,7 @@ def test_two_tests_in_the_web_ui(locust: Locust, run: RunDirectory, processes: i
     second = RunDirectory(run.path.parent / page["run"])
     assert_valid(second, kills=1)
     assert not second.read_json(RUN_JSON)["interrupted"]
+    assert second.read_json(RUN_JSON)["origin"] == run.read_json(RUN_JSON)["origin"]
     assert page["standing"]["class"] == "doubtful"
     codes = {one.read_json(VERDICT_JSON)["exit_code"] for one in (run, second)}
     assert process.stop(WITHIN_S) == (2 if 2 in codes else 4)

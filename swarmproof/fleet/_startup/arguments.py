@@ -14,6 +14,7 @@ from typing import Any, Final, NoReturn
 from swarmproof.fleet._startup.plan_options import (
     OF_OUR_USERS,
     UNRECOGNIZED,
+    _goes_to_swarmproof,
     find_flag,
     fit,
     key_of,
@@ -235,7 +236,7 @@ class _Sorter:
     def _warn_of_both(self, flag: str, *, is_ours: bool) -> None:
         ours = PREFIX + flag[2:] if flag.startswith("--") else "its long name"
         self._answer.warnings.append(
-            f"{flag} goes to swarmproof; for the locustfile's option of that name, write -o {key_of(flag)}=VALUE"
+            _goes_to_swarmproof(flag)
             if is_ours
             else f"{flag} goes to the locustfile; for swarmproof's option of that name, write {ours}"
         )
