@@ -14,6 +14,7 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.violations import read_violations
 from swarmproof.runtime.ports import free_ports
 from tests.processes import CONDITION_DEADLINE_S, Process
+from tests.verdicts import code_of_run
 
 RUN_DEADLINE_S = 90.0
 # For runs that wait for replies to time out: a healthy reply beats it even if the server is paused for a second.
@@ -24,7 +25,7 @@ class LocustRun:
     """The outcome: exit code, output, Locust's own table and errors, violations by kind."""
 
     def __init__(self, exit_code: int, log: str, directory: Path) -> None:
-        self.exit_code = exit_code
+        self.exit_code = code_of_run(exit_code, directory / "run")
         self.log = log
         self.run = RunDirectory(directory / "run")
         table = directory / "stats.json"
