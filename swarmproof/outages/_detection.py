@@ -73,7 +73,7 @@ class Outage:
     @property
     def longest_s(self) -> float:
         """The length of the longest single outage; 0 without one."""
-        return max((end - begin for begin, end in self.downtime), default=0.0)
+        return float(max((end - begin for begin, end in self.downtime), default=0))
 
     @property
     def end_s(self) -> float:

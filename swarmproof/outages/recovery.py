@@ -1,4 +1,4 @@
-"""Figures of recovery in words. What is known by whole seconds only is a bound, and says so.
+"""The words for the figures of outages.csv. A figure that is known only in whole seconds is marked as a bound.
 
 >>> recovery_lines({"detection_s": {"min": 0.78, "median": 0.78, "max": 0.78, "count": 1, "whole_seconds": 1}})
 ['first error or silence within 0.78 s']
@@ -9,7 +9,7 @@ from typing import Final
 
 from swarmproof.records._run_info import Spread
 
-#: Figures of outages.csv in the order in which they are told.
+#: Columns of outages.csv with their words, in the order in which they are shown.
 WORDS: Final = {
     "detection_s": "first error or silence",
     "new_leader_s": "new leader",
@@ -19,11 +19,11 @@ WORDS: Final = {
     "worst_client_gap_s": "longest wait of one client",
 }
 
-#: Where the figures of a row come from (`source`): single operations, or what ended in each second.
+#: The values of the column `source`: figures come from single operations, or from counts per second.
 HISTORY: Final = "history"
 SECONDS: Final = "seconds"
 
-#: Of whole seconds: what is timed is at most so long, a silence at least.
+#: In whole seconds, a time since the fault is an upper bound, and a gap a lower bound.
 _BOUNDS: Final = {
     "outage_s": "≤ ",
     "detection_s": "≤ ",
@@ -38,17 +38,17 @@ _TOLD_WITH_THE_FAULT: Final = frozenset({"new_leader_s", "first_ack_s", "recover
 
 
 def bound_of(name: str, source: object) -> str:
-    """`≤ ` or `≥ ` before a figure that is only known so well, else ""."""
+    """Return the prefix of a figure of outages.csv: `≤ ` or `≥ ` if its `source` makes it a bound, else ""."""
     return _BOUNDS.get(name, "") if source == SECONDS else ""
 
 
 def bound_over_faults(name: str, figures: Mapping[str, float]) -> str:
-    """The same of min, median and max over several faults (run.json's `recovery`)."""
+    """Return the `bound_of` a figure that is summarized over several faults, as under `recovery` in run.json."""
     return bound_of(name, SECONDS if Spread.from_json(figures).whole_seconds else HISTORY)
 
 
 def recovery_lines(recovery: Mapping[str, Mapping[str, float]]) -> list[str]:
-    """The figures over the faults of a run; of a single one those that its own line does not have."""
+    """Describe run.json's `recovery`, one line per figure. With a single fault, omit what the fault's line shows."""
     lines = []
     for name in _TOLD:
         spread = Spread.from_json(recovery.get(name, {}))

@@ -34,7 +34,7 @@ _STRIP_EDGE: Final = 5
 
 
 def faults_section(contents: Contents) -> str:
-    """All about the faults of a run, "" when there were none."""
+    """Return the HTML of the section on faults, or "" if the run had none."""
     if not contents.faults:
         return ""
     faults = [(fault, fault_summary(contents, fault), _healed(contents, fault)) for fault in contents.faults]
@@ -68,7 +68,7 @@ def _healed(contents: Contents, fault: FaultRecord) -> str:
 
 
 def _outages(contents: Contents) -> dict[str, object]:
-    """What each fault cost the clients; columns that no fault has are left out."""
+    """Return the table of outages.csv, without the columns that are empty for every fault."""
     rows = contents.outages
     columns = [column for column in _TABLE if any(row.get(column[0]) for row in rows)]
     rounded = any(row.get("source") == SECONDS for row in rows)
@@ -79,7 +79,7 @@ def _outages(contents: Contents) -> dict[str, object]:
 
 
 def _fault_name(contents: Contents, row: dict[str, str]) -> str:
-    """With the same moment as in the list of the faults."""
+    """Name the fault of a row, with the same time as in the list of faults."""
     at_s = next((contents.fault_at_s(fault) for fault in contents.faults if str(fault.id) == row.get("id")), None)
     if at_s is None:
         at_s = _number(row.get("elapsed_s", ""))
@@ -104,13 +104,13 @@ def _number(text: str) -> float | None:
 
 
 def _spread(contents: Contents) -> dict[str, object]:
-    """Per kind of fault and figure: how many, min, median, max, and a dot for each fault."""
+    """Return a table with the count, min, median and max of each figure, by kind of fault."""
     gathered: dict[tuple[str, str], list[float]] = defaultdict(list)
     for row in contents.outages:
         for name, words in _SPREAD:
             value = _number(row.get(name, ""))
             if value is not None and value >= 0:
-                # What is rounded is not spread together with what is not.
+                # Bounds and exact figures get separate rows.
                 bound = bound_of(name, row.get("source")).strip()
                 gathered[row.get("kind", "?"), f"{words} ({bound})" if bound else words].append(value)
     values = {key: found for key, found in gathered.items() if len(found) > 1}  # one fault alone has no spread
@@ -132,7 +132,7 @@ def _spread(contents: Contents) -> dict[str, object]:
 
 
 def _strip(values: Sequence[float], longest: float) -> str:
-    """A dot for each value on a line from 0 to the longest of the table, a bar from the least to the most."""
+    """Draw the values as dots on an SVG line from 0 to `longest`, with their range and median."""
     room = _STRIP_WIDTH - 2 * _STRIP_EDGE
 
     def x(value: float) -> float:
