@@ -75,7 +75,8 @@ def impacts_in(case: Any) -> Any:
 def live_seconds(self: Any) -> Any:
     from swarmproof.aliases.outages import Second
 
-    return [
-        Second(at_s, *outcomes, times.percentile_us(50), times.percentile_us(99), float(times.max_us), times.total > 0)
-        for at_s, times, outcomes in self.store.by_second()
-    ]
+    seconds = []
+    for at_s, times, (ok, failed, unknown, cancelled) in self.store.by_second():
+        p50_us, p99_us = times.percentiles_us((50, 99))
+        seconds.append(Second(at_s, ok, failed, unknown, cancelled, p50_us, p99_us, times.max_us, times.total > 0))
+    return seconds
