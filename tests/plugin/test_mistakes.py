@@ -142,9 +142,12 @@ def test_exceptions_of_a_fault_and_a_checker_make_the_run_unknown(tmp_path):
         (CHECK, "    def check(self, events):\n"),
         ('"post", len(posts), lost,', '"post", len(posts), lost, evidence={"keys": {1}},'),
         (":NotesChecker", ":Notes"),
+        ("store.post(key, note))\n", "store.post(key, note)); {}[1]\n"),
+        ("(client, names, read)\n", "(client, names, read); {}[1]\n"),
+        ("def finish(", "def end("),
     ],
 )
-def test_a_malformed_checker_makes_the_run_unknown(tmp_path, edit):
+def test_a_mistake_in_a_workload_makes_the_run_unknown(tmp_path, edit):
     done = run(tmp_path, [edit], *NOTES)
     assert (done.returncode, naming("notes") in done.stdout) == (2, True), done.stdout
 

@@ -13,7 +13,7 @@ from swarmproof.locust_adapter.listeners import listeners_of
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.host import Host
 from swarmproof.protocols.kv import APPEND, DELETE, GET, PUT
-from swarmproof.records.workloads import KEYS, needed_methods
+from swarmproof.records.workloads import KEYS, SPECS, needed_methods
 from swarmproof.registry import PluginError
 from swarmproof.stores.address import Login, parse_store_host
 from swarmproof.stores.housekeeping import Housekeeper
@@ -187,10 +187,14 @@ class StoreBaseUser(KvUser):
             return user.mistake
         for model, of_model in names.items():
             if model in WORKLOADS and isinstance(user.client, StoreClient):
-                workload = WORKLOADS[model](user)
-                if reading := user.client.reading:
-                    reading.model, reading.split = model, workload.split
-                workload.finish(user.client, of_model)
+                try:
+                    with SPECS.blaming(model):
+                        workload = WORKLOADS[model](user)
+                        if reading := user.client.reading:
+                            reading.model, reading.split = model, workload.split
+                        workload.finish(user.client, of_model)
+                except PluginError as error:
+                    return str(error)
         return ""
 
     @classmethod

@@ -15,8 +15,10 @@ from gevent import getcurrent
 from locust import TaskSet, User
 
 from swarmproof.locust_adapter.listeners import ENDINGS
+from swarmproof.own_options import own_option
 from swarmproof.records.evidence import Place, loss_of
 from swarmproof.records.recorder import recorder
+from swarmproof.records.workloads import SPECS
 
 _NS_PER_S: Final = 1_000_000_000
 
@@ -35,7 +37,16 @@ def on_user_error(user_instance: Any = None, exception: Any = None, tb: Any = No
     """Count an exception from Locust's `user_error` event, unless Locust uses it for control flow."""
     if not isinstance(exception, Exception) or isinstance(exception, ENDINGS):
         return
-    recorder.evidence.add_raised(place_of(exception, tb), str(exception), _second_of_loss(user_instance))
+    message = ": ".join(filter(None, (_plugin_of_workload(user_instance), str(exception))))
+    recorder.evidence.add_raised(place_of(exception, tb), message, _second_of_loss(user_instance))
+
+
+def _plugin_of_workload(user_instance: Any) -> str:
+    """Return the plugin whose workload this user runs, as messages call it; or ""."""
+    user = getattr(user_instance, "user", user_instance)  # Locust passes the task set
+    if not isinstance(user, User) or getattr(user, "workload", None) is None:
+        return ""
+    return SPECS.plugin(str(own_option(user.environment.parsed_options, "workload")))
 
 
 def place_of(exception: Exception, tb: TracebackType | None) -> Place:
