@@ -17,7 +17,7 @@ from swarmproof.fleet._startup.inspection import inspect_and_exit
 from swarmproof.fleet._startup.jobs import InspectJob, LoadJob, PlannedJob, ReadJob, RolesJob, take_job
 from swarmproof.fleet._startup.script_output import marking_script_output
 from swarmproof.fleet._startup.settings import ERROR_PREFIX, USER_SCRIPT, Settings, install
-from swarmproof.locust_adapter.startup import load_without_working_directory
+from swarmproof.locust_adapter.startup import import_locust_quickly, load_without_working_directory
 from swarmproof.redaction.streams import redact_streams
 
 
@@ -27,7 +27,7 @@ def main() -> None:
     if isinstance(job, InspectJob):
         inspect_and_exit(job)
     if job is None:
-        _attach_extension()
+        _import_with_extension()
         _run_locust()
     else:
         sys.argv = ["locust", *job.arguments, *sys.argv[1:]]
@@ -56,12 +56,12 @@ def _run_planned(job: PlannedJob) -> None:
 
 def _prepare(job: PlannedJob) -> Settings:
     """Make the plan take precedence over Locust's settings and the locustfile's hosts."""
+    _import_with_extension()
     report = job.settings_file if isinstance(job, LoadJob) else None
     settings = Settings(job.source, Path(report or os.devnull))
     install(settings, writes_files=report is not None)
     if job.source != USER_SCRIPT:
         load_without_working_directory()
-    _attach_extension()
     if job.source == USER_SCRIPT:
         from swarmproof.fleet._startup.locustfile import apply_plan_at_init
 
@@ -69,9 +69,8 @@ def _prepare(job: PlannedJob) -> Settings:
     return settings
 
 
-def _attach_extension() -> None:
-    import_module("locust.main")
-    import_module("swarmproof.fleet.extension")
+def _import_with_extension() -> None:
+    import_locust_quickly("swarmproof.fleet.extension")
     redact_streams("stderr")  # a locustfile may fail to import, before the extension redacts anything
 
 

@@ -1,10 +1,33 @@
 """Changes steps of `locust.main.main`. Call these functions before it."""
 
+import gc
 import os
 from collections.abc import Callable
-from functools import partial
-from importlib import import_module
+from functools import cache, partial
+from importlib import import_module, metadata
 from typing import Any
+
+
+def import_locust_quickly(*modules: str) -> None:
+    """Import Locust and then `modules`, a quarter faster than plain imports would.
+
+    While gevent patches the standard library, it searches all installed packages for its plugins 25 times; here one
+    search serves all. Garbage collections, which find next to nothing during imports, are put off.
+    """
+    find: Any = metadata.entry_points
+    find_all = cache(find)
+    metadata.entry_points = lambda **wanted: find_all().select(**wanted) if wanted else find()  # type: ignore[assignment]
+    gc.disable()
+    try:
+        try:
+            import_module("locust")
+        finally:
+            metadata.entry_points = find
+        for module in ("locust.main", *modules):
+            import_module(module)
+        gc.freeze()
+    finally:
+        gc.enable()
 
 
 def load_without_working_directory() -> None:

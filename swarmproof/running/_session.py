@@ -12,11 +12,11 @@ from swarmproof.launcher.scenarios import is_built_in
 from swarmproof.records._traffic import TRAFFIC_JSON
 from swarmproof.records.operations import HistoryError
 from swarmproof.records.progress import ProgressReader
-from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError
-from swarmproof.report._conclusion import conclude
+from swarmproof.records.run_directory import PROGRESS_JSONL, RUN_JSON, RunDirectory, RunDirectoryError
 from swarmproof.report.contents import Contents
 from swarmproof.report.printer import Printer
 from swarmproof.running._load import describe_load
+from swarmproof.running._preloading import preload_conclusion
 from swarmproof.running._read_phase import ReadPhase
 from swarmproof.running._request import HarnessFailed, LoadRefused, RunRequest
 from swarmproof.running._traffic_watch import watch_if_needed
@@ -92,6 +92,7 @@ class Session:
         fleet = self._fleet
         try:
             fleet.start()
+            preload_conclusion(lambda: not (fleet.finished.is_set() or self._run.file(PROGRESS_JSONL).exists()))
             if fleet.web_address:
                 self._printer.say(f"web UI at {fleet.web_address}; start the load there, and press Ctrl-C here to exit")
             printer = Printer(quiet=True) if self._request.only_summary else self._printer
@@ -202,6 +203,8 @@ class Session:
 
     def conclude(self) -> int:
         """Check the test, write its reports, print the result and return the exit code."""
+        from swarmproof.report._conclusion import conclude  # see `preload_conclusion`
+
         conclusion = conclude(self._run, self._printer, problems=self._problems, markdown=self._request.markdown)
         self.contents = conclusion.contents
         return conclusion.exit_code

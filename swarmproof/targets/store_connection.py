@@ -6,7 +6,6 @@ from typing import ClassVar
 
 from swarmproof.protocols.kv import NOT_LEADER, UNKNOWN, KvReply, KvRequest
 from swarmproof.stores.answering import answer, words_of
-from swarmproof.stores.asyncio_store import LoneAsyncioStore, is_asyncio
 from swarmproof.stores.store import Node, Store
 from swarmproof.targets.kv_client import PIPELINE_DEPTH, KvUnavailable, NodeConnection, NodeStatus
 
@@ -68,6 +67,8 @@ class StoreConnection(NodeConnection):
     def _connected(self, timeout_s: float) -> Store:
         if self._store is None:
             store = self.store_class()
+            from swarmproof.stores.asyncio_store import LoneAsyncioStore, is_asyncio  # asyncio is slow to import
+
             if is_asyncio(self.store_class):
                 store = LoneAsyncioStore(store)
             with self._closing_on_error():

@@ -20,7 +20,7 @@ from swarmproof.fleet._startup.arguments import (
 from swarmproof.fleet._startup.jobs import InspectJob
 from swarmproof.fleet._startup.settings import BUILT_IN, USER_SCRIPT, Settings, install
 from swarmproof.locust_adapter.parsers import actions_by_flag
-from swarmproof.locust_adapter.startup import load_without_working_directory
+from swarmproof.locust_adapter.startup import import_locust_quickly, load_without_working_directory
 
 #: As long as the supervisor waits for Locust's first progress.
 IMPORT_WITHIN_S: Final = 90
@@ -63,10 +63,10 @@ class _Settings(Settings):
 
 
 def _inspect(question: Question) -> dict[str, Any]:
+    import_locust_quickly("swarmproof.fleet.extension")  # the extension adds its options
     from locust import argument_parser, log
     from locust import main as locust_main
 
-    from swarmproof.fleet import extension  # noqa: F401  (adds its options)
     from swarmproof.fleet._final_reads import declared_reads
 
     install(_Settings(question))
