@@ -9,6 +9,15 @@ from typing import Any, NoReturn
 from swarmproof.faults.schedule import ScheduledFault
 from swarmproof.launcher.locust_process import LocustFleet
 from swarmproof.launcher.scenarios import is_built_in
+from swarmproof.records._run_info import (
+    Action,
+    FinalRead,
+    LocustSettings,
+    Origin,
+    RunInfo,
+    update_run_info,
+    write_run_info,
+)
 from swarmproof.records._traffic import TRAFFIC_JSON
 from swarmproof.records.operations import HistoryError
 from swarmproof.records.progress import ProgressReader
@@ -66,7 +75,8 @@ class Session:
     def _create_run_json(self, run: RunDirectory) -> None:
         request = self._request
         facts = facts_at_start(request.name, self._plan, request.text, self._schedule, self._supervisor.targets)
-        run.write_json(RUN_JSON, facts | {"origin": origin_of(request.file, request.beside, request.launch)})
+        origin = Origin.from_json(origin_of(request.file, request.beside, request.launch))
+        write_run_info(run, RunInfo.from_json(facts) | RunInfo(origin=origin))
 
     def _open(self, run: RunDirectory) -> None:
         """Set up the state of one test."""
@@ -148,16 +158,16 @@ class Session:
         print_preflight(self._run, self._printer)
         for warning in self._fleet._option_warnings():
             self._printer.warn(warning)
-        found = self._fleet.settings()
-        if applied := found.get("applied"):
+        found = LocustSettings.from_json(self._fleet.settings())
+        if applied := found.applied:
             self._printer.say(f"Locust's own settings apply too: {', '.join(applied)}")
-        if ignored := found.get("ignored"):
+        if ignored := found.ignored:
             self._printer.say(f"the plan overrides these Locust settings: {', '.join(ignored)}")
 
     def note(self, facts: dict[str, Any]) -> None:
         """Add to run.json."""
         with self._writing(RUN_JSON):
-            self._run.update_json(RUN_JSON, facts)
+            update_run_info(self._run, RunInfo.from_json(facts))
 
     @contextmanager
     def _writing(self, what: str) -> Iterator[None]:
@@ -187,19 +197,18 @@ class Session:
         """Add to run.json how the test ended: its time, final reads, unexpected exits and harness errors."""
         for sentence in self._supervisor.unwritten:
             self._add_problem(sentence)
-        self.note(
-            {
-                "end_ns": time.monotonic_ns(),
-                "end_time": time.time(),
-                "interrupted": self._interrupted,
-                "limits": _limits(self._schedule, self._supervisor.targets),
-                "final_reads": self._reads,
-                "unexpected_deaths": [*(sentence for _, sentence in self._supervisor.deaths), *self._lost_disks],
-                "actions": [{"at_ns": at_ns, "what": sentence} for at_ns, sentence in self._supervisor.actions],
-                "harness_problems": self._problems,
-                "locust_settings": self._fleet.settings(),
-            }
+        ending = RunInfo(
+            end_ns=time.monotonic_ns(),
+            end_time=time.time(),
+            interrupted=self._interrupted,
+            limits=_limits(self._schedule, self._supervisor.targets),
+            final_reads={name: FinalRead.from_json(one) for name, one in self._reads.items()},
+            unexpected_deaths=[*(sentence for _, sentence in self._supervisor.deaths), *self._lost_disks],
+            actions=[Action(at_ns=at_ns, what=sentence) for at_ns, sentence in self._supervisor.actions],
+            harness_problems=self._problems,
+            locust_settings=LocustSettings.from_json(self._fleet.settings()),
         )
+        self.note(ending.to_json())
 
     def conclude(self) -> int:
         """Check the test, write its reports, print the result and return the exit code."""
