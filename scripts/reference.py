@@ -23,6 +23,7 @@ import swarmproof
 from swarmproof import exit_codes
 from swarmproof.cli import app
 from swarmproof.faults.catalogue import CATALOGUE
+from swarmproof.judge._rules import DEFAULT_RULE, RULES
 from swarmproof.judge.claims import CLAIMS
 from swarmproof.plan.fault_table import FaultTable
 from swarmproof.plan.load_tables import LoadTable, StageTable
@@ -33,6 +34,8 @@ from swarmproof.targets.tables import TABLES, ClusterTable
 
 ROOT: Final = Path(__file__).resolve().parent.parent
 PAGE: Final = ROOT / "docs/reference/plans-and-cli.md"
+VERDICTS: Final = ROOT / "docs/reference/verdicts.md"
+_RULES_HEAD: Final = "| Kind | What was observed | Explained by | Otherwise |\n|---|---|---|---|\n"
 
 MODELS: Final[dict[str, type[BaseModel]]] = {
     "Top level": Plan,
@@ -136,9 +139,20 @@ Everything else is internal, although released import paths keep working through
 
 
 def main() -> None:
-    """Write the page."""
+    """Write the page, and the table of observations in verdicts.md."""
+    VERDICTS.write_text(with_rules(VERDICTS.read_text("utf-8")), encoding="utf-8")
     PAGE.write_text(page(), encoding="utf-8")
     print(f"wrote {PAGE.relative_to(ROOT)}")
+
+
+def with_rules(text: str) -> str:
+    """Return verdicts.md with its table of observations renewed from the judge's rules."""
+    rows = []
+    for kind, rule in {**RULES, "other": DEFAULT_RULE}.items():
+        explanations = ["a fault"] * rule.by_fault + [f"`{name}`" for name in rule.tolerances]
+        rows.append(f"| {kind} | {rule.meaning} | {', '.join(explanations)} | {rule.effect} |\n")
+    before, _, rest = text.partition(_RULES_HEAD)
+    return before + _RULES_HEAD + "".join(rows) + rest[rest.index("\n\n") + 1 :]
 
 
 def page() -> str:

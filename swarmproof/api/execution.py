@@ -126,6 +126,7 @@ def _result(exit_code: int, contents: Contents) -> RunResult:
         requests={name: _stats(latency.summary(name)) for name in latency.operations()},
         outages=tuple(TypeAdapter(list[Outage]).validate_python(rows)),
         ledgers=TypeAdapter(dict[str, LedgerResult]).validate_python(ledgers_of(contents.verdict)),
+        observations=tuple(map(dict, result.observations)),
         directory=directory,
         report=directory / REPORT_HTML if (directory / REPORT_HTML).is_file() else None,
     )

@@ -16,7 +16,7 @@ _Value = str | bool | int | float | os.PathLike[str]
 
 
 class RunOptions(TypedDict, total=False):
-    """None keeps the plan's value. Faults and thresholds are added to those of the plan."""
+    """None keeps the plan's value. Faults, thresholds and tolerances are added to those of the plan."""
 
     users: Annotated[int, Field(ge=1)] | None
     spawn_rate: Annotated[float, Field(gt=0)] | None
@@ -31,6 +31,7 @@ class RunOptions(TypedDict, total=False):
     seed: _Count | None
     faults: Sequence[str] | None
     thresholds: Sequence[str] | None
+    tolerate: Sequence[str] | None
     claims: str | None
     options: Mapping[str, _Value | Sequence[_Value]] | Sequence[str] | None
     keep_data: bool | None

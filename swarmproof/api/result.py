@@ -129,6 +129,8 @@ class RunResult:
     output: str = ""
     services: dict[str, ServiceStats] = field(default_factory=dict)
     ledgers: dict[str, LedgerResult] = field(default_factory=dict)
+    #: The abnormal things that the run saw, each with the keys that it has in verdict.json.
+    observations: tuple[dict[str, Any], ...] = ()
 
     @property
     def ok(self) -> bool:

@@ -26,6 +26,10 @@ Thresholds = Annotated[
         "--threshold", metavar="LIMIT", help='Such as "p99{envelope echo}<5ms", "fail_ratio over 9s<5% abort".'
     ),
 ]
+Tolerate = Annotated[
+    list[str] | None,
+    typer.Option(metavar="NAME", help='An expected observation, such as overload or "restarts{worker}"; repeatable.'),
+]
 Claims = Annotated[
     str | None,
     typer.Option(metavar="CLAIM", help="Consistency model to check: sequential, 'no lost writes', serializable ..."),

@@ -20,6 +20,7 @@ from swarmproof.commands.options import (
     Quiet,
     Seed,
     Thresholds,
+    Tolerate,
     Workers,
     say,
 )
@@ -84,6 +85,7 @@ def run(
         typer.Option("--fault", metavar="FAULT", help='Such as "kill leader @10s restart 5s"; repeatable.'),
     ] = None,
     thresholds: Thresholds = None,
+    tolerate: Tolerate = None,
     claims: Claims = None,
     options: Options = None,
     repeat: Annotated[

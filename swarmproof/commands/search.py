@@ -20,6 +20,7 @@ from swarmproof.commands.options import (
     Quiet,
     Seed,
     Thresholds,
+    Tolerate,
     Workers,
 )
 
@@ -110,6 +111,7 @@ def explore(
     workers: Workers = None,
     seed: Seed = None,
     thresholds: Thresholds = None,
+    tolerate: Tolerate = None,
     claims: Claims = None,
     options: Options = None,
     max_disk: MaxDisk = DEFAULT_MAX_DISK,
@@ -139,6 +141,7 @@ def explore(
         workers=workers,
         seed=seed,
         thresholds=thresholds,
+        tolerate=tolerate,
         options=options,
         claims=claims,
         private_logs=private_logs,

@@ -15,7 +15,7 @@ from locust.runners import WorkerRunner
 
 from swarmproof._web_guard import guard_web_ui
 from swarmproof.exit_codes import EXIT_HARNESS
-from swarmproof.fleet._conclusion import thresholds
+from swarmproof.fleet._conclusion import thresholds, tolerances
 from swarmproof.fleet._conclusion.claims import needs_records
 from swarmproof.fleet._load import busy_poll
 from swarmproof.fleet._load.interrupts import interrupt_in_main_greenlet
@@ -44,6 +44,7 @@ def _add_options(parser: Any) -> None:
     )
     busy_poll.add_options(parser)
     thresholds.add_options(parser)
+    tolerances.add_options(parser)
     name_limit.add_options(parser)
     add_metrics_options(parser)
 

@@ -20,6 +20,7 @@ from swarmproof.outages._history import UserHistory
 from swarmproof.outages.affected import Clients
 from swarmproof.outages.impact import Impact, impacts_of
 from swarmproof.records._formats import check_run_formats
+from swarmproof.records._observations import Observation, read_observations
 from swarmproof.records._run_info import RunInfo, read_run_info
 from swarmproof.records._traffic import Traffic, read_traffic
 from swarmproof.records.clocks import read_clocks
@@ -170,6 +171,12 @@ class Case:
     def read_back(self) -> ReadBack:
         """How far the final reads got."""
         return ReadBack.of(self.facts)
+
+    @cached_property
+    def observations(self) -> list[Observation]:
+        """What the run's processes reported as abnormal. Checks derive further observations from other records."""
+        of_users = self.latency.evidence.observations() if self.latency is not None else ()
+        return [*(read_observations(self._run) if self._run else ()), *of_users]
 
     @cached_property
     def _traffic(self) -> Traffic | None:

@@ -40,6 +40,7 @@ def write_export(run: RunDirectory, file: IO[str]) -> int:
         operations=case.operations,
         start_ns=case.start_ns,
         final_reads=case.info.final_reads,
+        tolerate=case.info.tolerate or None,  # type: ignore[arg-type]  # None leaves the key out
         limits=case.scope_limits(),
         harness_problems=case.harness_problems(),
     ).to_json()

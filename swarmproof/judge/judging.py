@@ -5,8 +5,10 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Final
 
+from swarmproof.judge._accounting import Accounting
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks import (
+    _observations,
     _records,
     _targets,
     beside_keys,
@@ -50,6 +52,7 @@ _OF_RUN: Final[tuple[Callable[[Case], Check | None], ...]] = (
     faults.check,
     liveness.check,
     user_code.check,
+    _observations.check,
     generator.check,
     thresholds.check,
 )
@@ -123,7 +126,7 @@ def judge_operations(operations: Iterable[Operation], stated: str | None, limits
 
 def checks_of_run(case: Case) -> list[Check]:
     """The checks that cannot be repeated from a history."""
-    return [*invariants.checks(case), *_answers(_OF_RUN, case)]
+    return [*_accounted(invariants.checks(case), case), *_answers(_OF_RUN, case)]
 
 
 def verdict_of(case: Case, of_run: list[Check] | None = None, *, needs_final_reads: bool = True) -> Verdict:
@@ -131,7 +134,9 @@ def verdict_of(case: Case, of_run: list[Check] | None = None, *, needs_final_rea
     of_keys = _answers(_OF_KEYS, case)
     if not needs_final_reads and not case.history.final.any():
         of_keys = [check for check in of_keys if check.name != durability.NAME]
-    by_workload = {name: of_keys if name == KEYS else beside_keys.checks(case, name) for name in case.workloads}
+    by_workload = {
+        name: of_keys if name == KEYS else _accounted(beside_keys.checks(case, name), case) for name in case.workloads
+    }
     verdict = conclude(
         {name: [case.read_back.qualify(check, name) for check in checks] for name, checks in by_workload.items()},
         case.stated,
@@ -157,4 +162,9 @@ def verdict_of(case: Case, of_run: list[Check] | None = None, *, needs_final_rea
 
 
 def _answers(checks: Iterable[Callable[[Case], Check | None]], case: Case) -> list[Check]:
-    return [softened(answer, case) for check in checks if (answer := check(case)) is not None]
+    answers = [answer for check in checks if (answer := check(case)) is not None]
+    return [softened(answer, case) for answer in _accounted(answers, case)]
+
+
+def _accounted(checks: Iterable[Check], case: Case) -> list[Check]:
+    return list(map(Accounting(case).apply, checks))

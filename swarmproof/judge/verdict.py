@@ -9,6 +9,7 @@ from dataclasses import asdict, dataclass, field
 from typing import Any
 
 from swarmproof.exit_codes import EXIT_HARNESS, _exit_code
+from swarmproof.records._observations import Observation
 
 VALID = "valid"
 INVALID = "invalid"
@@ -31,6 +32,7 @@ _WHATEVER_IS_CLAIMED = ("protocol", "faults", "thresholds")
 _CLAIMED = {"no lost writes": "no acknowledged write is lost"}
 _STRONGER = {"linearizability": "linearizable", "sequential": "sequential"}
 
+_NOTHING_CLAIMED = "nothing was claimed (no ledger, invariant or threshold)"
 NO_WRITE_CHECKED = "no user write was checked"
 
 
@@ -89,6 +91,44 @@ class Claimed:
         return {**asdict(self), "checks": list(self.checks)}
 
 
+@dataclass(frozen=True, slots=True)
+class _Ruling:
+    """An observation with its effect: "invalid", "unknown", "noted" or "explained". See `judge._accounting`."""
+
+    kind: str
+    subject: str
+    text: str
+    effect: str
+    explained_by: str = ""
+    count: int = 1
+    #: In seconds from the start of the load.
+    from_s: float | None = None
+    to_s: float | None = None
+    #: Whether the console shows it.
+    is_listed: bool = True
+
+    @property
+    def sentence(self) -> str:
+        """The text with the count and the time."""
+        details = [f"{grouped(self.count)} times"] if self.count > 1 else []
+        if self.from_s is not None:
+            is_moment = self.to_s in (None, self.from_s)
+            details.append(f"at {self.from_s:g} s" if is_moment else f"from {self.from_s:g} s to {self.to_s:g} s")
+        return f"{self.text} ({', '.join(details)})" if details else self.text
+
+    def to_json(self) -> dict[str, Any]:
+        return asdict(self) | {"sentence": self.sentence}
+
+    @classmethod
+    def from_json(cls, values: dict[str, Any]) -> "_Ruling":
+        """Errors: KeyError, TypeError or ValueError for what `to_json` did not write."""
+        kind, subject, text, effect, why = (
+            str(values[one]) for one in ("kind", "subject", "text", "effect", "explained_by")
+        )
+        from_s, to_s = (None if values[one] is None else float(values[one]) for one in ("from_s", "to_s"))
+        return cls(kind, subject, text, effect, why, int(values["count"]), from_s, to_s, bool(values["is_listed"]))
+
+
 @dataclass(slots=True)
 class Check:
     """The result of one check, such as `Check("order", INVALID, "note 7 was read before note 6")`."""
@@ -114,6 +154,9 @@ class Check:
     examined: Examined | None = None
     #: What the check left out, such as a skipped search or an unread node: one short phrase each.
     not_checked: tuple[str, ...] = ()
+    #: Abnormal things that the check noticed. The judge turns them into `rulings`, which can worsen the verdict.
+    observations: tuple[Observation, ...] = ()
+    rulings: tuple[_Ruling, ...] = ()
 
     def to_json(self) -> dict[str, Any]:
         """Return its entry in verdict.json."""
@@ -137,7 +180,8 @@ class Check:
 
     def to_result(self) -> dict[str, Any]:
         """Without the evidence, whose size has no bound."""
-        return {name: getattr(self, name) for name in ("name", "verdict", "reason", "brief", "not_checked")}
+        result = {name: getattr(self, name) for name in ("name", "verdict", "reason", "brief", "not_checked")}
+        return result | ({"observations": [one.to_json() for one in self.rulings]} if self.rulings else {})
 
     @classmethod
     def from_result(cls, result: dict[str, Any]) -> "Check":
@@ -145,7 +189,9 @@ class Check:
         name, verdict, reason, brief = (str(result[one]) for one in ("name", "verdict", "reason", "brief"))
         if verdict not in _SEVERITY:
             raise ValueError(f"there is no verdict {verdict}")
-        return cls(name, verdict, reason, brief=brief, not_checked=tuple(map(str, result["not_checked"])))
+        not_checked = tuple(map(str, result["not_checked"]))
+        rulings = tuple(map(_Ruling.from_json, result.get("observations", ())))
+        return cls(name, verdict, reason, brief=brief, not_checked=not_checked, rulings=rulings)
 
 
 @dataclass(slots=True)
@@ -239,8 +285,21 @@ class Verdict:
             first, separator, rest = reasons[0].partition("; ")
             if worst == INVALID or len(defaults) == len(self.claimed):
                 reasons[0] = f"{first} ({named if worst == INVALID else 'default claim'}){separator}{rest}"
+        if worst == VALID:
+            reasons = self._with_reservations(reasons)
         reasons += [check.reason for check in self.checks if check.verdict == MISSED]
         return "; ".join(reasons) if reasons else "there is nothing to check"
+
+    def _with_reservations(self, reasons: list[str]) -> list[str]:
+        """Put what a VALID does not mean into the first reason, which is the one beside the headline."""
+        noted = [one.sentence for check in self.checks for one in check.rulings if one.effect == "noted"]
+        names = {check.name.partition(" ")[0] for check in self.checks if check.verdict != NOT_APPLICABLE}
+        has_claims = bool(self.claimed or names & {"invariant", "thresholds"})
+        if noted:
+            more = f", with {plural(len(noted) - 1, 'more observation')}" if noted[1:] else ""
+            return [f"but {noted[0]}{more}{'' if has_claims else f', and {_NOTHING_CLAIMED}'}", *reasons]
+        first, separator, rest = reasons[0].partition("; ")
+        return reasons if has_claims else [f"{first}, but {_NOTHING_CLAIMED}{separator}{rest}", *reasons[1:]]
 
     def _valid(self, names: Collection[str]) -> list[str]:
         return [check.reason for check in self.checks if check.name in names and check.verdict == VALID]
@@ -272,6 +331,7 @@ class Verdict:
             "summary": self.summary,
             "claimed": [one.to_json() for one in self.claimed],
             "not_checked": self.not_checked,
+            "observations": [one.to_json() | {"check": check.name} for check in self.checks for one in check.rulings],
             **({"losses": losses} if (losses := self.losses) else {}),
             "checks": [check.to_json() for check in self.checks],
             "invalid_keys": self.invalid_keys,

@@ -7,6 +7,7 @@ from pydantic import ValidationError
 
 from swarmproof.faults.schedule import FaultMistake, parse_fault
 from swarmproof.fleet._startup.plan_options import read_options
+from swarmproof.judge._rules import parse_tolerance
 from swarmproof.judge.checks.limits import ThresholdError, split_limit
 from swarmproof.judge.claims import known_claims
 from swarmproof.plan.errors import PlacedError, PlanError
@@ -33,10 +34,11 @@ class Overrides(NamedTuple):
     host: str | None = None
     claims: str | None = None
     private_logs: bool | None = None
+    tolerate: list[str] | None = None
 
 
 def override(plan: Plan, given: Overrides) -> Plan:
-    """The plan with the options applied; faults and thresholds are added to its own. Errors: PlanError."""
+    """The plan with the options applied; faults, thresholds and tolerances are added to its own. Errors: PlanError."""
     load: dict[str, Any] = {}
     for name in ("users", "spawn_rate", "workers", "host"):
         if (value := getattr(given, name)) is not None:
@@ -63,6 +65,11 @@ def override(plan: Plan, given: Overrides) -> Plan:
     if given.thresholds:
         added = dict(parsed("--threshold ", split_limit, text) for text in given.thresholds)
         changes["thresholds"] = plan.thresholds | added
+    if given.tolerate:
+        changes["tolerate"] = [
+            *plan.tolerate,
+            *(str(parsed("--tolerate ", parse_tolerance, one)) for one in given.tolerate),
+        ]
     if given.faults:
         changes["fault"] = [*plan.fault, *(_fault(text) for text in given.faults)]
     if changes["load"].arrivals != "constant" and changes["load"].schedule() is None:

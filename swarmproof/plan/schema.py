@@ -21,6 +21,7 @@ from pydantic import (
 
 from swarmproof.faults._needs import ResolvedFault
 from swarmproof.faults.schedule import FaultMistake, FaultSpec
+from swarmproof.judge._rules import parse_tolerance
 from swarmproof.judge.checks.limits import read_limit
 from swarmproof.judge.claims import ESTABLISHED_BY, KEYS, LINEARIZABLE, AnyClaim, known_claims, why_uncheckable
 from swarmproof.plan._redacted import read_values
@@ -85,6 +86,8 @@ class Plan(BaseModel):
     """The faults to inject, as `[[fault]]` tables."""
     thresholds: dict[str, Threshold] = {}
     """Thresholds that a run must pass."""
+    tolerate: list[str] = []
+    """[Observations](verdicts.md#observations) that are expected, such as `"overload"` or `"restarts{worker}"`."""
     evidence: dict[str, int | float | str | bool] = {}
     """Minimum evidence for a VALID verdict."""
 
@@ -109,6 +112,11 @@ class Plan(BaseModel):
         if claim not in known_claims():
             raise ValueError(f"must be {' or '.join(map(repr, known_claims()))}")
         return claim
+
+    @field_validator("tolerate")
+    @classmethod
+    def _tolerances(cls, texts: list[str]) -> list[str]:
+        return [str(parse_tolerance(text)) for text in texts]
 
     @field_validator("evidence")
     @classmethod

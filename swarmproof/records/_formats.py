@@ -48,6 +48,7 @@ CLUSTERS_FORMAT: Final = Format(1, "clusters.json")
 RESOURCES_FORMAT: Final = Format(1, "resources.jsonl")
 FAULT_LOGS_FORMAT: Final = Format(1, "fault-logs/*.json")
 WRITERS_FORMAT: Final = Format(1, "writers/*.jsonl")
+OBSERVATIONS_FORMAT: Final = Format(1, "observations.jsonl")
 #: In a ledger's `declare` event, so that an export keeps it.
 LEDGER_FORMAT: Final = Format(1)
 #: In the first line of an export.
@@ -55,7 +56,15 @@ EXPORT_FORMAT: Final = Format(1)
 #: The summary.json of `explore`, `shrink`, `capacity` and `--repeat`.
 SUMMARY_FORMAT: Final = Format(1)
 
-_OF_A_RUN: Final = (RUN_FORMAT, TRAFFIC_FORMAT, CLUSTERS_FORMAT, RESOURCES_FORMAT, FAULT_LOGS_FORMAT, WRITERS_FORMAT)
+_OF_A_RUN: Final = (
+    RUN_FORMAT,
+    TRAFFIC_FORMAT,
+    CLUSTERS_FORMAT,
+    RESOURCES_FORMAT,
+    FAULT_LOGS_FORMAT,
+    WRITERS_FORMAT,
+    OBSERVATIONS_FORMAT,
+)
 
 
 def check_run_formats(run: RunDirectory) -> None:

@@ -206,6 +206,8 @@ class RunInfo(JsonRecord):
     limits: Sequence[str] = ()
     #: Those of the plan and of `--threshold`.
     thresholds: Mapping[str, str] = EMPTY
+    #: The tolerances of the plan and of `--tolerate`, as written.
+    tolerate: Sequence[str] = ()
     evidence: EvidenceBounds = EvidenceBounds()
     origin: Origin = Origin()
 

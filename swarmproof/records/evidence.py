@@ -5,11 +5,13 @@ which operations were answered without a check of ours. It travels and is stored
 """
 
 import errno
+import time
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple
 
+from swarmproof.records._observations import Observation
 from swarmproof.redaction import redact
 
 #: Different exceptions, and different reasons, that are kept apart; what is beyond is counted under OTHERS.
@@ -20,6 +22,7 @@ _ADDRESSES_KEPT: Final = 1000
 TEXT_KEPT: Final = 300
 
 OTHERS: Final = "others"
+_NS_PER_S: Final = 1_000_000_000
 #: A word in a key of `Evidence.acknowledged_by`: a redirect led to those servers.
 REDIRECTED: Final = "redirected"
 
@@ -110,6 +113,8 @@ class Evidence:
         self.destinations: Counter[str] = Counter()
         #: The addresses that acknowledged a ledger's write, separated by spaces -> how many writes.
         self.acknowledged_by: Counter[str] = Counter()
+        #: (kind, subject) -> the text of the first such observation, and how many there were in each monotonic second.
+        self.observed: dict[tuple[str, str], tuple[str, Counter[int]]] = {}
         self._taken: dict[str, set[str]] = {}
 
     def add_raised(self, place: Place, message: str, after_loss_s: int | None) -> None:
@@ -122,6 +127,24 @@ class Evidence:
         raised.count += 1
         if after_loss_s is not None:
             raised.after_loss[after_loss_s] += 1
+
+    def observe(self, kind: str, subject: str, text: str) -> None:
+        """Report something abnormal that has just happened; the arguments are those of `Observation`."""
+        self._seconds_of(kind, subject, text)[time.monotonic_ns() // _NS_PER_S] += 1
+
+    def _seconds_of(self, kind: str, subject: str, text: str) -> Counter[int]:
+        if (kind, subject) not in self.observed:
+            subject = redact(subject)[:TEXT_KEPT]
+            if (kind, subject) not in self.observed and len(self.observed) >= KINDS_KEPT:
+                subject, text = OTHERS, f"there were more observations of the kind {kind!r}"
+            self.observed.setdefault((kind, subject), (redact(text)[:TEXT_KEPT], Counter()))
+        return self.observed[kind, subject][1]
+
+    def observations(self) -> Iterator[Observation]:
+        """Return one observation for each second in which `observe` was called with a kind and subject."""
+        for (kind, subject), (text, seconds) in self.observed.items():
+            for second, count in sorted(seconds.items()):
+                yield Observation(kind, subject, text, second * _NS_PER_S, None, count)
 
     def add_idle(self, why: str) -> None:
         """A user that cannot run."""
@@ -154,6 +177,9 @@ class Evidence:
             if new := names - self._taken.setdefault(name, set()):
                 taken[name] = sorted(new)
                 self._taken[name] |= new
+        if self.observed:
+            taken["observed"] = [[*key, text, dict(seconds)] for key, (text, seconds) in self.observed.items()]
+            self.observed = {}
         if self.blocked:
             taken["blocked"], self.blocked = self.blocked, {}
         if self.users_until_s is not None:
@@ -169,6 +195,9 @@ class Evidence:
             raised.count += int(count)
             for second, number in after_loss.items():
                 raised.after_loss[int(second) + shift_s] += int(number)
+        for kind, subject, text, seconds in taken.get("observed", ()):
+            counted = self._seconds_of(str(kind), str(subject), str(text))
+            counted.update({int(second) + shift_s: int(number) for second, number in seconds.items()})
         self.refused.update(_counts(taken.get("refused", {})))
         self.idle.update(_counts(taken.get("idle", {})))
         _count_bounded(self.destinations, _counts(taken.get("destinations", {})))

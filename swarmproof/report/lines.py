@@ -23,6 +23,7 @@ STYLE_OF_VERDICT: Final = {
     "missed": "bold yellow",
 }
 
+_OBSERVED_LINES: Final = 8
 _THRESHOLD: Final = {"valid": "passed", "missed": "MISSED", "unknown": "UNKNOWN"}
 
 #: What reading figures may raise that somebody else wrote.
@@ -91,10 +92,14 @@ def _headline(result: Result, reason: str) -> Line:
 
 def closing_lines(result: Result, clients: str = "") -> list[Line]:
     """The block that ends a run, one fact a line. The checks above it have the other reasons."""
+    observed = result.observed
+    if len(observed) > _OBSERVED_LINES:
+        observed[_OBSERVED_LINES - 1 :] = [f"and {len(observed) - _OBSERVED_LINES + 1} more; see the report"]
     return [
         _headline(result, result.reason.partition("; ")[0]),
         *([("", labelled("clients", clients))] if clients else []),
         ("", labelled("lost", result.lost)),
+        *[("yellow", labelled("observed", text)) for text in observed],
         *[("yellow", labelled("not checked", text)) for text in result.not_checked],
         *([("yellow", labelled("exit", result.exit_note))] if result.exit_note else []),
     ]

@@ -39,6 +39,27 @@ class Result:
     not_checked: tuple[str, ...]
     #: Under plain `locust`, the exit code that Locust or the locustfile chose.
     locust: LocustExit | None = None
+    #: The abnormal things that the run saw, as verdict.json has them.
+    observations: tuple[Mapping[str, Any], ...] = ()
+
+    @property
+    def observed(self) -> list[str]:
+        """The observations to show beside the result. Those that decide it are in the reasons of their checks."""
+        shown = [
+            one for one in self.observations if one.get("is_listed") and one.get("effect") not in (INVALID, UNKNOWN)
+        ]
+        shown.sort(key=lambda one: bool(one.get("explained_by")))
+        return [
+            f"{one.get('sentence')}, explained by {why}"
+            if (why := one.get("explained_by"))
+            else str(one.get("sentence"))
+            for one in shown
+        ]
+
+    @property
+    def has_reservations(self) -> bool:
+        """Whether something abnormal is neither explained nor reflected in the verdict."""
+        return any(one.get("effect") == "noted" for one in self.observations)
 
     @property
     def exit_note(self) -> str:
@@ -56,7 +77,7 @@ class Result:
     @property
     def colour(self) -> str:
         """The style of the headline: "valid", "invalid", "unknown" or "none"."""
-        return _HEADLINES[self.exit_code][1]
+        return "unknown" if self.exit_code == EXIT_VALID and self.has_reservations else _HEADLINES[self.exit_code][1]
 
 
 def headline_of(exit_code: int) -> tuple[str, str]:
@@ -77,7 +98,8 @@ def result_of(verdict: Mapping[str, Any], problems: Sequence[str] = (), locust: 
     reason = str(verdict.get("summary") or "")
     if code in (EXIT_HARNESS, EXIT_THRESHOLD):
         reason = (harness or missed)[0]
-    return Result(code, reason, harness, _lost(verdict), texts(verdict.get("not_checked")), locust)
+    observations = tuple(objects(verdict.get("observations")))
+    return Result(code, reason, harness, _lost(verdict), texts(verdict.get("not_checked")), locust, observations)
 
 
 def _process_exit_code(exit_code: int, locust: LocustExit) -> int:

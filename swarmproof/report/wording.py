@@ -192,7 +192,7 @@ def verdict_sentence(contents: "Contents") -> str:
     result = contents.result
     match result.exit_code:
         case 0:
-            return f"No violations found: {result.reason}."
+            return f"No violations found{',' if result.has_reservations else ':'} {result.reason}."
         case 1:
             example = contents.counterexample or {}
             sentence = None if "ledger" in example else example.get("sentence")  # a ledger's counts say more

@@ -63,6 +63,7 @@ def facts_at_start(
         claims_stated=plan.stated_claims is not None,
         limits=_limits(schedule, targets),
         thresholds=plan.thresholds,
+        tolerate=plan.tolerate,
         evidence=EvidenceBounds.from_json(plan.evidence),
     )
     hidden: dict[str, Any] = redact_data(info.to_json())

@@ -2,7 +2,7 @@
 
 the test has                                             records  verdict
 a ledger, an invariant, a store's users, or a threshold  yes      yes
-users that check every reply, or --junit-xml             yes      yes; a nonzero exit code of Locust's is kept
+users that check every reply; --junit-xml, --tolerate    yes      yes; a nonzero exit code of Locust's is kept
 another option of the extension, or its import           yes      no
 none of these: a plain load test                         no       no
 """
@@ -33,7 +33,8 @@ def has_claims(environment: Any) -> bool:
 def needs_verdict(environment: Any) -> bool:
     """Whether the test is more than a load test."""
     checks_replies = any(getattr(user, "_checks_replies", False) for user in environment.user_classes)
-    return has_claims(environment) or checks_replies or bool(own_option(environment.parsed_options, "junit_xml"))
+    has_option = any(own_option(environment.parsed_options, name) for name in ("junit_xml", "tolerate"))
+    return has_claims(environment) or checks_replies or has_option
 
 
 def needs_records(environment: Any) -> bool:

@@ -85,6 +85,7 @@ def _judged(verdict: dict[str, Any], problems: Sequence[str] = ()) -> Standing:
         checks.append((name, outcome, f"{reason}. {explanation}" if explanation else reason))
         example = example or mapping(check.get("counterexample")) or None
     result = result_of(verdict, problems)
+    checks += [("observed", "note", text) for text in result.observed]
     checks += [("not checked", "note", text) for text in result.not_checked]
     return Standing(result.headline.lower(), result.reason, checks, example, result.colour)
 

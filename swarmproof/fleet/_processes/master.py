@@ -12,7 +12,7 @@ from gevent.event import Event
 from locust.runners import STATE_RUNNING, STATE_SPAWNING, MasterRunner
 
 from swarmproof.exit_codes import EXIT_HARNESS
-from swarmproof.fleet._conclusion import thresholds
+from swarmproof.fleet._conclusion import thresholds, tolerances
 from swarmproof.fleet._conclusion.claims import needs_records
 from swarmproof.fleet._conclusion.locust_exit import fail_on_wrong_replies
 from swarmproof.fleet._conclusion.summary import print_summary, stream_of
@@ -159,6 +159,7 @@ class Commander(RunExtension):
         self.store = LatencyStore(self._clock, self.start_ns)
         self.limits = thresholds.given(options)
         thresholds.note(self.run, self.limits)
+        tolerances.store(self.run, options)
         self._watch, self._aborted = Watch(read_run_info(self.run).to_json()), ""
         role = "master" if self.is_master else "standalone"
         described = describe_load(self.environment, role, self.start_ns, self._clock, self.offered.rate)

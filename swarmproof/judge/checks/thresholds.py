@@ -7,6 +7,7 @@ written stands in `swarmproof.judge.checks.limits`.
 A locustfile may have limits of its own: Locust's way to tell is `environment.process_exit_code`.
 """
 
+import contextlib
 import math
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
@@ -69,6 +70,17 @@ def check(case: "Case") -> Check:
         verdict, reason = UNKNOWN, "; ".join(undecided)
     examined = Examined(sum(case.latency.measured().outcomes()[:3]) if case.latency else 0, "requests")
     return Check(NAME, verdict, reason, evidence, examined=examined, not_checked=skipped)
+
+
+def limited_failures(case: "Case") -> set[str | None]:
+    """Return the request names whose failures a threshold limits for the whole run; None stands for all names."""
+    names: set[str | None] = set()
+    for left, right in case.info.all_thresholds.items():
+        with contextlib.suppress(ThresholdError):
+            limit = read_limit(left, right)
+            if limit.metric == "fail_ratio" and limit.phase is None:
+                names.add(limit.operation or None)
+    return names
 
 
 def _needs_a_fault(left: str, right: str) -> bool:

@@ -1,0 +1,77 @@
+"""What each kind of observation means for the verdict, and the tolerances that a user can state.
+
+The table in docs/reference/verdicts.md is generated from `RULES` by `python -m scripts.reference`.
+"""
+
+import difflib
+import re
+from typing import Final, NamedTuple
+
+from swarmproof.judge.verdict import UNKNOWN
+from swarmproof.records._observations import DAMAGED_RECORDS
+
+#: The effect of an observation that leaves the verdict alone, and is printed beside it.
+NOTED: Final = "noted"
+
+FAILED_REQUESTS: Final = "failed requests"
+
+#: The tolerance for load that is meant to exceed the system's capacity.
+OVERLOAD: Final = "overload"
+
+
+class Rule(NamedTuple):
+    """How one kind of observation is accounted for."""
+
+    #: What was observed, for the manual.
+    meaning: str
+    #: INVALID, UNKNOWN or NOTED, if nothing explains it.
+    effect: str
+    #: Whether it is explained if it lies between a fault and the recovery deadline of that fault.
+    by_fault: bool = False
+    #: The names in `tolerate` that explain it.
+    tolerances: tuple[str, ...] = ()
+    #: Whether the console lists it even when it is explained. The report lists all.
+    is_always_listed: bool = False
+
+
+RULES: Final[dict[str, Rule]] = {
+    # Requests.
+    FAILED_REQUESTS: Rule(
+        "Requests failed, and no `fail_ratio` threshold covers them", NOTED, True, ("failures", OVERLOAD)
+    ),
+    # Services.
+    # The locustfile.
+    # Final reads.
+    # Records.
+    DAMAGED_RECORDS: Rule("A record file is missing, cut short or unreadable", UNKNOWN),
+}
+#: For a kind that this release does not know, such as that of a plugin.
+DEFAULT_RULE: Final = Rule("Any other kind", UNKNOWN)
+
+_TOLERANCE: Final = re.compile(r"\s*([^{}]*?)\s*(?:\{(.+)\})?\s*", re.DOTALL)
+
+
+class Tolerance(NamedTuple):
+    """One entry of `tolerate`, such as `restarts{worker}`. Without a subject it applies to all."""
+
+    name: str
+    subject: str | None
+
+    def __str__(self) -> str:
+        return self.name if self.subject is None else f"{self.name}{{{self.subject}}}"
+
+
+def tolerance_names() -> list[str]:
+    """Return the names that `tolerate` accepts."""
+    return sorted({name for rule in RULES.values() for name in rule.tolerances})
+
+
+def parse_tolerance(text: str) -> Tolerance:
+    """Parse `NAME` or `NAME{SUBJECT}`. Errors: ValueError."""
+    match, names = _TOLERANCE.fullmatch(text), tolerance_names()
+    if match is None or match[1] not in names:
+        hint = "".join(f"did you mean {one!r}? " for one in difflib.get_close_matches(text.partition("{")[0], names, 1))
+        raise ValueError(
+            f"{text!r} is not a tolerance; {hint}write NAME or NAME{{SUBJECT}} with one of: {', '.join(names)}"
+        )
+    return Tolerance(match[1], match[2])

@@ -1,0 +1,48 @@
+"""The check `observations`: what the run's processes reported as abnormal, and failed requests."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from swarmproof.judge._accounting import Accounting
+from swarmproof.judge._rules import FAILED_REQUESTS, OVERLOAD
+from swarmproof.judge.case import NS_PER_S, Case
+from swarmproof.judge.checks.thresholds import limited_failures
+from swarmproof.judge.verdict import VALID, Check, Examined, grouped
+from swarmproof.records._observations import Observation
+
+NAME: Final = "observations"
+
+#: If more requests than this fail, the result says so even if faults explain them all.
+_MOST: Final = 0.5
+
+
+def check(case: Case) -> Check | None:
+    """Return None if nothing was observed. The rules make the verdict worse where they have to."""
+    observations = (*case.observations, *_failed_requests(case))
+    if not observations:
+        return None
+    examined = Examined(sum(one.count for one in observations), "observations")
+    return Check(NAME, VALID, "none of them decides the verdict", examined=examined, observations=observations)
+
+
+def _failed_requests(case: Case) -> Iterator[Observation]:
+    """Count the failed requests that no fault, `fail_ratio` threshold or tolerance for their name accounts for."""
+    if case.latency is None:
+        return
+    latency, accounting = case.latency.measured(), Accounting(case)
+    limited = limited_failures(case)
+    limited |= {one.subject for one in accounting.tolerances if one.name in ("failures", OVERLOAD) and one.subject}
+    if None in limited:
+        return
+    names = [name for name in latency.operations() if name not in limited]
+    total = sum(latency.outcomes()[:3])
+    failed = sum(latency.outcomes(name)[1] for name in names)
+    in_faults = 0
+    for begin, end, _ in accounting.windows:
+        stop = None if end == float("inf") else int(end // NS_PER_S) + 1
+        in_faults += sum(latency.outcomes(name, int(begin // NS_PER_S), stop)[1] for name in names)
+    if failed > total * _MOST or (failed and not in_faults):
+        yield Observation(FAILED_REQUESTS, "", f"{grouped(failed)} of {grouped(total)} requests failed")
+    elif failed > in_faults:
+        outside = grouped(failed - in_faults)
+        yield Observation(FAILED_REQUESTS, "", f"{outside} of {grouped(total)} requests failed outside the faults")

@@ -1,0 +1,128 @@
+"""Every observation is explained, decides the verdict, or is shown beside it."""
+
+import json
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from swarmproof.judge import judge, judge_file
+from swarmproof.judge._rules import RULES, parse_tolerance, tolerance_names
+from swarmproof.judge.exports import write_export
+from swarmproof.plan.errors import PlanError
+from swarmproof.plan.schema import parse_plan
+from swarmproof.records._observations import Observation, append_observation
+from swarmproof.records.evidence import KINDS_KEPT, Evidence
+from swarmproof.records.faults import append_fault
+from swarmproof.records.latency import FAILED
+from swarmproof.report.result import result_of
+from tests.judge.checks.test_evidence import NOW, a_run, answered
+from tests.judge.synthetic import S, fault
+
+
+def effects(run):
+    return [(one["kind"], one["effect"]) for one in judge(run).to_json()["observations"]]
+
+
+def with_failures(root, failed=185, **facts):
+    recorder = answered("GET /", 225 - failed)
+    for _ in range(failed):
+        recorder.record("GET /", NOW + S, NOW + S, NOW + S + 1000, FAILED)
+    run = a_run(root, recorder)
+    run.update_json("run.json", facts)
+    return run
+
+
+def test_a_kind_without_a_rule_makes_the_run_unknown_whoever_reports_it(tmp_path):
+    assert judge(a_run(tmp_path / "healthy", answered())).verdict == "valid"
+    of_supervisor = a_run(tmp_path / "supervisor", answered())
+    append_observation(of_supervisor, Observation("smoke", "db", "db is smoking"))
+    evidence = Evidence()
+    evidence.observe("smoke", "db", "db is smoking")
+    for run in (of_supervisor, a_run(tmp_path / "users", answered(), evidence)):
+        assert (judge(run).verdict, effects(run)) == ("unknown", [("smoke", "unknown")])
+
+
+@pytest.mark.parametrize("kind", RULES)
+@pytest.mark.parametrize(("from_s", "to_s", "is_within"), [(2.5, 4, True), (0.5, 3, False), (3, 60, False)])
+def test_a_fault_explains_only_what_lies_between_it_and_its_deadline(tmp_path, kind, from_s, to_s, is_within):
+    run = a_run(tmp_path, answered())
+    append_fault(run, fault(1, 2.0, NOW))
+    append_observation(run, Observation(kind, "x", "it happened", NOW + int(from_s * S), NOW + int(to_s * S)))
+    (found,) = [one for one in judge(run).to_json()["observations"] if one["subject"] == "x"]
+    assert found["effect"] == ("explained" if is_within and RULES[kind].by_fault else RULES[kind].effect)
+
+
+@pytest.mark.parametrize("kind", RULES)
+def test_each_kind_has_its_effect_unless_its_subject_is_tolerated(tmp_path, kind):
+    rule, run = RULES[kind], a_run(tmp_path, answered())
+    append_observation(run, Observation(kind, "mine", "it happened"))
+    run.update_json("run.json", {"tolerate": [f"{name}{{other}}" for name in tolerance_names()]})
+    verdict = judge(run)
+    assert verdict.verdict == {"noted": "valid"}.get(rule.effect, rule.effect)
+    assert result_of(verdict.to_json()).colour != "valid"
+    run.update_json("run.json", {"tolerate": [f"{name}{{mine}}" for name in tolerance_names()]})
+    assert effects(run) == [(kind, "explained" if rule.tolerances else rule.effect)]
+
+
+@pytest.mark.parametrize(
+    ("facts", "is_clean"),
+    [
+        ({}, False),
+        ({"thresholds": {"p99": "< 1s"}}, False),
+        ({"thresholds": {"fail_ratio": "< 90%"}}, True),
+        ({"thresholds": {"fail_ratio{GET /}": "< 90%"}}, True),
+        ({"tolerate": ["overload"]}, True),
+        ({"tolerate": ["failures{GET /}"]}, True),
+        ({"tolerate": ["failures{GET /other}"]}, False),
+    ],
+)
+def test_failed_requests_are_no_clean_pass_unless_the_user_allowed_them(tmp_path, facts, is_clean):
+    result = result_of(judge(with_failures(tmp_path, **facts)).to_json())
+    assert (result.exit_code, result.colour == "valid") == (0, is_clean)
+    assert ("185 of 225" in result.reason.partition("; ")[0]) != is_clean
+
+
+@pytest.mark.parametrize(("facts", "says_so"), [({}, True), ({"thresholds": {"p99": "< 1s"}}, False)])
+def test_the_headline_says_when_nothing_was_claimed(tmp_path, facts, says_so):
+    reason = judge(with_failures(tmp_path, 0, **facts)).summary
+    assert ("nothing was claimed" in reason.partition("; ")[0]) == says_so
+
+
+def test_an_export_keeps_the_observations(tmp_path):
+    run = with_failures(tmp_path)
+    append_observation(run, Observation("smoke", "db", "db is smoking", NOW + S))
+    with (tmp_path / "export.jsonl").open("w") as file:
+        write_export(run, file)
+    assert judge_file(tmp_path / "export.jsonl").to_json()["observations"] == judge(run).to_json()["observations"]
+
+
+@pytest.mark.parametrize("line", [b'{"kind": "rest', b"\xff", b"[]", json.dumps({"kind": 1}).encode()])
+def test_a_damaged_line_is_an_observation_itself(tmp_path, line):
+    run = a_run(tmp_path, answered())
+    run.file("observations.jsonl").write_bytes(line)
+    assert effects(run) == [("damaged records", "unknown")]
+
+
+def test_a_flood_of_subjects_is_bounded_and_still_counted():
+    worker, master = Evidence(), Evidence()
+    for number in range(1000):
+        worker.observe("smoke", str(number), "it smokes")
+    master.add(worker.take())
+    assert len(master.observed) <= KINDS_KEPT + 1
+    assert sum(one.count for one in master.observations()) == 1000
+
+
+@given(st.text(max_size=20) | st.from_regex(r"overload ?\{.*\}?", fullmatch=True))
+def test_a_tolerance_is_refused_or_survives_being_written(text):
+    try:
+        tolerance = parse_tolerance(text)
+    except ValueError:
+        return
+    assert tolerance.name in tolerance_names()
+    assert parse_tolerance(str(tolerance)) == tolerance
+
+
+def test_a_plan_with_a_mistyped_tolerance_is_refused():
+    with pytest.raises(PlanError, match="overlod"):
+        parse_plan('tolerate = ["overlod"]\n[load]\nlocustfile = "envelope"\n', "plan")
