@@ -15,12 +15,22 @@ from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirector
 FORMAT_KEY: Final = "format"
 
 
+class _NewerFormatError(Exception):
+    """The cause of the error about a record that is intact, but of a later release."""
+
+
+def is_newer_format(error: BaseException) -> bool:
+    """Return whether `check_version` raised this error for a record of a later release."""
+    return isinstance(error.__cause__, _NewerFormatError)
+
+
 def check_version(found: object, known: int, where: object, error: type[Exception] = RunDirectoryError) -> None:
     """Raise `error` unless `found` is a version from 1 to `known`. `where` names the record in the message."""
     if type(found) is not int or found < 1:
         raise error(f"{where} is damaged: its format version is not a positive integer")
     if found > known:
-        raise error(f"{where} has format {found}, but this swarmproof reads only up to {known}; upgrade swarmproof")
+        message = f"{where} has format {found}, but this swarmproof reads only up to {known}; upgrade swarmproof"
+        raise error(message) from _NewerFormatError()
 
 
 class Format(NamedTuple):
@@ -49,6 +59,7 @@ RESOURCES_FORMAT: Final = Format(1, "resources.jsonl")
 FAULT_LOGS_FORMAT: Final = Format(1, "fault-logs/*.json")
 WRITERS_FORMAT: Final = Format(1, "writers/*.jsonl")
 OBSERVATIONS_FORMAT: Final = Format(1, "observations.jsonl")
+FILE_LIST_FORMAT: Final = Format(1, "records.json")
 #: In a ledger's `declare` event, so that an export keeps it.
 LEDGER_FORMAT: Final = Format(1)
 #: In the first line of an export.
@@ -64,6 +75,7 @@ _OF_A_RUN: Final = (
     FAULT_LOGS_FORMAT,
     WRITERS_FORMAT,
     OBSERVATIONS_FORMAT,
+    FILE_LIST_FORMAT,
 )
 
 

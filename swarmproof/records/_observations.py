@@ -12,6 +12,7 @@ import threading
 from dataclasses import asdict, dataclass
 from typing import Final
 
+from swarmproof.records._appending import append_text
 from swarmproof.records._formats import OBSERVATIONS_FORMAT
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.redaction import redact
@@ -38,10 +39,10 @@ class Observation:
 
 
 def append_observation(run: RunDirectory, observation: Observation) -> None:
-    """Add a line to observations.jsonl. Any thread may call it. Errors: OSError."""
+    """Add a line to observations.jsonl. Any thread may call it."""
     values = asdict(observation) | {"subject": redact(observation.subject), "text": redact(observation.text)}
-    with _writing, run.file(OBSERVATIONS_FORMAT.files).open("a", encoding="utf-8") as file:
-        file.write(json.dumps(OBSERVATIONS_FORMAT.stamp(values)) + "\n")
+    with _writing:
+        append_text(run.file(OBSERVATIONS_FORMAT.files), json.dumps(OBSERVATIONS_FORMAT.stamp(values)) + "\n")
 
 
 def read_observations(run: RunDirectory) -> list[Observation]:

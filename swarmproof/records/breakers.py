@@ -12,9 +12,12 @@ that. Refused calls are no requests: they are in no table and in no percentile, 
 import json
 from collections import Counter
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
-from typing import IO, Final
+from typing import Final
 
+from swarmproof.records._appending import Appender
+from swarmproof.records._salvage import files_in, parsed_lines
 from swarmproof.records.clock import Reading, read_clock, shift_ns
 from swarmproof.records.latency import clock_of_run
 from swarmproof.records.run_directory import RunDirectory
@@ -61,7 +64,7 @@ class BreakerLog:
 
     def __init__(self, run: RunDirectory | None = None, process: str = "") -> None:
         self._path: Path | None = run.file(f"breaker-{process}.jsonl") if run else None
-        self._file: IO[str] | None = None
+        self._file: Appender | None = None
         # address -> state and count that are not on file yet
         self._unwritten: dict[str, tuple[str, int]] = {}
 
@@ -89,24 +92,20 @@ class BreakerLog:
         if self._path is None:
             return
         if self._file is None:
-            self._file = self._path.open("a", encoding="utf-8")
+            self._file = Appender(self._path)
         clock = read_clock()
         line = {"at_ns": clock[0], "clock": clock, "address": address, "from": old, "to": new}
-        self._file.write(json.dumps(line | {"reason": reason, "refused": refused}) + "\n")
-        self._file.flush()
+        self._file.write(json.dumps(line | {"reason": reason, "refused": refused}).encode() + b"\n")
 
 
 def read_breakers(run: RunDirectory) -> Breakers:
     """What there is of a run's breakers; a half-written last line is skipped. Errors: OSError."""
     found = Breakers()
     ours = clock_of_run(run)
-    for path in sorted(run.path.glob(BREAKER_FILES)):
+    for path in files_in(run, run.path, BREAKER_FILES):
         process = path.stem.removeprefix("breaker-")
         refused: dict[str, int] = {}
-        for text in path.read_text(encoding="utf-8", errors="replace").splitlines():
-            change = _parse(text, process, ours)
-            if change is None:
-                continue
+        for change in parsed_lines(run, path, partial(_parse, process=process, ours=ours)):
             refused[change.address] = change.refused
             if change.old != change.new:
                 found.changes.append(change)

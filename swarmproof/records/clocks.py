@@ -12,6 +12,7 @@ clock, with a bound on the error:
 from dataclasses import asdict, dataclass
 from typing import Any, Final
 
+from swarmproof.records._salvage import note_damage
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
 
 CLOCKS_JSON: Final = "clocks.json"
@@ -60,8 +61,8 @@ def read_clocks(run: RunDirectory) -> dict[str, ClockOffset]:
     """By process; entries that cannot be read, or a file that is not there, are no offsets."""
     try:
         written: Any = run.read_json(CLOCKS_JSON)
-    except RunDirectoryError:
-        return {}
+    except (RunDirectoryError, OSError):
+        written = []
     clocks = {}
     for process, values in written.items() if isinstance(written, dict) else ():
         if not isinstance(values, dict):
@@ -69,6 +70,8 @@ def read_clocks(run: RunDirectory) -> dict[str, ClockOffset]:
         offset_ns, error_ns = values.get("offset_ns"), values.get("error_ns")
         if type(offset_ns) is int and type(error_ns) is int:
             clocks[str(process)] = ClockOffset(offset_ns, error_ns, values.get("shared") is True)
+    if written is not None and not (isinstance(written, dict) and written.keys() == clocks.keys()):
+        note_damage(run, run.file(CLOCKS_JSON), "is damaged")
     return clocks
 
 

@@ -16,10 +16,11 @@ from pathlib import Path
 from time import monotonic_ns
 from typing import Any, Final, NamedTuple
 
+from swarmproof.records._salvage import files_in, salvaging
 from swarmproof.records.clocks import read_clocks
 from swarmproof.records.operations import COMPLETE, INFO, INVOKE, OK, STATUSES
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.records.streams import RecordLog, read_stream
+from swarmproof.records.streams import HistoryError, RecordLog, read_stream
 
 MAGIC: Final = "swarmproof-events"
 FORMAT_VERSION: Final = 1
@@ -60,7 +61,6 @@ class EventLog(RecordLog):
     """Writer of one process's file. Not shared between processes."""
 
     def __init__(self, path: Path, process: str) -> None:
-        path.parent.mkdir(exist_ok=True)
         super().__init__(path, MAGIC, FORMAT_VERSION, process)
 
     def invoke(
@@ -110,9 +110,9 @@ def read_events(run: RunDirectory) -> Iterator[RecordedEvent]:
 
 def read_event_fields(run: RunDirectory) -> Iterator[tuple[Any, ...]]:
     """As `read_events`, in plain tuples, which are faster to make and to unpack."""
-    clocks, paths = read_clocks(run), sorted(run.events_dir.glob("*.msgpack"))
+    clocks, paths = read_clocks(run), files_in(run, run.events_dir, "*.msgpack")
     offsets_ns = [clocks[path.stem].offset_ns if path.stem in clocks else 0 for path in paths]
-    return chain.from_iterable(map(_read_file, paths, offsets_ns))
+    return chain.from_iterable(map(partial(_read_file, run), paths, offsets_ns))
 
 
 def names_in(events: Iterable[RecordedEvent]) -> dict[str, list[str]]:
@@ -127,10 +127,10 @@ def names_in(events: Iterable[RecordedEvent]) -> dict[str, list[str]]:
     return {model: sorted(about) for model, about in names.items()}
 
 
-def _read_file(path: Path, offset_ns: int) -> Iterator[tuple[Any, ...]]:
+def _read_file(run: RunDirectory, path: Path, offset_ns: int) -> Iterator[tuple[Any, ...]]:
     """One loop without calls of its own, because it runs millions of times."""
     in_flight: dict[int, list[Any]] = {}
-    with read_stream(path, MAGIC, FORMAT_VERSION) as (process, records):
+    with salvaging(run, path, HistoryError), read_stream(path, MAGIC, FORMAT_VERSION) as (process, records):
         for record in records:
             if record[0] == INVOKE:
                 _, identity, _, model, _, _, _, _, _, call = record

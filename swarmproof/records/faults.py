@@ -4,6 +4,8 @@ import json
 from dataclasses import asdict, dataclass, field, fields
 from typing import Any, NamedTuple
 
+from swarmproof.records._appending import append_text
+from swarmproof.records._salvage import parsed_lines
 from swarmproof.records.run_directory import FAULTS_JSONL, RunDirectory
 from swarmproof.redaction import redact_data
 
@@ -56,21 +58,12 @@ class FaultPeriod(NamedTuple):
 
 def append_fault(run: RunDirectory, record: FaultRecord) -> None:
     """Add the present state of a fault; the last line of an id holds."""
-    with run.file(FAULTS_JSONL).open("a", encoding="utf-8") as file:
-        file.write(json.dumps(redact_data(asdict(record))) + "\n")
+    append_text(run.file(FAULTS_JSONL), json.dumps(redact_data(asdict(record))) + "\n")
 
 
 def read_faults(run: RunDirectory) -> list[FaultRecord]:
-    """The faults of a run by time, each in its last recorded state; a half-written last line is skipped."""
-    latest: dict[int, FaultRecord] = {}
-    try:
-        text = run.file(FAULTS_JSONL).read_text(encoding="utf-8", errors="replace")
-    except FileNotFoundError:
-        return []
-    for line in text.splitlines():
-        record = _record_in(line)
-        if record is not None:
-            latest[record.id] = record
+    """The faults of a run by time, each in its last recorded state; damaged lines are skipped."""
+    latest = {record.id: record for record in parsed_lines(run, run.file(FAULTS_JSONL), _record_in)}
     return sorted(latest.values(), key=lambda record: (record.requested_ns, record.id))
 
 

@@ -21,6 +21,7 @@ import msgpack
 
 from swarmproof.records._load_info import LoadInfo
 from swarmproof.records._run_info import read_run_info
+from swarmproof.records._salvage import files_in, salvaging
 from swarmproof.records.clock import Reading, read_clock, shift_ns
 from swarmproof.records.evidence import Evidence
 from swarmproof.records.histogram import Histogram, checked, merge
@@ -144,18 +145,19 @@ class LatencyStore:
         store = cls(_clock_of(load), load.start_ns, load.end_ns)
         if warm_ns := load.warm_up_end_ns:
             store.end_warm_up(warm_ns)
-        paths = sorted(run.latency_dir.glob("*.msgpack"))
+        paths = files_in(run, run.latency_dir, "*.msgpack")
         for done, path in enumerate(paths):
-            try:
-                for delta, share in _deltas_with_share(path):
-                    store.add(delta)
-                    advance(_READING, (done + share) / len(paths))
-                    if pause is not None:
-                        pause()
-            except (ValueError, TypeError, KeyError, AttributeError, IndexError, OverflowError) as error:
-                if on_damage is None:
-                    raise RunDirectoryError(f"{path} is damaged: it contains invalid latency data") from error
-                on_damage(path)
+            with salvaging(run, path, RunDirectoryError):
+                try:
+                    for delta, share in _deltas_with_share(path):
+                        store.add(delta)
+                        advance(_READING, (done + share) / len(paths))
+                        if pause is not None:
+                            pause()
+                except (ValueError, TypeError, KeyError, AttributeError, IndexError, OverflowError) as error:
+                    if on_damage is None:
+                        raise RunDirectoryError(f"{path} is damaged: it contains invalid latency data") from error
+                    on_damage(path)
         advance(_READING, 1.0)
         return store
 

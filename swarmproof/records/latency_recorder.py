@@ -3,7 +3,6 @@
 `take` gives a *delta*, plain data that can be sent or written; `swarmproof.records.latency` adds deltas up.
 """
 
-import os
 import time
 from collections.abc import Generator, Iterator
 from pathlib import Path
@@ -12,7 +11,7 @@ from typing import Any
 import msgpack
 import numpy as np
 
-from swarmproof.records._files import open_for_appending
+from swarmproof.records._appending import Appender
 from swarmproof.records.clock import read_clock
 from swarmproof.records.histogram import GrowingHistogram, Histogram, Ints, merge
 
@@ -176,17 +175,15 @@ class LatencyLog:
     """Appends deltas to a process's file as they are taken: what was recorded survives the process."""
 
     def __init__(self, path: Path, process: str) -> None:
-        self._fd = open_for_appending(path)
+        self._file = Appender(path)
         self._process = process
 
     def append(self, delta: Delta) -> None:
         if delta["operations"] or "evidence" in delta:
-            view = memoryview(msgpack.packb(delta))
-            while view:
-                view = view[os.write(self._fd, view) :]
+            self._file.write(msgpack.packb(delta))
 
     def close(self) -> None:
-        os.close(self._fd)
+        self._file.close()
 
 
 class Second:

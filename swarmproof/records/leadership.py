@@ -7,6 +7,8 @@ import json
 from dataclasses import asdict, dataclass
 from typing import Any
 
+from swarmproof.records._appending import append_text
+from swarmproof.records._salvage import parsed_lines
 from swarmproof.records.run_directory import LEADERSHIP_JSONL, RunDirectory
 
 
@@ -22,18 +24,12 @@ class Leader:
 
 def append_leader(run: RunDirectory, change: Leader) -> None:
     """Add one change."""
-    with run.file(LEADERSHIP_JSONL).open("a", encoding="utf-8") as file:
-        file.write(json.dumps(asdict(change)) + "\n")
+    append_text(run.file(LEADERSHIP_JSONL), json.dumps(asdict(change)) + "\n")
 
 
 def read_leaders(run: RunDirectory) -> list[Leader]:
     """The changes in order of time; lines that cannot be read are left out."""
-    try:
-        text = run.file(LEADERSHIP_JSONL).read_text(encoding="utf-8", errors="replace")
-    except FileNotFoundError:
-        return []
-    found = [leader for line in text.splitlines() if (leader := _leader_in(line)) is not None]
-    return sorted(found, key=lambda leader: leader.at_ns)
+    return sorted(parsed_lines(run, run.file(LEADERSHIP_JSONL), _leader_in), key=lambda leader: leader.at_ns)
 
 
 def _leader_in(line: str) -> Leader | None:

@@ -17,6 +17,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
+from swarmproof.records._salvage import files_in, salvaging
 from swarmproof.records.clocks import read_clocks
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.streams import HistoryError as HistoryError  # noqa: PLC0414
@@ -149,9 +150,9 @@ def read_operations(source: RunDirectory | Path) -> Iterator[Operation]:
     """
     folder = source.operations_dir if isinstance(source, RunDirectory) else Path(source)
     clocks = read_clocks(source) if isinstance(source, RunDirectory) else {}
-    for number, path in enumerate(sorted(folder.glob("*.msgpack"))):
+    for number, path in enumerate(files_in(source, folder, "*.msgpack")):
         offset_ns = clocks[path.stem].offset_ns if path.stem in clocks else 0
-        for operation in _read_file(path, number * _IDS_PER_PROCESS):
+        for operation in _read_file(source, path, number * _IDS_PER_PROCESS):
             if offset_ns:
                 operation.call_ns -= offset_ns
                 operation.return_ns = None if operation.return_ns is None else operation.return_ns - offset_ns
@@ -160,14 +161,15 @@ def read_operations(source: RunDirectory | Path) -> Iterator[Operation]:
 
 def user_operations(source: RunDirectory | Path) -> Iterator[Operation]:
     """What the users did, and the final reads of their keys: `read_operations` without the supervisor's probes."""
-    own = (source.operations_dir if isinstance(source, RunDirectory) else Path(source)) / "supervisor.msgpack"
-    probed = {one.key for one in _read_file(own, 0) if one.op != "get"} if own.exists() else set()
+    folder = source.operations_dir if isinstance(source, RunDirectory) else Path(source)
+    probes = (one for path in files_in(source, folder, "supervisor.msgpack") for one in _read_file(source, path, 0))
+    probed = {one.key for one in probes if one.op != "get"}
     return (one for one in read_operations(source) if one.key not in probed or one.process not in OURS)
 
 
-def _read_file(path: Path, first_id: int) -> Iterator[Operation]:
+def _read_file(source: RunDirectory | Path, path: Path, first_id: int) -> Iterator[Operation]:
     open_operations: dict[int, Operation] = {}
-    with read_stream(path, MAGIC, FORMAT_VERSION) as (process, records):
+    with salvaging(source, path, HistoryError), read_stream(path, MAGIC, FORMAT_VERSION) as (process, records):
         for record in records:
             if record[0] == INVOKE:
                 _, identity, client, op, key, value, expect, flags, node, call_ns = record

@@ -3,8 +3,10 @@
 import json
 import sys
 from pathlib import Path
-from typing import IO, Any
+from typing import Any
 
+from swarmproof.records._appending import Appender
+from swarmproof.records._salvage import note_damage
 from swarmproof.records.run_directory import PROGRESS_JSONL, RunDirectory
 
 
@@ -12,17 +14,14 @@ class ProgressWriter:
     """Appends one JSON object a line; each line is complete before it can be read."""
 
     def __init__(self, run: RunDirectory) -> None:
-        self._file: IO[str] | None = run.file(PROGRESS_JSONL).open("a", encoding="utf-8")
+        # The supervisor takes a long silence for the end of the test, so this writer goes on after an error.
+        self._file = Appender(run.file(PROGRESS_JSONL), resumes=True)
 
     def write(self, line: dict[str, Any]) -> None:
-        if self._file:
-            self._file.write(json.dumps(line) + "\n")
-            self._file.flush()
+        self._file.write(json.dumps(line).encode() + b"\n")
 
     def close(self) -> None:
-        if self._file:
-            self._file.close()
-            self._file = None
+        self._file.close()
 
 
 class ProgressReader:
@@ -57,6 +56,8 @@ def read_totals(run: RunDirectory) -> list[dict[str, Any]]:
                     if lines:
                         lines[-1].pop("operations", None)
                     lines.append({sys.intern(key): value for key, value in line.items()})
+                else:
+                    note_damage(run, run.file(PROGRESS_JSONL), f"is damaged after line {len(lines)}")
     except FileNotFoundError:
         pass
     return lines

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple
 
+from swarmproof.records._appending import append_text
 from swarmproof.records._formats import RESOURCES_FORMAT
 from swarmproof.records.run_directory import RunDirectory
 
@@ -33,11 +34,12 @@ class Sample(NamedTuple):
 
 
 def append_samples(run: RunDirectory, samples: Iterable[Sample]) -> None:
-    with run.file(RESOURCES_JSONL).open("a", encoding="utf-8") as file:
-        for sample in samples:
-            services = {name: reading._asdict() for name, reading in sample.services.items()}
-            line = RESOURCES_FORMAT.stamp(sample._asdict() | {"services": services})
-            file.write(json.dumps(line, separators=(",", ":")) + "\n")
+    lines = []
+    for sample in samples:
+        services = {name: reading._asdict() for name, reading in sample.services.items()}
+        line = RESOURCES_FORMAT.stamp(sample._asdict() | {"services": services})
+        lines.append(json.dumps(line, separators=(",", ":")) + "\n")
+    append_text(run.file(RESOURCES_JSONL), "".join(lines))
 
 
 class Point(NamedTuple):

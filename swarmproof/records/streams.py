@@ -1,16 +1,16 @@
 """The msgpack stream that each process writes its history to: a header, then invocations and completions."""
 
-import os
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, BinaryIO
 
 import msgpack
 
-from swarmproof.records._files import open_for_appending
+from swarmproof.records._appending import Appender
 from swarmproof.records._formats import check_version
+from swarmproof.records._salvage import note_damage, salvaging
 
 #: Completions are buffered up to this many bytes: losing one only widens an interval, never falsifies it.
 COMPLETION_BUFFER_BYTES = 64 * 1024
@@ -21,14 +21,14 @@ class HistoryError(Exception):
 
 
 class RecordLog:
-    """Writer of one process's file of records: a header, then calls and their outcomes."""
+    """Writer of one process's file of records: a header, then calls and their outcomes. It stops at its first error."""
 
     def __init__(self, path: Path, magic: str, version: int, process: str) -> None:
         self._packer = msgpack.Packer(autoreset=True)
-        self._fd = open_for_appending(path)
+        self._file = Appender(path)
         self._buffer = bytearray()
         self._next_id = 1
-        self._write(self._packer.pack([magic, version, process, time.monotonic_ns(), time.time_ns()]))
+        self._file.write(self._packer.pack([magic, version, process, time.monotonic_ns(), time.time_ns()]))
 
     def _add_completion(self, record: bytes) -> None:
         self._buffer += record
@@ -39,18 +39,11 @@ class RecordLog:
         if self._buffer:
             data = bytes(self._buffer)
             self._buffer.clear()
-            self._write(data)
+            self._file.write(data)
 
     def close(self) -> None:
-        if self._fd >= 0:
-            self.flush()
-            os.close(self._fd)
-            self._fd = -1
-
-    def _write(self, data: bytes) -> None:
-        view = memoryview(data)
-        while view:
-            view = view[os.write(self._fd, view) :]
+        self.flush()
+        self._file.close()
 
 
 def opened(path: Path, opening: Callable[[Path], BinaryIO] | None = None) -> BinaryIO:
@@ -75,3 +68,15 @@ def read_stream(path: Path, magic: str, version: int) -> Iterator[tuple[str, Ite
             known = {KeyError: f"operation {error} was never invoked", TypeError: "a field of the wrong type"}
             why = known.get(type(error), str(error) or type(error).__name__)
             raise HistoryError(f"{path}: damaged at byte {records.tell()}: {why}") from error
+
+
+def note_cut_record(run: object, path: Path) -> None:
+    """Note damage if a msgpack file ends within a record, or has bytes that are none. Its readers stop there."""
+    with salvaging(run, path), path.open("rb") as file:
+        records, whole_bytes = msgpack.Unpacker(file, max_buffer_size=1 << 26), 0
+        with suppress(ValueError, msgpack.UnpackException):
+            while True:
+                records.skip()
+                whole_bytes = records.tell()
+        if whole_bytes < file.tell():
+            note_damage(run, path, f"is cut short or damaged at byte {whole_bytes}")

@@ -3,10 +3,13 @@
 import json
 import time
 from collections import Counter
+from collections.abc import Iterator
 from dataclasses import asdict, dataclass, fields
 from pathlib import Path
-from typing import IO, Any
+from typing import Any
 
+from swarmproof.records._appending import Appender
+from swarmproof.records._salvage import files_in, note_damage, salvaging
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
 from swarmproof.redaction import redact, redact_bytes
 
@@ -58,7 +61,7 @@ class ViolationLog:
         self.examples: list[Violation] = []
         self._per_kind: Counter[str] = Counter()
         self._process = process
-        self._file: IO[str] | None = path.open("a", encoding="utf-8") if path else None
+        self._file = Appender(path) if path else None
         self._dirty = False
 
     def add(
@@ -94,15 +97,14 @@ class ViolationLog:
         self.examples.append(violation)
         if self._file:
             line = asdict(violation) | {"expected": violation.expected.hex(), "got": violation.got.hex()}
-            self._file.write(json.dumps(line) + "\n")
+            self._file.write(json.dumps(line).encode() + b"\n")
             self.flush()
 
     def flush(self) -> None:
         """Write the counts so far; the last such line of a file holds."""
         if self._file and self._dirty:
             counts = [[kind, operation, number] for (kind, operation), number in self.counts.items()]
-            self._file.write(json.dumps({"counts": counts}) + "\n")
-            self._file.flush()
+            self._file.write(json.dumps({"counts": counts}).encode() + b"\n")
             self._dirty = False
 
     def close(self) -> None:
@@ -125,28 +127,40 @@ def read_violations(run: RunDirectory) -> tuple[Counter[tuple[str, str]], list[V
     """
     counts: Counter[tuple[str, str]] = Counter()
     examples: list[Violation] = []
-    for path in sorted(run.violations_dir.glob("*.jsonl")):
+    for path in files_in(run, run.violations_dir, "*.jsonl"):
         counted: Counter[tuple[str, str]] = Counter()
         seen: Counter[tuple[str, str]] = Counter()
-        lines = path.read_bytes().split(b"\n")
-        for number, text in enumerate(lines, 1):
-            if not text or (number == len(lines) and text.startswith(b"{") and not text.endswith(b"}")):
-                continue
-            try:
-                line = json.loads(text)
-                if "counts" in line:
-                    counted = Counter()
-                    for kind, name, times in line["counts"]:
-                        counted[str(kind), redact(str(name))] += int(times)
-                    continue
-                example = _example(line)
-            except (ValueError, TypeError, KeyError, AttributeError, RecursionError) as error:
-                raise RunDirectoryError(f"{path} is damaged: line {number} is not a violation record") from error
-            seen[example.kind, example.operation] += 1
-            examples.append(example)
+        with salvaging(run, path, RunDirectoryError):
+            for record in _read_file(run, path):
+                if isinstance(record, Violation):
+                    seen[record.kind, record.operation] += 1
+                    examples.append(record)
+                else:
+                    counted = record
         counts.update(counted | seen)  # the larger of both
     examples.sort(key=lambda violation: violation.at_ns)
     return counts, examples
+
+
+def _read_file(run: RunDirectory, path: Path) -> Iterator[Violation | Counter[tuple[str, str]]]:
+    """Yield the examples and the counts of one process. Errors: RunDirectoryError, OSError."""
+    lines = path.read_bytes().split(b"\n")
+    for number, text in enumerate(lines, 1):
+        if number == len(lines) and text.startswith(b"{") and not text.endswith(b"}"):
+            note_damage(run, path, f"is cut short in line {number}")
+        elif text:
+            try:
+                line = json.loads(text)
+                yield _counts(line["counts"]) if "counts" in line else _example(line)
+            except (ValueError, TypeError, KeyError, AttributeError, RecursionError) as error:
+                raise RunDirectoryError(f"{path} is damaged: line {number} is not a violation record") from error
+
+
+def _counts(rows: Any) -> Counter[tuple[str, str]]:
+    counted: Counter[tuple[str, str]] = Counter()
+    for kind, name, times in rows:
+        counted[str(kind), redact(str(name))] += int(times)
+    return counted
 
 
 def _example(line: dict[str, Any]) -> Violation:

@@ -13,7 +13,9 @@ from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple
 
 from swarmproof.protocols.host import Host
+from swarmproof.records._appending import append_text
 from swarmproof.records._formats import FORMAT_KEY, WRITERS_FORMAT
+from swarmproof.records._salvage import files_in, note_damage, salvaging
 from swarmproof.records.history import history_of, is_write, steps_of
 from swarmproof.records.operations import OK, OURS, HistoryError
 from swarmproof.records.run_directory import RunDirectory
@@ -82,13 +84,10 @@ class Written:
 
 
 def record_writer(run: RunDirectory, process: str, client: int, writer: Writer) -> None:
-    """Call it before the client's first operation. Errors: OSError."""
-    folder = run.path / FOLDER
-    folder.mkdir(exist_ok=True)
-    with (folder / f"{process}.jsonl").open("a", encoding="utf-8") as file:
-        if not file.tell():
-            file.write(json.dumps(WRITERS_FORMAT.stamp({})) + "\n")
-        file.write(json.dumps([client, *writer.to_json()]) + "\n")
+    """Call it before the client's first operation."""
+    path = run.path / FOLDER / f"{process}.jsonl"
+    lines = [*([] if path.exists() else [WRITERS_FORMAT.stamp({})]), [client, *writer.to_json()]]
+    append_text(path, "".join(json.dumps(line) + "\n" for line in lines))
 
 
 def written_in(run: RunDirectory) -> list[Written]:
@@ -127,15 +126,18 @@ def store_names(stores: Sequence[Written]) -> list[str]:
 
 def _read_writers(run: RunDirectory) -> dict[tuple[str, int], Writer]:
     writers = {}
-    for path in (run.path / FOLDER).glob("*.jsonl"):
-        try:
-            for line in path.read_bytes().split(b"\n")[:-1]:  # a killed process may leave half a line
-                entry = json.loads(line)
-                if isinstance(entry, dict) and FORMAT_KEY in entry:
-                    WRITERS_FORMAT.check(entry, path, HistoryError)
-                    continue
-                client, *fields = entry
-                writers[path.stem, int(client)] = Writer.from_json(fields)
-        except (OSError, ValueError, TypeError) as error:
-            raise HistoryError(f"{path}: cannot be read: {error}") from error
+    for path in files_in(run, run.path / FOLDER, "*.jsonl"):
+        with salvaging(run, path, HistoryError):
+            try:
+                *lines, rest = path.read_bytes().split(b"\n")
+                if rest:
+                    note_damage(run, path, f"is cut short in line {len(lines) + 1}")
+                for entry in map(json.loads, lines):
+                    if isinstance(entry, dict) and FORMAT_KEY in entry:
+                        WRITERS_FORMAT.check(entry, path, HistoryError)
+                        continue
+                    client, *fields = entry
+                    writers[path.stem, int(client)] = Writer.from_json(fields)
+            except (OSError, ValueError, TypeError) as error:
+                raise HistoryError(f"{path}: cannot be read: {error}") from error
     return writers

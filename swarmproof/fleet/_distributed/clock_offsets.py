@@ -13,9 +13,10 @@ import gevent
 from gevent.pool import Group
 from locust.runners import MasterRunner, WorkerRunner
 
+from swarmproof.records._appending import error_name, note_stopped
 from swarmproof.records._load_info import LoadInfo, WorkerClock
 from swarmproof.records.clock import adopt_wall_clock, check_wall_clock, clock_name, read_clock
-from swarmproof.records.clocks import UNMEASURED_ERROR_NS, ClockMeasurement, ClockOffset, write_clocks
+from swarmproof.records.clocks import CLOCKS_JSON, UNMEASURED_ERROR_NS, ClockMeasurement, ClockOffset, write_clocks
 from swarmproof.records.run_directory import RunDirectory
 
 CLOCK: Final = "swarmproof_clock"
@@ -97,7 +98,10 @@ class MasterClocks:
             if (offset := self._measured[process].offset).error_ns < UNMEASURED_ERROR_NS:
                 self._offsets_ns[msg.node_id] = offset.offset_ns
         if self.offsets != before:
-            write_clocks(self._run, self.offsets)
+            try:
+                write_clocks(self._run, self.offsets)
+            except OSError as error:  # raised, it would end Locust's handling of the workers' messages
+                note_stopped(self._run.file(CLOCKS_JSON), error_name(error))
 
 
 def _on_question(runner: Any, process: Callable[[], str], msg: Any, **_: Any) -> None:

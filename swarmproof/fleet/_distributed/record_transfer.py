@@ -11,6 +11,7 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any
 
+from swarmproof.records._appending import NOT_RECEIVED, PROCESS_FOLDERS, error_name, note_stopped, stopped_here
 from swarmproof.records.breakers import BREAKER_FILES
 from swarmproof.records.latency import Delta
 from swarmproof.records.run_directory import RunDirectory
@@ -30,7 +31,6 @@ SHIP_BYTES_PER_REPORT = 4 << 20
 #: Deltas kept for a master that cannot be reached: ten minutes of one a second.
 MAX_UNSHIPPED_DELTAS = 600
 
-_FOLDERS = ("operations", "events", "latency", "violations", "writers")
 #: The only files at the top level of the run directory that a worker may write.
 _FILES = (BREAKER_FILES,)
 _NAME = re.compile(r"[A-Za-z0-9_.-]{1,200}\Z")
@@ -44,6 +44,8 @@ class Shipper:
         self._deltas: list[Delta] = []
         self._local: Path | None = None
         self._offsets: dict[str, int] = {}
+        #: Where the worker writes: the run directory, or its temporary one.
+        self.directory: Path | None = None
         #: Whether the last report had no room for everything.
         self.is_behind = False
 
@@ -59,9 +61,15 @@ class Shipper:
             del self._deltas[:-MAX_UNSHIPPED_DELTAS]
 
     def take(self) -> dict[str, Any]:
-        """Return and forget the content of the next report: `deltas`, and `files` as [name, offset, bytes]."""
+        """Return and forget the content of the next report.
+
+        It has `deltas`, `files` as [name, offset, bytes], the `sizes` sent so far, which reveal a lost report, and the
+        files that were `stopped` by an error.
+        """
         deltas, self._deltas = self._deltas, []
-        return {"process": self._process, "deltas": deltas, "files": self._new_bytes()}
+        files, stopped = self._new_bytes(), stopped_here(self.directory) if self.directory else {}
+        sizes = dict(self._offsets) if self._local else {}
+        return {"process": self._process, "deltas": deltas, "files": files, "sizes": sizes, "stopped": stopped}
 
     def _new_bytes(self) -> list[list[Any]]:
         if self._local is None:
@@ -69,7 +77,7 @@ class Shipper:
         parts: list[list[Any]] = []
         self.is_behind = False
         room = SHIP_BYTES_PER_REPORT
-        for pattern in (*_FILES, *(f"{folder}/*" for folder in _FOLDERS)):
+        for pattern in (*_FILES, *(f"{folder}/*" for folder in PROCESS_FOLDERS)):
             for path in sorted(self._local.glob(pattern)):
                 name = path.relative_to(self._local).as_posix()
                 offset = self._offsets.get(name, 0)
@@ -107,28 +115,54 @@ class Receiver:
 
     def __init__(self, run: RunDirectory) -> None:
         self._run = run
-        #: The files in the last report that would have had a gap, with the offset from which to send them again.
+        #: The incomplete files of the last report's worker, with the offset from which to send them again.
         self.lacking: dict[str, int] = {}
+        #: The same files of all workers, each with the name of the error.
+        self._incomplete: dict[Path, str] = {}
 
     def accept(self, report: dict[str, Any]) -> list[Delta]:
         """Write a report's files and return its deltas. Raises ValueError for a name that is not a record file."""
         self.lacking = {}
+        sent = {str(name): int(size) for name, size in report.get("sizes", {}).items()}
         for name, offset, data in report.get("files", ()):
-            self._write(str(name), int(offset), bytes(data))
+            self._write(self._path_of(str(name)), int(offset), bytes(data))
+            sent.setdefault(str(name), int(offset) + len(data))
+        for name, sent_bytes in sent.items():
+            path = self._path_of(name)
+            if (size := _size_of(path)) < sent_bytes:
+                self.lacking[name] = size
+                self._incomplete.setdefault(path, NOT_RECEIVED)
+            else:
+                self._incomplete.pop(path, None)
+        for name, error in report.get("stopped", {}).items():
+            note_stopped(self._path_of(str(name)), error if str(error).isalnum() else "EIO")
         deltas: list[Delta] = report.get("deltas", [])
         return deltas
 
-    def _write(self, name: str, offset: int, data: bytes) -> None:
+    def note_incomplete_files(self) -> None:
+        """Mark the files that are still incomplete. Call it when no further report is expected."""
+        for path, error in self._incomplete.items():
+            note_stopped(path, error)
+
+    def _path_of(self, name: str) -> Path:
         folder, _, file_name = name.rpartition("/")
-        allowed = folder in _FOLDERS if folder else any(fnmatchcase(file_name, pattern) for pattern in _FILES)
+        allowed = folder in PROCESS_FOLDERS if folder else any(fnmatchcase(file_name, pattern) for pattern in _FILES)
         if not allowed or not _NAME.match(file_name):
             raise ValueError(f"a worker may not write {name!r}")
-        path = self._run.path / folder / file_name
-        path.parent.mkdir(exist_ok=True)
-        size = path.stat().st_size if path.exists() else 0
-        if offset > size:  # a gap would corrupt the file, whereas a truncated file can still be read
-            self.lacking[name] = size
+        return self._run.path / folder / file_name
+
+    def _write(self, path: Path, offset: int, data: bytes) -> None:
+        """Keep the file a prefix of the worker's. After a lost report or an error, the worker sends the rest again."""
+        if offset > _size_of(path):
             return
-        with path.open("r+b" if path.exists() else "w+b") as file:
-            file.seek(offset)
-            file.write(data)
+        try:
+            path.parent.mkdir(exist_ok=True)
+            with path.open("r+b" if path.exists() else "w+b") as file:
+                file.seek(offset)
+                file.write(data)
+        except OSError as error:
+            self._incomplete[path] = error_name(error)
+
+
+def _size_of(path: Path) -> int:
+    return path.stat().st_size if path.exists() else 0

@@ -367,6 +367,8 @@ class Commander(RunExtension):
 
     def _finish(self, *, is_last: bool) -> None:
         """Write what is made of the whole run; may be called again when more has arrived."""
+        if self._receiver:
+            self._receiver.note_incomplete_files()
         if self.run is not None:
             self._note_end(self.run, is_last=is_last)
             load = update_load_info(self.run, LoadInfo.from_json(evidence_of(self.recorded())))

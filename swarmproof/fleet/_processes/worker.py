@@ -62,6 +62,7 @@ class Worker(RunExtension):
                 user.port = port
         if not is_same_directory(directory, getattr(options, "run_token", "")):
             directory = self._shipper.local_directory()
+        self._shipper.directory = directory
         self._master_watch = MasterWatch(getattr(options, "run_master", ""))
         self.loading.start(directory, process)
         self._process = process
