@@ -26,6 +26,11 @@ _NS_PER_S: Final = 1_000_000_000
 #: A word in a key of `Evidence.acknowledged_by`: a redirect led to those servers.
 REDIRECTED: Final = "redirected"
 
+#: The keys of `Evidence.activity`.
+_USERS_STARTED: Final = "users started"
+_USERS_ENDED: Final = "users ended"
+_CONNECTS: Final = "connects"
+
 #: A user that has waited for less when it is stopped does not count as blocked.
 BLOCKED_AFTER_S: Final = 1.0
 
@@ -115,6 +120,9 @@ class Evidence:
         self.acknowledged_by: Counter[str] = Counter()
         #: (kind, subject) -> the text of the first such observation, and how many there were in each monotonic second.
         self.observed: dict[tuple[str, str], tuple[str, Counter[int]]] = {}
+        #: By the monotonic second in which it was noticed, up to a second late: how many users started and ended, and
+        #: how many connections they attempted. It tells why a request name fell silent.
+        self.activity: dict[str, Counter[int]] = {key: Counter() for key in (_USERS_STARTED, _USERS_ENDED, _CONNECTS)}
         self._taken: dict[str, set[str]] = {}
 
     def add_raised(self, place: Place, message: str, after_loss_s: int | None) -> None:
@@ -145,6 +153,11 @@ class Evidence:
         for (kind, subject), (text, seconds) in self.observed.items():
             for second, count in sorted(seconds.items()):
                 yield Observation(kind, subject, text, second * _NS_PER_S, None, count)
+
+    def count_activity(self, key: str, count: int) -> None:
+        """Add to the current second of `activity`."""
+        if count > 0:
+            self.activity[key][time.monotonic_ns() // _NS_PER_S] += count
 
     def add_idle(self, why: str) -> None:
         """A user that cannot run."""
@@ -180,6 +193,8 @@ class Evidence:
         if self.observed:
             taken["observed"] = [[*key, text, dict(seconds)] for key, (text, seconds) in self.observed.items()]
             self.observed = {}
+        if activity := {key: dict(seconds) for key, seconds in self.activity.items() if seconds}:
+            taken["activity"], self.activity = activity, {key: Counter() for key in self.activity}
         if self.blocked:
             taken["blocked"], self.blocked = self.blocked, {}
         if self.users_until_s is not None:
@@ -197,6 +212,9 @@ class Evidence:
                 raised.after_loss[int(second) + shift_s] += int(number)
         for kind, subject, text, seconds in taken.get("observed", ()):
             counted = self._seconds_of(str(kind), str(subject), str(text))
+            counted.update({int(second) + shift_s: int(number) for second, number in seconds.items()})
+        for key, counted in self.activity.items():
+            seconds = taken.get("activity", {}).get(key, {})
             counted.update({int(second) + shift_s: int(number) for second, number in seconds.items()})
         self.refused.update(_counts(taken.get("refused", {})))
         self.idle.update(_counts(taken.get("idle", {})))

@@ -2,6 +2,7 @@
 
 Most clients report a request when it ends, so a server that never answers leaves no sample. Once a second each user is
 inspected. It is blocked while it stays in one call of a task, reports no request and does not sleep on purpose.
+The same pass counts the users that started and ended.
 """
 
 import time
@@ -17,7 +18,7 @@ from swarmproof.fleet._recording.script_exceptions import is_ours, is_users
 from swarmproof.locust_adapter.frames import calls_tasks
 from swarmproof.locust_adapter.in_flight import waiting_greenlets
 from swarmproof.locust_adapter.users import WAITING, state_of
-from swarmproof.records.evidence import BLOCKED_AFTER_S
+from swarmproof.records.evidence import _USERS_ENDED, _USERS_STARTED, BLOCKED_AFTER_S
 from swarmproof.records.recorder import recorder
 
 #: A task that sleeps for this long is thinking. Shorter sleeps without any request are a loop that polls for a result.
@@ -55,6 +56,7 @@ class BlockedUsers:
     def __init__(self, runner: Any) -> None:
         self._runner = runner
         self._waits: dict[Any, _Wait] = {}
+        self._users = 0
         #: When this process was last seen to have a user.
         self.users_seen_ns = time.monotonic_ns()
 
@@ -66,10 +68,17 @@ class BlockedUsers:
             for greenlet in lineage(waiting):
                 self._waits.pop(greenlet, None)
             yield
+        stayed = 0
         for greenlet in list(self._runner.user_greenlets):
             if not greenlet.dead and greenlet.args:
                 self._inspect(greenlet, greenlet.args[0])
+                stayed += 1
+                if not getattr(greenlet, "is_counted", False):
+                    greenlet.is_counted, self._users = True, self._users + 1
+                    recorder.evidence.count_activity(_USERS_STARTED, 1)
             yield
+        recorder.evidence.count_activity(_USERS_ENDED, self._users - stayed)
+        self._users = stayed
 
     def finish(self) -> None:
         """Record the users that were still blocked. Call it after they have been stopped."""

@@ -10,7 +10,7 @@ from collections import Counter
 from typing import Any, Final
 
 from swarmproof.records._traffic import UNIX, address_of
-from swarmproof.records.evidence import Evidence
+from swarmproof.records.evidence import _CONNECTS, Evidence
 from swarmproof.records.run_directory import CONTROL_SOCKET
 
 _EVENTS: Final = frozenset({"socket.connect", "socket.sendto", "socket.sendmsg"})
@@ -24,6 +24,8 @@ class Destinations:
     def __init__(self) -> None:
         self._is_installed = self._is_counting = False
         self._pending: Counter[Any] = Counter()
+        #: How many of them are connections. A datagram, such as a metric, is no attempt to reach a server.
+        self._connects = 0
 
     def start(self) -> None:
         self._is_counting = True
@@ -34,7 +36,7 @@ class Destinations:
             # Python calls it for every audited operation. A plain function costs half as much as a method.
             def on_event(event: str, arguments: tuple[Any, ...]) -> None:
                 if event in _EVENTS:
-                    note(*arguments)
+                    note(event, *arguments)
 
             sys.addaudithook(on_event)
 
@@ -44,12 +46,16 @@ class Destinations:
     def report(self, evidence: Evidence) -> None:
         """Add the destinations counted since the last call to `evidence`, except the supervisor's socket."""
         pending, self._pending = self._pending, Counter()
+        connects, self._connects = self._connects, 0
         for address, count in list(pending.items()):
             if not (text := spelled(address)).endswith(f"/{CONTROL_SOCKET}"):  # the live page asks the supervisor
                 evidence.count_destination(text, count)
+                evidence.count_activity(_CONNECTS, min(count, connects))
+                connects -= count
 
-    def _note(self, sender: socket.socket, address: Any) -> None:
+    def _note(self, event: str, sender: socket.socket, address: Any) -> None:
         if self._is_counting and len(self._pending) < _MAX_PENDING:
+            self._connects += event == "socket.connect"
             if isinstance(address, tuple) and sender.family in (socket.AF_INET, socket.AF_INET6):
                 host = address[0]
                 self._pending[bytes(host) if isinstance(host, bytearray) else host, address[1]] += 1

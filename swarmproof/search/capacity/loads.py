@@ -7,6 +7,7 @@ from importlib import resources
 from typing import Any, Final, NamedTuple
 
 from swarmproof.fleet._startup.plan_options import key_of
+from swarmproof.judge._rules import OVERLOAD
 from swarmproof.plan.schema import Plan
 from swarmproof.report.numbers import count, some
 from swarmproof.search.capacity.goal import Goal
@@ -46,6 +47,7 @@ def run_stages(series: Series, goal: Goal, label: str, stages: Sequence[Stage], 
         load["locustfile"] = f"{base.values['load']['locustfile']},{_SHAPE}"
     values = base.variant(f"{base.name}: {label}", goal.faults, sum(one.duration_s for one in stages), **load)
     values.pop("thresholds", None)  # they apply to the measured seconds, which only the search knows
+    values["tolerate"] = list(dict.fromkeys([*values.get("tolerate", ()), OVERLOAD]))  # a collapse fails the step
     if goal.faults:  # the light load before a fault is not meant to put writes at risk
         values["evidence"] = values.get("evidence", {}) | {"writes_before_kill": 0}
     return series.run(label, values)
