@@ -14,6 +14,8 @@ from swarmproof.records._observations import DAMAGED_RECORDS
 NOTED: Final = "noted"
 
 FAILED_REQUESTS: Final = "failed requests"
+WEAK_THRESHOLD: Final = "weak threshold"
+UNUSED_TOLERANCE: Final = "unused tolerance"
 
 #: The tolerance for load that is meant to exceed the system's capacity.
 OVERLOAD: Final = "overload"
@@ -39,6 +41,11 @@ RULES: Final[dict[str, Rule]] = {
     FAILED_REQUESTS: Rule(
         "Requests failed, and no `fail_ratio` threshold covers them", NOTED, True, ("failures", OVERLOAD)
     ),
+    # Thresholds and tolerances.
+    WEAK_THRESHOLD: Rule(
+        "A threshold passed that this run could not have missed, or only by counting untimed events", NOTED
+    ),
+    UNUSED_TOLERANCE: Rule("A tolerance names a request or service that the run did not have", NOTED),
     # Services.
     # The locustfile.
     # Final reads.

@@ -1,6 +1,6 @@
 """Command-line options on top of a plan: they replace its values, are checked by the same rules, and named as typed."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple, TypeVar
 
 from pydantic import ValidationError
@@ -8,7 +8,7 @@ from pydantic import ValidationError
 from swarmproof.faults.schedule import FaultMistake, parse_fault
 from swarmproof.fleet._startup.plan_options import read_options
 from swarmproof.judge._rules import parse_tolerance
-from swarmproof.judge.checks.limits import ThresholdError, split_limit
+from swarmproof.judge.checks.limits import ThresholdError, _table, split_limits
 from swarmproof.judge.claims import known_claims
 from swarmproof.plan.errors import PlacedError, PlanError
 from swarmproof.plan.fault_table import FaultTable
@@ -63,8 +63,7 @@ def override(plan: Plan, given: Overrides) -> Plan:
             raise PlanError(f"--claims {given.claims!r} must be one of: {', '.join(known_claims())}")
         changes["claims"] = claims
     if given.thresholds:
-        added = dict(parsed("--threshold ", split_limit, text) for text in given.thresholds)
-        changes["thresholds"] = plan.thresholds | added
+        changes["thresholds"] = _table([*plan.thresholds.items(), *_typed_limits(given.thresholds)])
     if given.tolerate:
         changes["tolerate"] = [
             *plan.tolerate,
@@ -84,6 +83,14 @@ def override(plan: Plan, given: Overrides) -> Plan:
         raise PlanError(f"--fault: {error}") from error
     changed.check_claims()
     return changed
+
+
+def _typed_limits(texts: Sequence[str]) -> list[tuple[str, str]]:
+    """The figures and bounds of `--threshold`, each of which may have several between semicolons. Errors: PlanError."""
+    tables = [parsed("--threshold ", split_limits, text) for text in texts]
+    if not all(tables):
+        raise PlanError("--threshold is empty; write it like 'p99<50ms'")
+    return [limit for table in tables for limit in table.items()]
 
 
 def parsed(prefix: str, parse: Callable[[Any], T], text: str | list[str]) -> T:

@@ -22,7 +22,7 @@ from pydantic import (
 from swarmproof.faults._needs import ResolvedFault
 from swarmproof.faults.schedule import FaultMistake, FaultSpec
 from swarmproof.judge._rules import parse_tolerance
-from swarmproof.judge.checks.limits import read_limit
+from swarmproof.judge.checks.limits import Limit, _table, read_limit, split_limit
 from swarmproof.judge.claims import ESTABLISHED_BY, KEYS, LINEARIZABLE, AnyClaim, known_claims, why_uncheckable
 from swarmproof.plan._redacted import read_values
 from swarmproof.plan._services import Services
@@ -85,7 +85,7 @@ class Plan(BaseModel):
     fault: list[FaultTable] = []
     """The faults to inject, as `[[fault]]` tables."""
     thresholds: dict[str, Threshold] = {}
-    """Thresholds that a run must pass."""
+    """[Thresholds](thresholds.md) that a run must pass. A figure may have a list of limits, such as a range."""
     tolerate: list[str] = []
     """[Observations](verdicts.md#observations) that are expected, such as `"overload"` or `"restarts{worker}"`."""
     evidence: dict[str, int | float | str | bool] = {}
@@ -101,6 +101,11 @@ class Plan(BaseModel):
         if self._analysis is None or not self._analysis.describes(self.target):
             self._analysis = Services.of(self.target)
         return self._analysis
+
+    @property
+    def _limits(self) -> list[Limit]:
+        """The thresholds, parsed."""
+        return [read_limit(left, right) for left, right in self.thresholds.items()]
 
     def _resolved_faults(self) -> list[ResolvedFault]:
         """Each fault with the targets that it selects, in the order of the plan."""
@@ -124,6 +129,22 @@ class Plan(BaseModel):
         if wrong := EvidenceBounds.from_json(evidence).damaged:
             raise ValueError(f"{wrong[0]} must be a number")
         return evidence
+
+    @field_validator("thresholds", mode="before")
+    @classmethod
+    def _one_entry_each(cls, written: Any) -> Any:
+        """Turn a list of whole limits, or the lists of a figure, into one entry for each limit."""
+        if isinstance(written, list) and all(isinstance(one, str) for one in written):
+            return _table(map(split_limit, written))
+        if not isinstance(written, dict) or not any(isinstance(one, list) for one in written.values()):
+            return written
+        pairs = []
+        for left, given in written.items():
+            rights = [_threshold(one) for one in (given if isinstance(given, list) else [given])]
+            if not rights or not all(isinstance(right, str) for right in rights):
+                raise ValueError(f'{left} needs limits such as "< 50ms" or ["> 1000/s", "< 5000/s"]')
+            pairs += [(left, str(right)) for right in rights]
+        return _table(pairs)
 
     @field_validator("thresholds")
     @classmethod

@@ -4,7 +4,6 @@ import resource
 from collections.abc import Sequence
 
 from swarmproof.faults.schedule import FaultSpec, ScheduledFault
-from swarmproof.judge.checks.limits import read_limit
 from swarmproof.plan.schema import Plan
 from swarmproof.records.periods import show_s
 
@@ -56,10 +55,9 @@ def _never_reached(plan: Plan, schedule: Sequence[ScheduledFault]) -> list[str]:
             f"{spec.describe()}: {some} due at {show_s(first_s)}, and the run ends at {show_s(run_time_s)}: {so}"
         )
     if not any(fault.due_s < run_time_s for fault in schedule):
-        limits = [read_limit(left, right) for left, right in plan.thresholds.items()]
         found += [
             f"the threshold {limit.left} cannot be measured, and will count as missed: no fault is injected in this run"
-            for limit in limits
+            for limit in plan._limits
             if limit.needs_a_fault
         ]
     return [f"{sentence}; a longer run (-t) would reach it" if plan.fault else sentence for sentence in found]

@@ -14,9 +14,9 @@ from statistics import median
 from typing import Any, Final
 
 from swarmproof.exit_codes import EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
-from swarmproof.judge.checks.limits import PERCENTILES, RECOVERY, SUBJECT, find_operation
+from swarmproof.judge.checks.limits import PERCENTILES, RECOVERY, SUBJECT, _timed_names, find_operation
 from swarmproof.outages.recovery import SECONDS
-from swarmproof.records.histogram import Histogram
+from swarmproof.records.histogram import Histogram, merge
 from swarmproof.records.latency import RESPONSE, LatencyStore
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, in_words
@@ -93,6 +93,10 @@ def read_change(text: str) -> Change:
     above = match["sign"] == ">"
     if above != (by >= 0) and by:
         raise GateError(f"{text!r} would fail runs that did not change; write > with + and < with -")
+    if metric in _SHARES and abs(by) >= 1:
+        raise GateError(f"{text!r} can never fail: a ratio changes by percentage points, so write one such as +0.5%")
+    if by <= -1:
+        raise GateError(f"{text!r} can never fail: no figure falls by more than 100%")
     operation = match["operation"]
     if metric == RECOVERY and operation is not None:
         raise GateError(f"{text!r}: recovery applies to the whole run and takes no operation")
@@ -129,7 +133,7 @@ def _judge(change: Change, base: Contents, run: Contents) -> Outcome:
         lacking = "base" if names[0] is None else "run"
         return Outcome(change.text, UNKNOWN, f"{change.text}: the {lacking} has no such operation")
     whole = [
-        _figure(change.metric, store.histogram(name), store.outcomes(name), store.span().end_s - store.span().begin_s)
+        _figure(change.metric, _times(store, name), store.outcomes(name), store.span().end_s - store.span().begin_s)
         for store, name in zip(stores, names, strict=True)
     ]
     parts = [_stretches(change.metric, store, name) for store, name in zip(stores, names, strict=True)]
@@ -189,13 +193,18 @@ def _stretches(metric: str, store: LatencyStore, name: str | None) -> list[float
         edges = [first + (last - first) * place // number for place in range(number + 1)]
         found = []
         for start, end in itertools.pairwise(edges):
-            histogram, outcomes = store.histogram(name, RESPONSE, start, end), store.outcomes(name, start, end)
+            histogram, outcomes = _times(store, name, start, end), store.outcomes(name, start, end)
             if metric != "rate" and histogram.total < _least_samples(metric):
                 break
             found.append(_figure(metric, histogram, outcomes, end - start) or 0.0)
         if len(found) == number:
             return found
     return []
+
+
+def _times(store: LatencyStore, name: str | None, start: int | None = None, end: int | None = None) -> Histogram:
+    """The response times of one name, or of all that are timed, as for a threshold."""
+    return merge([store.histogram(one, RESPONSE, start, end) for one in ([name] if name else _timed_names(store))])
 
 
 def _least_samples(metric: str) -> float:

@@ -12,7 +12,7 @@ from swarmproof.api.options import as_json
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.schedule import FaultSpec
 from swarmproof.fleet._startup.launch import Launch
-from swarmproof.judge.checks.limits import read_limit
+from swarmproof.judge.checks.limits import _as_written, _table
 from swarmproof.outages.impact import RECOVERY_BOUND_S
 from swarmproof.plan._redacted import read_values
 from swarmproof.plan.networks import is_all_in_namespaces
@@ -85,11 +85,8 @@ class BasePlan:
         """
         values = copy.deepcopy(self.values)
         values["load"] |= {"run_time": f"{run_time_s}s", **load}
-        thresholds = {
-            left: right
-            for left, right in self.plan.thresholds.items()
-            if faults or not read_limit(left, right).needs_a_fault
-        }
+        kept = [(one.left, one.right) for one in self.plan._limits if faults or not one.needs_a_fault]
+        thresholds = _as_written(_table(kept))
         values |= {"title": title, "fault": list(map(table_of, faults)) or None, "thresholds": thresholds or None}
         without_none: Values = as_json(values, "plan")
         return without_none
@@ -106,7 +103,9 @@ def with_changes(values: Mapping[str, Any], before: Mapping[str, Any], after: Ma
     for key, value in after.items():
         if key in ("target", "fault", "folder") or value == before.get(key):
             continue
-        if isinstance(value, dict):
+        if key == "thresholds" and "load" in after and isinstance(value, dict):
+            changed[key] = _as_written(value)
+        elif isinstance(value, dict):
             changed[key] = with_changes(changed.get(key, {}), before.get(key) or {}, value)
         else:
             changed[key] = value

@@ -295,7 +295,7 @@ def test_options_replace_the_values_of_the_plan() -> None:
         FaultSpec("kill", "envelope", at_s=1.0, heal_after_s=2.0),
         FaultSpec("pause", "follower", every_s=9.0, jitter_s=1.0),
     ]
-    assert plan.thresholds == {"p99{append}": "<= 9ms", "recovery": "< 3s"}
+    assert plan.thresholds == {"p99{append}": "< 50ms", "p99{append} ": "<= 9ms", "recovery": "< 3s"}
     assert plan.load.options == {"depth": "16", "payload_bytes": "8", "engine": True}
 
 

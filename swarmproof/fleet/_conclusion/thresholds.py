@@ -4,21 +4,21 @@ import argparse
 from pathlib import Path
 from typing import Any
 
-from swarmproof.judge.checks.limits import ThresholdError, split_limits
+from swarmproof.judge.checks.limits import ThresholdError, _table, split_limits
 from swarmproof.own_options import own_option
 from swarmproof.records._run_info import RunInfo, read_run_info, update_run_info
 from swarmproof.records.run_directory import RunDirectory
 
 
 def given(options: Any) -> dict[str, str]:
-    """Return the thresholds of the command line or the start form, by figure. Errors: ThresholdError."""
+    """Return the thresholds of the command line or the start form, as a table. Errors: ThresholdError."""
     return split_limits(own_option(options, "threshold") or "")
 
 
 def note(run: RunDirectory, limits: dict[str, str]) -> None:
     """Add thresholds to run.json, beside those of a plan."""
     if limits:
-        update_run_info(run, RunInfo(thresholds={**read_run_info(run).thresholds, **limits}))
+        update_run_info(run, RunInfo(thresholds=_table([*read_run_info(run).thresholds.items(), *limits.items()])))
 
 
 def add_options(parser: Any) -> None:

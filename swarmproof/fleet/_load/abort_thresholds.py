@@ -1,10 +1,9 @@
 """Thresholds that abort a run. They need a full window of reported seconds, so one early request cannot abort it."""
 
-import contextlib
 from collections.abc import Iterator
 from typing import Any, Final
 
-from swarmproof.judge.checks.limits import Limit, ThresholdError, measure, read_limit
+from swarmproof.judge.checks.limits import Limit, _stored_limits, measure
 from swarmproof.judge.checks.thresholds import limits_of
 from swarmproof.records.latency import LatencyStore
 
@@ -38,6 +37,4 @@ class Watch:
 
 def valid_limits(facts: dict[str, Any]) -> Iterator[Limit]:
     """The thresholds in run.json that can be parsed; the verdict reports the others."""
-    for left, right in limits_of(facts).items():
-        with contextlib.suppress(ThresholdError):
-            yield read_limit(left, right)
+    return (one for one in _stored_limits(limits_of(facts)) if isinstance(one, Limit))

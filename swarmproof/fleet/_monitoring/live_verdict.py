@@ -6,7 +6,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from swarmproof.fleet._monitoring.live_run import Live
-from swarmproof.judge.checks.limits import RECOVERY, Limit, ThresholdError, measure, read_limit
+from swarmproof.judge.checks.limits import RECOVERY, Limit, ThresholdError, _stored_limits, measure
 from swarmproof.judge.checks.thresholds import limits_of
 from swarmproof.judge.claims import LINEARIZABLE, claim_in
 from swarmproof.judge.verdict import INVALID, MISSED, VALID, grouped
@@ -116,15 +116,13 @@ def _checks_so_far(live: Live) -> Iterator[tuple[str, str, str]]:
 
 
 def _thresholds(live: Live) -> Iterator[tuple[str, str, str]]:
-    for left, right in limits_of(live.facts()).items():
-        try:
-            limit = read_limit(left, right)
-        except ThresholdError as error:
-            yield "threshold", MISSED, str(error)
+    for limit in _stored_limits(limits_of(live.facts())):
+        if isinstance(limit, ThresholdError):
+            yield "threshold", MISSED, str(limit)
             continue
         measured = _measured(live, limit)
         if measured is None:
-            yield "threshold", LATER, f"{left} {right}"
+            yield "threshold", LATER, str(limit)
         else:
             yield "threshold", SO_FAR if limit.holds(measured) else MISSED, limit.show(measured)
 

@@ -3,12 +3,11 @@
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Protocol
 
-from swarmproof.judge.checks.limits import BEFORE, PERCENTILES, Limit, Stretch, find_operation
+from swarmproof.judge.checks.limits import BEFORE, PERCENTILES, Limit, Stretch, _timed_names, _times, find_operation
 from swarmproof.judge.verdict import plural
 from swarmproof.records._run_info import RunInfo
 from swarmproof.records.evidence import BLOCKED_AFTER_S, Evidence
-from swarmproof.records.histogram import merge
-from swarmproof.records.latency import RESPONSE, LatencyStore
+from swarmproof.records.latency import LatencyStore
 
 if TYPE_CHECKING:
     from swarmproof.judge.case import Case
@@ -69,7 +68,7 @@ def hidden_wait(case: "Case", limit: Limit, store: LatencyStore, stretches: Sequ
     if is_open_load or limit.metric not in (*PERCENTILES, "mean") or limit.sign not in ("<", "<="):
         return ""
     name = find_operation(store.operations(), limit.operation) if limit.operation else None
-    samples = merge([store.histogram(name, RESPONSE, start, end) for start, end in stretches])
+    samples = _times(store, [name] if name else _timed_names(store), stretches)
     waits = samples.above(max(limit.value, BLOCKED_AFTER_S) * 1e6)
     period_s = sum(store.span().overlap_s(start, end) for start, end in stretches)
     if waits.sum_us / 1e6 <= _tolerated_s(case, limit, min(period_s, limit.window_s or period_s)):

@@ -6,17 +6,18 @@
     fail_ratio over 10s < 5% abort               and end the run as soon as it is missed
     recovery < 3s · rate > 1000
 
-Left of the sign stands what is measured, right of it the limit; plans have them as key and value.
+Left of the sign stands what is measured, right of it the limit. `Plan.thresholds` and run.json store the list of limits
+as a table of these two parts (`_table`), which every release reads in full.
 """
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
 
 from swarmproof.records.durations import UNITS_S, parse_duration_s
-from swarmproof.records.histogram import merge
+from swarmproof.records.histogram import Histogram, merge
 from swarmproof.records.latency import RESPONSE, LatencyStore
 from swarmproof.records.span import Span
 
@@ -43,7 +44,8 @@ PERCENTILES: Final = {
 }
 RECOVERY: Final = "recovery"
 METRICS: Final = (*PERCENTILES, "mean", "max", "min", "rate", "fail_ratio", "unknown_ratio", RECOVERY)
-_NOT_TIMES: Final = ("rate", "fail_ratio", "unknown_ratio")
+_RATIOS: Final = ("fail_ratio", "unknown_ratio")
+_NOT_TIMES: Final = ("rate", *_RATIOS)
 
 #: A metric and a request name. The name may contain anything and ends at the last brace, unless a second limit follows.
 SUBJECT: Final = (
@@ -96,11 +98,44 @@ class Limit:
         return max(measured) if self.sign in ("<", "<=") else min(measured)
 
     def show(self, measured: float) -> str:
-        return f"{self.left} is {measured / _UNITS[self.unit]:.4g}{self.unit or ''}, the limit is {self.right}"
+        value = f"{measured / _UNITS[self.unit]:.4g}{self.unit or ''}"
+        seconds = " (in seconds)" if self.unit is None and self.metric not in _NOT_TIMES else ""
+        return f"{self.left} is {value}, the limit is {self.right}{seconds}"
+
+    def __str__(self) -> str:
+        return f"{self.left} {self.right}"
 
 
 def read_limit(left: str, right: str) -> Limit:
-    """Errors: ThresholdError."""
+    """Parse a limit that a user has written. Errors: ThresholdError."""
+    limit = _parse(left, right)
+    if why := _misfit(limit):
+        raise ThresholdError(f"{limit}: {why}")
+    return limit
+
+
+def _misfit(limit: Limit) -> str:
+    """Return why the limit's unit or size does not fit its figure, with a remedy; "" if it fits."""
+    number = limit.value / _UNITS[limit.unit]
+    if limit.metric in _RATIOS:
+        if limit.unit not in (None, "%"):
+            return f"{limit.metric} is a share of the requests; write it as 1% or 0.01"
+        if limit.value > 1:
+            meant = f"; for {number:g} per cent write {number:g}%" if limit.unit is None and number <= 100 else ""
+            return f"a ratio is at most 1, or 100%{meant}"
+    elif limit.metric == "rate":
+        if limit.unit not in (None, "/s"):
+            other = "'fail_ratio < 5%' limits a share" if limit.unit == "%" else "'p99 < 100ms' limits a time"
+            return f"rate is in requests per second; write it as {number:g}/s ({other})"
+    elif limit.unit in ("%", "/s"):
+        return f"{limit.metric} is a time; write it as {number:g}ms or {number:g}s"
+    return ""
+
+
+def _parse(left: str, right: str) -> Limit:
+    """As `read_limit`, but with any unit, as earlier releases stored them. Errors: ThresholdError."""
+    if re.match(r"\s*[0-9.][^<>{}]*[<>]", left):
+        raise ThresholdError("write a range as two limits, such as 'rate > 1000' and 'rate < 5000'")
     subject, bound = _LEFT.fullmatch(left), _RIGHT.fullmatch(right)
     if subject is None:
         raise ThresholdError(f'cannot read "{left}": write a metric and an operation, such as "p99{{kv append}}"')
@@ -145,6 +180,8 @@ def _amount(text: str, left: str, *, is_time: bool) -> tuple[float, str | None]:
         with suppress(ValueError):
             return parse_duration_s(text), next(filter(text.endswith, UNITS_S), None)
     example = '"< 50ms" or "< 1m30s"' if is_time else '"< 1%" or "> 100/s"'
+    if re.search("[<>]", text):
+        raise ThresholdError(f'a range is a list of two limits, such as {left.strip()} = ["> 1000", "< 5000"]')
     raise ThresholdError(f'cannot read the limit "{text}" of {left}: write an operator and a number, such as {example}')
 
 
@@ -172,34 +209,80 @@ def split_limit(text: str) -> tuple[str, str]:
 
 
 def split_limits(text: str) -> dict[str, str]:
-    """What is measured and its limit, of several between `;` or in lines of their own. Errors: ThresholdError."""
+    """The table of several limits between `;` or in lines of their own. Errors: ThresholdError."""
     parts = [""]
     for piece in re.split(r"([;\n])", text):
         if piece in (";", "\n") and ("{" not in parts[-1] or _AFTER_NAME.search(parts[-1])):
             parts.append("")
         else:
             parts[-1] += piece
-    return dict(split_limit(part.strip()) for part in parts if part.strip())
+    return _table(split_limit(part.strip()) for part in parts if part.strip())
+
+
+def _table(limits: Iterable[tuple[str, str]]) -> dict[str, str]:
+    """Return the stored form of limits, given as figure and bound. Every merge of thresholds goes through here.
+
+    A further limit on a figure gets a key with trailing spaces, which all releases ignore when they parse it.
+    """
+    table: dict[str, str] = {}
+    for left, right in dict.fromkeys((left.strip(), right) for left, right in limits):
+        key = left
+        while key in table:
+            key += " "
+        table[key] = right
+    return table
+
+
+def _as_written(table: Mapping[str, str]) -> dict[str, str | list[str]]:
+    """Return a stored table as the `[thresholds]` of a plan, with a list where a figure has several limits."""
+    bounds: dict[str, list[str]] = {}
+    for left, right in table.items():
+        bounds.setdefault(left.strip(), []).append(right)
+    return {left: rights if len(rights) > 1 else rights[0] for left, rights in bounds.items()}
+
+
+def _stored_limits(table: Mapping[str, str]) -> list[Limit | ThresholdError]:
+    """Parse the table of run.json. An entry that cannot be read is returned as its error."""
+    found: list[Limit | ThresholdError] = []
+    for left, right in table.items():
+        try:
+            found.append(_parse(left, right))
+        except ThresholdError as error:
+            found.append(error)
+    return found
+
+
+def _untimed_names(store: LatencyStore) -> list[str]:
+    """Return the names whose events all had a response time of 0 or None, such as received messages or tokens."""
+    return [name for name in store.operations() if not store.histogram(name).max_us]
+
+
+def _timed_names(store: LatencyStore) -> Sequence[str | None]:
+    """Return the names that a figure without a name covers; [None], for all, unless only some are timed."""
+    untimed = set(_untimed_names(store))
+    return [name for name in store.operations() if untimed and name not in untimed] or [None]
+
+
+def _times(store: LatencyStore, names: Sequence[str | None], stretches: Sequence[Stretch]) -> Histogram:
+    return merge([store.histogram(name, RESPONSE, start, end) for name in names for start, end in stretches])
 
 
 def measure(store: LatencyStore, limit: Limit, stretches: Sequence[Stretch], load: Span | None = None) -> float | None:
     """What a limit measures in these stretches of a run (the worst of its windows); None: nothing was.
 
     With `load`, of seconds that the load did not fill only its part counts for a rate, and windows begin and end with
-    seconds that it filled; without, all are filled.
+    seconds that it filled; without, all are filled. Events without a response time do not lower a time or a ratio of
+    all requests.
     """
     name = None
     if limit.operation is not None:
         name = find_operation(store.operations(), limit.operation)
         if name is None:
             return None
-    if limit.window_s is None:
-        return _measure(store, limit.metric, name, stretches, load)
-    found = [
-        measured
-        for window in _windows(stretches, limit.window_s, load)
-        if (measured := _measure(store, limit.metric, name, [window], load)) is not None
-    ]
+    timed = _timed_names(store) if name is None else [name]
+    windows = [stretches] if limit.window_s is None else [[one] for one in _windows(stretches, limit.window_s, load)]
+    values = (_measure(store, limit.metric, name, timed=timed, stretches=window, load=load) for window in windows)
+    found = [value for value in values if value is not None]
     return limit.worst(found) if found else None
 
 
@@ -217,21 +300,30 @@ def _windows(stretches: Sequence[Stretch], window_s: int, load: Span | None) -> 
 
 
 def _measure(
-    store: LatencyStore, metric: str, name: str | None, stretches: Sequence[Stretch], load: Span | None
+    store: LatencyStore,
+    metric: str,
+    name: str | None,
+    *,
+    timed: Sequence[str | None],
+    stretches: Sequence[Stretch],
+    load: Span | None,
 ) -> float | None:
-    length_s = sum((end - start) if load is None else load.overlap_s(start, end) for start, end in stretches)
-    outcomes = [store.outcomes(name, start, end) for start, end in stretches]
-    ok, failed, unknown = (sum(column) for column in list(zip(*outcomes, strict=True))[:3]) if outcomes else (0, 0, 0)
-    count = ok + failed + unknown
+    def counts(names: Sequence[str | None]) -> list[int]:
+        rows = [store.outcomes(one, start, end) for one in names for start, end in stretches]
+        return [sum(row[column] for row in rows) for column in range(3)]
+
+    ok, failed, unknown = counts([name])
     if metric == "rate":
-        return count / length_s if length_s else None
-    if not count:
+        length_s = sum((end - start) if load is None else load.overlap_s(start, end) for start, end in stretches)
+        return (ok + failed + unknown) / length_s if length_s else None
+    if not ok + failed + unknown:
         return None
-    if metric == "fail_ratio":
-        return failed / count
-    if metric == "unknown_ratio":
-        return unknown / count
-    histogram = merge([store.histogram(name, RESPONSE, start, end) for start, end in stretches])
+    if metric in _RATIOS:
+        # Scripts report errors with a response time of 0 too, so those count; the worse of the two shares is taken.
+        column = 1 if metric == "fail_ratio" else 2
+        rows = [[ok, failed, unknown], *([] if list(timed) == [name] else [counts(timed)])]
+        return max(row[column] / sum(row) for row in rows if sum(row))
+    histogram = _times(store, timed, stretches)
     if not histogram.total:
         return None
     if metric == "mean":

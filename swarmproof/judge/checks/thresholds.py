@@ -7,14 +7,29 @@ written stands in `swarmproof.judge.checks.limits`.
 A locustfile may have limits of its own: Locust's way to tell is `environment.process_exit_code`.
 """
 
-import contextlib
 import math
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
+from swarmproof.judge._rules import WEAK_THRESHOLD
+from swarmproof.judge.checks._weak_limits import allows_any_share, name_some, why_weak
 from swarmproof.judge.checks.hidden_waits import hidden_wait, why_undecided
-from swarmproof.judge.checks.limits import AFTER, BEFORE, RECOVERY, Limit, Stretch, ThresholdError, measure, read_limit
+from swarmproof.judge.checks.limits import (
+    _NOT_TIMES,
+    AFTER,
+    BEFORE,
+    RECOVERY,
+    Limit,
+    Stretch,
+    _parse,
+    _stored_limits,
+    _timed_names,
+    _untimed_names,
+    find_operation,
+    measure,
+)
 from swarmproof.judge.verdict import MISSED, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined
+from swarmproof.records._observations import Observation
 from swarmproof.records._run_info import RunInfo
 from swarmproof.records.faults import FaultRecord
 from swarmproof.records.latency import LatencyStore
@@ -28,33 +43,35 @@ _OWN = "the locustfile's own"
 
 
 def check(case: "Case") -> Check:
-    limits = limits_of(case.facts)
+    table = case.info.all_thresholds
+    limits = {
+        f"{left.strip()} {right}": one for (left, right), one in zip(table.items(), _stored_limits(table), strict=True)
+    }
     chosen = case.info.load.chosen_exit_code
     skipped: tuple[str, ...] = ()
     if case.info.interrupted and not any(fault.chosen for fault in case.faults):
-        unreached = [left for left, right in limits.items() if _needs_a_fault(left, right)]
-        skipped = tuple(f"threshold {left}: the run was stopped before any fault" for left in unreached)
-        limits = {left: right for left, right in limits.items() if left not in unreached}
+        unreached = [one for one in limits.values() if isinstance(one, Limit) and one.needs_a_fault]
+        skipped = tuple(f"threshold {one.left}: the run was stopped before any fault" for one in unreached)
+        limits = {written: one for written, one in limits.items() if one not in unreached}
     if not limits and not chosen:
         return Check(NAME, NOT_APPLICABLE, "; ".join(skipped) or "the plan has no thresholds", not_checked=skipped)
     missed: list[str] = []
     undecided: list[str] = []
     results: list[dict[str, Any]] = []
-    for left, right in limits.items():
-        try:
-            measured, holds, text = evaluate(case, left, right)
-        except ThresholdError as error:
-            measured, holds, text = None, False, str(error)
-        results.append({"limit": f"{left} {right}", "measured": measured, "holds": holds, "text": text})
-        if not holds:
+    weak: list[Observation] = []
+    for written, limit in limits.items():
+        measured, holds, text = _evaluate(case, limit) if isinstance(limit, Limit) else (None, False, str(limit))
+        results.append({"limit": written, "measured": measured, "holds": holds, "text": text})
+        if not holds or not isinstance(limit, Limit):
             missed.append(text)
-            continue
-        limit = read_limit(left, right)
-        if why := why_undecided(case, limit):
-            undecided.append(f"{left} is unknown: {why}")
+        elif why := why_undecided(case, limit):
+            undecided.append(f"{limit.left} is unknown: {why}")
             results[-1] |= {"holds": None, "text": undecided[-1]}
-        elif (samples := _samples(case, limit)) and (note := hidden_wait(case, limit, *samples)):
-            skipped += (note,)
+        elif case.latency and (samples := _samples(case, limit)):
+            if why := why_weak(limit, case.latency, *samples):
+                weak.append(Observation(WEAK_THRESHOLD, limit.operation or "", f"the threshold {limit} {why}"))
+            if note := hidden_wait(case, limit, *samples):
+                skipped += (note,)
     if chosen:
         missed.append(f"the locustfile failed the test: it set exit code {chosen}")
         results.append({"limit": _OWN, "measured": chosen, "holds": False, "text": missed[-1]})
@@ -69,25 +86,17 @@ def check(case: "Case") -> Check:
     elif undecided:
         verdict, reason = UNKNOWN, "; ".join(undecided)
     examined = Examined(sum(case.latency.measured().outcomes()[:3]) if case.latency else 0, "requests")
-    return Check(NAME, verdict, reason, evidence, examined=examined, not_checked=skipped)
+    return Check(NAME, verdict, reason, evidence, examined=examined, not_checked=skipped, observations=tuple(weak))
 
 
 def limited_failures(case: "Case") -> set[str | None]:
     """Return the request names whose failures a threshold limits for the whole run; None stands for all names."""
-    names: set[str | None] = set()
-    for left, right in case.info.all_thresholds.items():
-        with contextlib.suppress(ThresholdError):
-            limit = read_limit(left, right)
-            if limit.metric == "fail_ratio" and limit.phase is None:
-                names.add(limit.operation or None)
-    return names
-
-
-def _needs_a_fault(left: str, right: str) -> bool:
-    try:
-        return read_limit(left, right).needs_a_fault
-    except ThresholdError:
-        return False
+    operations = case.latency.operations() if case.latency else []
+    return {
+        None if one.operation is None else find_operation(operations, one.operation) or one.operation
+        for one in _stored_limits(case.info.all_thresholds)
+        if isinstance(one, Limit) and one.metric == "fail_ratio" and one.phase is None and not allows_any_share(one)
+    }
 
 
 def limits_of(facts: dict[str, Any]) -> dict[str, str]:
@@ -97,13 +106,25 @@ def limits_of(facts: dict[str, Any]) -> dict[str, str]:
 
 def evaluate(case: "Case", left: str, right: str) -> tuple[float | None, bool, str]:
     """The measured value, whether it keeps the limit, and one line of text. Errors: ThresholdError."""
-    limit = read_limit(left, right)
+    return _evaluate(case, _parse(left, right))
+
+
+def _evaluate(case: "Case", limit: Limit) -> tuple[float | None, bool, str]:
     if limit.metric == RECOVERY:
         return _recovery(case, limit)
     measured = _measure(case, limit)
     if measured is None:
         return None, False, f"{limit.left} was not measured"
-    return measured, limit.holds(measured), limit.show(measured)
+    return measured, limit.holds(measured), limit.show(measured) + _left_out(case, limit)
+
+
+def _left_out(case: "Case", limit: Limit) -> str:
+    """Name the events without a response time that a time of all requests leaves out; the table's total has them."""
+    store = case.latency
+    if store is None or limit.operation is not None or limit.metric in _NOT_TIMES or None in _timed_names(store):
+        return ""
+    zeros = [name for name in _untimed_names(store) if store.histogram(name).total]
+    return f" (without {name_some(zeros)}, whose response times are all 0)" if zeros else ""
 
 
 def _recovery(case: "Case", limit: Limit) -> tuple[float | None, bool, str]:

@@ -7,9 +7,10 @@ from typing import Final, NamedTuple
 
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.schedule import FaultSpec, parse_fault
-from swarmproof.judge.checks.limits import Limit, read_limit, split_limit
+from swarmproof.judge._rules import parse_tolerance
+from swarmproof.judge.checks.limits import Limit, read_limit
 from swarmproof.plan.errors import PlanError
-from swarmproof.plan.overrides import Overrides, override, parsed
+from swarmproof.plan.overrides import Overrides, _typed_limits, override, parsed
 from swarmproof.records.periods import parse_duration_s
 from swarmproof.records.rates import MAX_RATE_PER_S, parse_stages
 from swarmproof.search.variants import BasePlan
@@ -47,6 +48,8 @@ class Goal:
     hold_s: float = MIN_HOLD_S
     #: What the search leaves out of the plan.
     notes: tuple[str, ...] = ()
+    #: The request names whose failures the plan tolerates.
+    tolerated: tuple[str, ...] = ()
 
     @property
     def latency_limits(self) -> list[Limit]:
@@ -59,15 +62,15 @@ class Goal:
 
     @property
     def failure_limit(self) -> Limit:
-        """The limit on all failed and unanswered requests together."""
-        own = [one for one in self.limits if one.metric.endswith("_ratio")]
-        return max(own, key=lambda one: one.value, default=DEFAULT_FAILURES)
+        """The limit on failed and unanswered requests together, of the names without a limit of their own."""
+        general = [one for one in self.limits if one.metric.endswith("_ratio") and one.operation is None]
+        return max(general, key=lambda one: one.value, default=DEFAULT_FAILURES)
 
 
 def read_goal(base: BasePlan, wishes: Wishes) -> Goal:
     """Errors: PlanError, TargetError."""
     plan = base.plan
-    limits, notes = _limits(plan.thresholds, wishes.thresholds)
+    limits, notes = _limits(plan._limits, wishes.thresholds)
     if plan.fault:
         notes.append("the plan's own faults were left out; --fault gives the capacity under a fault")
     if wishes.by not in (None, "rate", "users"):
@@ -86,6 +89,9 @@ def read_goal(base: BasePlan, wishes: Wishes) -> Goal:
         warm_up_s=parsed("--warm-up: ", parse_duration_s, wishes.warm_up),
         hold_s=max(hold_s, *(one.window_s or 0 for one in limits)),
         notes=tuple(notes),
+        tolerated=tuple(
+            one.subject for one in map(parse_tolerance, plan.tolerate) if one.name == "failures" and one.subject
+        ),
     )
     script = base._resolved.checked_defines
     if script.shapes:
@@ -97,22 +103,23 @@ def read_goal(base: BasePlan, wishes: Wishes) -> Goal:
     return replace(goal, by_rate=by_rate)
 
 
-def _limits(of_plan: dict[str, str], given: Sequence[str]) -> tuple[tuple[Limit, ...], list[str]]:
-    typed = dict(parsed("--threshold ", split_limit, text) for text in given)
+def _limits(of_plan: Sequence[Limit], given: Sequence[str]) -> tuple[tuple[Limit, ...], list[str]]:
+    typed = [read_limit(left, right) for left, right in _typed_limits(given)]
     limits, notes = [], []
-    for left, right in (of_plan | typed).items():
-        limit = read_limit(left, right)
-        if left in typed and limit.unit is None and limit.value >= 1 and not limit.metric.endswith(("rate", "_ratio")):
-            raise PlanError(f"--threshold '{left} {right}' needs a unit: {limit.value:g}ms or {limit.value:g}s")
+    for limit in dict.fromkeys([*of_plan, *typed]):
+        if limit.unit is None and limit.value >= 1 and not limit.metric.endswith(("rate", "_ratio")):
+            if limit in typed:
+                raise PlanError(f"--threshold '{limit}' needs a unit: {limit.value:g}ms or {limit.value:g}s")
+            notes.append(f"the plan's threshold '{limit}' has no unit, so it allows {limit.value:g} seconds")
         if not limit.needs_a_fault and limit.metric != "rate" and limit.sign in ("<", "<="):
             limits.append(limit)
-        elif left in typed:
+        elif limit in typed:
             raise PlanError(
-                f"--threshold '{left} {right}' cannot limit the load; use an upper limit on latency or failures "
+                f"--threshold '{limit}' cannot limit the load; use an upper limit on latency or failures "
                 "without a phase, such as 'p99 < 200ms'"
             )
         else:
-            notes.append(f"the plan's threshold '{left} {right}' does not limit the load, and was left out")
+            notes.append(f"the plan's threshold '{limit}' does not limit the load, and was left out")
     if not limits:
         raise PlanError("capacity needs a limit on latency or failures, such as --threshold 'p99 < 200ms'")
     return tuple(limits), notes

@@ -182,7 +182,7 @@ def _estimate(step: Step, goal: Goal) -> float | None:
         is_overloaded = any(one.limit in (BACKLOG, SHORTFALL, name_of(goal.failure_limit)) for one in step.breaches)
         return min(step.throughput_per_s, step.level) if is_overloaded else None
     limit = goal.latency_limit
-    if step.fail_ratio and not goal.failure_limit.holds(step.fail_ratio):
+    if step.fail_ratio and any(one.limit == name_of(goal.failure_limit) for one in step.breaches):
         return step.level * (1 - step.fail_ratio)
     if limit is None or step.latency_s is None or step.p50_s is None or step.p50_s < limit.value / 2:
         return None

@@ -3,15 +3,16 @@
 import itertools
 import math
 import statistics
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from typing import Final, NamedTuple
 
-from swarmproof.judge.checks.limits import Limit, measure
+from swarmproof.judge.checks.limits import Limit, _untimed_names, find_operation, measure
 from swarmproof.outages.affected import is_connection_attempt
 from swarmproof.records.histogram import Histogram, merge
 from swarmproof.records.latency import RESPONSE, SERVICE, LatencyStore
-from swarmproof.search.capacity.goal import Goal
+from swarmproof.search.capacity.goal import DEFAULT_FAILURES, Goal
 
 #: An offered rate of 1 % above capacity adds 10 ms to response times each second. A short step would pass a generous
 #: limit on latency nevertheless, so this growth fails it.
@@ -40,11 +41,17 @@ class Window:
     end: int
     until: int
 
-    @property
-    def names(self) -> list[str]:
+    @cached_property
+    def _requests(self) -> list[str]:
         """Connection attempts and the gaps between pushed messages are no requests."""
         intervals = self.store.evidence.intervals
         return [name for name in self.store.operations() if not is_connection_attempt(name) and name not in intervals]
+
+    @cached_property
+    def names(self) -> list[str]:
+        """The names that give throughput and latency: not those that only report a time of 0, unless all do."""
+        zeros = {name for name in _untimed_names(self.store) if self.store.histogram(name).total}
+        return [name for name in self._requests if name not in zeros] or self._requests
 
     def successes(self) -> list[int]:
         """For each second."""
@@ -58,9 +65,14 @@ class Window:
 
     def fail_ratio(self) -> float:
         """Of failed and unanswered requests. Those that the end of the run cut off count only as slow."""
-        rows = [self.store.outcomes(name, self.start, self.end) for name in self.names]
-        ok, bad = sum(row[0] for row in rows), sum(row[1] + row[2] for row in rows)
-        return bad / (ok + bad) if bad else 0.0
+        ok, failed, unknown = self._counts(self._requests)
+        return (failed + unknown) / (ok + failed + unknown) if failed + unknown else 0.0
+
+    def _counts(self, names: Sequence[str]) -> tuple[int, int, int]:
+        """How many requests succeeded, failed and went unanswered. Of events with a time of 0, only failures count."""
+        rows = {name: self.store.outcomes(name, self.start, self.end) for name in names}
+        timed = [rows[name] for name in self.names if name in rows] or rows.values()
+        return sum(row[0] for row in timed), sum(row[1] for row in rows.values()), sum(row[2] for row in rows.values())
 
     def times(self, kind: str = RESPONSE) -> Histogram:
         return merge([self.store.histogram(name, kind, self.start, self.until) for name in self.names])
@@ -79,16 +91,34 @@ class Window:
                 yield Breach(name_of(limit), f"{limit.left} was not measured: no such request ended")
             elif not limit.holds(value):
                 yield Breach(name_of(limit), limit.show(value))
-        tolerated = goal.failure_limit
-        if not tolerated.holds(ratio := self.fail_ratio()):
-            yield Breach(name_of(tolerated), f"{ratio:.1%} of the requests failed or were not answered")
+        own: dict[str, list[Limit]] = {}
+        for limit in goal.limits:
+            if limit.operation and limit.metric.endswith("_ratio"):
+                own.setdefault(find_operation(self.store.operations(), limit.operation) or "", []).append(limit)
+        apart = [name for name in self._requests if name in own or name in goal.tolerated]
+        general = [one for one in goal.limits if one.operation is None and one.metric.endswith("_ratio")]
+        others = [name for name in self._requests if name not in apart]
+        yield from self._failures(others, general, "the other requests" if apart else "the requests")
+        for name in own.keys() & apart:
+            yield from self._failures([name], own[name], name)
         throughput = self.throughput()[0]
         if offered_per_s is not None and (growth := self.growth()):
             yield Breach(BACKLOG, f"a backlog grows: response times rise by {growth * 1000:.0f} ms each second")
-        expected = (offered_per_s or 0) * (1 - _SHORTFALL - tolerated.value) * (self.end - self.start)
+        expected = (offered_per_s or 0) * (1 - _SHORTFALL - goal.failure_limit.value) * (self.end - self.start)
+        expected -= sum(self._counts(apart)[1:])
         spread = 2 + (3 * math.sqrt(max(0.0, expected)) if goal.arrivals == "poisson" else 0)
         if not throughput or throughput * (self.end - self.start) < expected - spread:
             yield Breach(SHORTFALL, f"only {throughput:.4g} requests a second succeeded")
+
+    def _failures(self, names: Sequence[str], limits: Sequence[Limit], what: str) -> Iterator[Breach]:
+        """Check failed and unanswered requests together against the loosest of `limits`, or the default."""
+        ok, failed, unknown = self._counts(names)
+        total = ok + failed + unknown or 1
+        loosest = max(limits, key=lambda one: one.value, default=DEFAULT_FAILURES)
+        if not loosest.holds(ratio := (failed + unknown) / total):
+            yield Breach(name_of(loosest), f"{ratio:.1%} of {what} failed or were not answered")
+        elif all(one.metric != "fail_ratio" for one in limits) and not DEFAULT_FAILURES.holds(failed / total):
+            yield Breach(name_of(DEFAULT_FAILURES), f"{failed / total:.1%} of {what} failed")
 
     def growth(self) -> float:
         """By how many seconds per second the median of some request name rises steadily; 0 if none does."""

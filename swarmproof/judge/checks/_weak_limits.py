@@ -1,0 +1,80 @@
+"""Finds thresholds whose passing shows little: the run could not have missed them, or they count untimed events."""
+
+import math
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Final
+
+from swarmproof.judge.checks.limits import (
+    _NOT_TIMES,
+    _RATIOS,
+    RECOVERY,
+    Limit,
+    Stretch,
+    _misfit,
+    _timed_names,
+    _untimed_names,
+    find_operation,
+    measure,
+)
+from swarmproof.records.latency import LatencyStore
+
+_CERTAIN: Final = "could not have been missed"
+#: A sentence lists so many request names.
+_NAMED: Final = 3
+
+
+def why_weak(limit: Limit, whole: LatencyStore, store: LatencyStore, stretches: Sequence[Stretch]) -> str:
+    """Return the rest of a sentence about a limit that passed, or "" if its passing means what it says.
+
+    `whole` has the whole run; the limit was measured in `stretches` of `store`.
+    """
+    if why := _misfit(limit):  # only in runs of earlier releases
+        return f"{_CERTAIN if allows_any_share(limit) else 'has a wrong unit'}: {why}"
+    if limit.metric == RECOVERY:  # missed by anything that does not recover
+        return ""
+    if limit.holds(0) and limit.holds(1 if limit.metric in _RATIOS else math.inf):
+        return f"{_CERTAIN}: every possible value passes"
+    if limit.metric in _RATIOS:
+        is_bare_one = allows_any_share(limit) and limit.unit is None
+        return "is missed only by a share of 100%; for one per cent write 1%" if is_bare_one else ""
+    if limit.metric not in _NOT_TIMES:
+        return _why_weak_time(limit, whole) if limit.holds(0) else ""
+    return _why_weak_rate(limit, store, stretches) if limit.operation is None else ""
+
+
+def allows_any_share(limit: Limit) -> bool:
+    """Whether a limit on a ratio passes although nearly all requests fail."""
+    return limit.metric in _RATIOS and limit.sign in ("<", "<=") and limit.value >= 1
+
+
+def _why_weak_time(limit: Limit, whole: LatencyStore) -> str:
+    name = find_operation(whole.operations(), limit.operation) if limit.operation else None
+    longest_s = whole.histogram(name).max_us / 1e6
+    if not longest_s:
+        return f"{_CERTAIN}: all response times were reported as 0"
+    span = whole.span()
+    length_s = span.end_s - span.begin_s
+    # A script may report times that are longer than the run, and the last requests end after it.
+    if max(longest_s, length_s + 1) >= limit.value or longest_s > length_s + 1:
+        return ""
+    meant = {None: "; a time without a unit is in seconds", "m": "; m means minutes"}.get(limit.unit, "")
+    return f"{_CERTAIN}: it allows {limit.value:g} s, and the load lasted {length_s:.0f} s{meant}"
+
+
+def _why_weak_rate(limit: Limit, store: LatencyStore, stretches: Sequence[Stretch]) -> str:
+    timed = _timed_names(store)
+    if None in timed:
+        return ""
+    rate = sum(measure(store, replace(limit, operation=name), stretches, store.span()) or 0.0 for name in timed)
+    if limit.holds(rate):
+        return ""
+    return (
+        f"passed only by counting {name_some(_untimed_names(store))}, whose events have no response time; "
+        f"the other requests had {rate:.4g}/s"
+    )
+
+
+def name_some(names: Sequence[str]) -> str:
+    """List the first few names."""
+    return ", ".join(names[:_NAMED]) + (f" and {len(names) - _NAMED} more" if len(names) > _NAMED else "")
