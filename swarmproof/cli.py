@@ -97,6 +97,10 @@ def main() -> None:
 def _command_line() -> None:
     has_plan = sys.argv[1:2] == ["up"] and any(word.endswith(".toml") for word in sys.argv)
     if (sys.argv[1:2] in (["run"], ["election-test"]) or has_plan) and not {"-h", "--help"} & set(sys.argv):
+        if sys.argv[1] == "run" and "--dry-run" not in sys.argv:
+            from swarmproof.launcher._spare import start_spare
+
+            start_spare()
         import_supervisor()
     app(args=[with_home(word) for word in sys.argv[1:]])
 

@@ -8,6 +8,7 @@ job. Locust patches the standard library when it is imported, so all that needs 
 """
 
 import contextlib
+import json
 import os
 import sys
 from importlib import import_module
@@ -23,6 +24,8 @@ from swarmproof.redaction.streams import redact_streams
 
 def main() -> None:
     """Run the job that the environment names, or else Locust with the arguments of the command line."""
+    if sys.argv[1:] == ["--swarmproof-spare"]:
+        _wait_as_spare()
     job = take_job()
     if isinstance(job, InspectJob):
         inspect_and_exit(job)
@@ -32,6 +35,19 @@ def main() -> None:
     else:
         sys.argv = ["locust", *job.arguments, *sys.argv[1:]]
         _run_planned(job)
+
+
+def _wait_as_spare() -> None:
+    """Import Locust, then take the arguments, variables and log from standard input; see `launcher._spare`."""
+    with contextlib.suppress(Exception):  # the next import raises it again, into the log
+        import_locust_quickly("numpy")
+    if not (message := sys.stdin.buffer.read()):
+        sys.exit()
+    sys.argv[1:], variables, log = json.loads(message)
+    os.environ.update(variables)
+    with open(os.devnull, "rb") as nothing, open(log, "ab") as output:
+        for source, descriptor in ((nothing, 0), (output, 1), (output, 2)):
+            os.dup2(source.fileno(), descriptor)
 
 
 def _run_planned(job: PlannedJob) -> None:

@@ -13,7 +13,7 @@ import threading
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from swarmproof.exit_codes import EXIT_THRESHOLD
 from swarmproof.fleet._distributed.loopback_targets import ADVICE, is_loopback, loopback_ports
@@ -30,6 +30,7 @@ from swarmproof.fleet._startup.launch import EVERY_INTERFACE, Launch
 from swarmproof.fleet._startup.plan_options import _goes_to_swarmproof, pack
 from swarmproof.fleet._startup.script_output import MARK, ScriptOutput
 from swarmproof.fleet._startup.settings import BUILT_IN, DECIDED_BY_PLAN, MAIN_JOB, NOT_LOCUSTS, USER_SCRIPT
+from swarmproof.launcher._spare import SpareFirst, discard_spare
 from swarmproof.launcher.last_words import last_words, why_not_loaded
 from swarmproof.launcher.scenarios import SCENARIOS_PACKAGE, find_scenario, is_built_in, scenario_names
 from swarmproof.own_options import PREFIX
@@ -156,7 +157,9 @@ class LocustFleet:
 
     def _process(self, name: str, job: LoadJob, role: Sequence[str]) -> ChildProcess:
         spec = self._spec(name, self._run.nodes_dir / name, job, role)._replace(on_death=self._on_end)
-        return ChildProcess(**spec._asdict(), guard=self._guard)
+        # The plan's variables may affect imports, and a master or worker must show its role in `ps`.
+        guard = self._guard if role or self._load.env else cast(Guard, SpareFirst(self._guard))
+        return ChildProcess(**spec._asdict(), guard=guard)
 
     def _without_password(self, address: str) -> str:
         """Return the address without its password, which Locust would show. The password goes into the environment."""
@@ -173,6 +176,7 @@ class LocustFleet:
         """Start all processes. Errors: TargetError."""
         for process in self.processes:
             process.start()
+        discard_spare()
         if self._load.launch.expect_workers:
             self._invite_workers()
 

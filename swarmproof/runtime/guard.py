@@ -18,7 +18,7 @@ import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from pathlib import Path
-from typing import IO
+from typing import IO, Any
 
 from swarmproof.runtime._redirects import Redirect, local_hosts
 from swarmproof.runtime.accounts import account_for
@@ -40,6 +40,25 @@ _Job = tuple[Callable[[], ProcessTree], "Future[ProcessTree]"]
 def _needs_privileges(command: str) -> bool:
     """Whether a command line uses sudo or the like, which a process with redirected ports cannot."""
     return os.geteuid() != 0 and bool(re.search(r"(?<![\w.-])(sudo|doas|pkexec)\s", command))
+
+
+def start_under_keeper(
+    command: Sequence[str], *, user: str = "", leaves: bool = False, redirection: object = None, **options: Any
+) -> ProcessTree:
+    """Start a process that, on Linux, dies with the calling thread. `options` are those of `subprocess.Popen`."""
+    ours, theirs = socket.socketpair()
+    script = [str(KEEPER), str(theirs.fileno())] if HAS_KEEPERS else [str(LAUNCHER), f"{os.getpid()}:{user}", *command]
+    with ours:
+        with theirs:
+            root = subprocess.Popen(
+                [*SCRIPT_PYTHON, *script],
+                stderr=subprocess.STDOUT,
+                start_new_session=True,
+                pass_fds=(theirs.fileno(),) if HAS_KEEPERS else (),
+                **options,
+            )
+        order = [os.getpid(), user, command, leaves, redirection]
+        return ProcessTree(root, *(_ask(ours, order) if HAS_KEEPERS else ()))
 
 
 class Guard:
@@ -92,28 +111,11 @@ class Guard:
         whose = account.pw_name if account else ""
 
         def start() -> ProcessTree:
-            ours, theirs = socket.socketpair()
-            script = [str(KEEPER), str(theirs.fileno())]
-            if not HAS_KEEPERS:
-                script = [str(LAUNCHER), f"{os.getpid()}:{whose}", *command]
-            with ours:
-                with theirs, within():
-                    order = [os.getpid(), whose, command, leaves, self._redirection(command)]
-                    root = subprocess.Popen(
-                        [*SCRIPT_PYTHON, *script],
-                        stdin=stdin,
-                        stdout=output,
-                        stderr=subprocess.STDOUT,
-                        env=environment,
-                        cwd=cwd,
-                        start_new_session=True,
-                        pass_fds=(theirs.fileno(),) if HAS_KEEPERS else (),
-                    )
-                tree = ProcessTree(root, *(_ask(ours, order) if HAS_KEEPERS else ()))
-            # Here, not in the caller: a Ctrl-C while the caller waits must not lose the registration.
-            with self._lock:
-                self._trees.add(tree)
-                self._tell("+tree", tree.identity)
+            options: dict[str, Any] = {"stdin": stdin, "stdout": output, "env": environment, "cwd": cwd}
+            with within():
+                redirection = self._redirection(command)
+                tree = start_under_keeper(command, user=whose, leaves=leaves, redirection=redirection, **options)
+            self.adopt(tree)  # here, not in the caller: a Ctrl-C while the caller waits must not lose the registration
             return tree
 
         future: Future[ProcessTree] = Future()
@@ -122,6 +124,17 @@ class Guard:
                 raise RuntimeError("the guard is closed")
             self._jobs.put((start, future))
         return future.result()
+
+    @property
+    def starts_plainly(self) -> bool:
+        """Whether `spawn` adds neither redirected ports nor variables to a process."""
+        return not (self._redirects or self._environment)
+
+    def adopt(self, tree: ProcessTree) -> None:
+        """Take charge of a process from `start_under_keeper`: it is ended when the guard closes."""
+        with self._lock:
+            self._trees.add(tree)
+            self._tell("+tree", tree.identity)
 
     def release(self, tree: ProcessTree) -> None:
         """It is gone: the watchdog need not end it (and must not: its number may be used again)."""
