@@ -1,11 +1,11 @@
 """Whether the samples can show that a latency limit was kept, although waiting users sent no further requests."""
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
 from swarmproof.judge.checks.limits import BEFORE, PERCENTILES, Limit, Stretch, find_operation
 from swarmproof.judge.verdict import plural
-from swarmproof.records._run_info import RunInfo
+from swarmproof.records._load_info import LoadInfo
 from swarmproof.records.evidence import BLOCKED_AFTER_S, Evidence
 from swarmproof.records.histogram import merge
 from swarmproof.records.latency import RESPONSE, LatencyStore
@@ -30,7 +30,7 @@ class Measured(Protocol):
     def latency(self) -> LatencyStore | None: ...
 
     @property
-    def info(self) -> RunInfo: ...
+    def load(self) -> dict[str, Any]: ...
 
 
 def why_undecided(case: Measured, limit: Limit) -> str:
@@ -89,5 +89,5 @@ def hidden_wait(case: "Case", limit: Limit, store: LatencyStore, stretches: Sequ
 
 def _tolerated_s(case: Measured, limit: Limit, period_s: float) -> float:
     """The share of all users' time that the percentile leaves out."""
-    users = case.info.load.users or 1
+    users = LoadInfo.from_json(case.load).users or 1
     return (1 - PERCENTILES.get(limit.metric, 99.0) / 100) * users * period_s
