@@ -16,7 +16,7 @@ def import_locust_quickly(*modules: str) -> None:
     """
     find: Any = metadata.entry_points
     find_all = cache(find)
-    metadata.entry_points = lambda **wanted: find_all().select(**wanted) if wanted else find()  # type: ignore[assignment]
+    metadata.entry_points = lambda **wanted: find_all().select(**wanted) if wanted else find()
     gc.disable()
     try:
         try:

@@ -3,19 +3,25 @@
 from collections.abc import Sequence
 from typing import Any
 
-from swarmproof.fleet._final_reads.phase import READERS, FinalReadPhase
+from swarmproof.fleet._final_reads.phase import READERS, FinalReader, FinalReadPhase
 from swarmproof.fleet._final_reads.stores import StoreReader
 from swarmproof.records.run_directory import RunDirectory
+
+__all__ = ["FinalReadPhase", "begin_final_reads", "declared_reads"]
+
+
+def _kinds() -> list[type[FinalReader]]:
+    return [*READERS, StoreReader]
 
 
 def declared_reads(user_classes: Sequence[type]) -> dict[str, list[str]]:
     """Return the names of the ledgers, invariants and stores by kind, without the kinds that have none."""
-    return {one.kind: names for one in (*READERS, StoreReader) if (names := one.declared(user_classes))}
+    return {one.kind: names for one in _kinds() if (names := one.declared(user_classes))}
 
 
 def begin_final_reads(environment: Any, run: RunDirectory) -> FinalReadPhase | None:
     """Prepare the final reads of the test that begins. Returns None if this process has nothing to read."""
-    if not (kinds := [one for one in (*READERS, StoreReader) if one.reads_in(environment)]):
+    if not (kinds := [one for one in _kinds() if one.reads_in(environment)]):
         return None
     phase = FinalReadPhase(environment, run, kinds)
     phase.begin()
