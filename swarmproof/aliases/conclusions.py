@@ -1,5 +1,6 @@
 """The released functions that concluded a run, on top of `swarmproof.report._conclusion`."""
 
+import logging
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any, Final
@@ -16,6 +17,8 @@ from swarmproof.report._conclusion import judge_and_publish
 from swarmproof.report.contents import Contents
 from swarmproof.report.lines import threshold_lines
 from swarmproof.report.printer import Printer
+
+logger = logging.getLogger("swarmproof.fleet")
 
 REQUESTS: Final = "requests"
 
@@ -61,7 +64,8 @@ def tell(
     environment: Any, run: RunDirectory | None, limits: dict[str, str], recorded: Callable[[], LatencyStore]
 ) -> None:
     if run is not None and (check := conclude(environment, run, limits, recorded)):
-        print(*lines(check), sep="\n")
+        for line in lines(check):
+            logger.info("%s", line)
 
 
 def decide_last(environment: Any) -> None:

@@ -75,7 +75,8 @@ NAMES: Final[dict[str, Renamed]] = {
         "BitFlip DEFAULT_CUT_BYTES FLIP_AT_SHARE LogTruncate MAX_CUT_BYTES REFUSED_WITHIN_S SAVED_SUFFIX "
         "SETTLED_AFTER_S read_cut_bytes",
     ),
-    "fleet._conclusion.thresholds": _in("aliases.conclusions", "REQUESTS conclude decide_last lines tell"),
+    "fleet._conclusion.thresholds": _in("aliases.conclusions", "REQUESTS conclude decide_last lines logger tell"),
+    "fleet.extension": {"logger": "fleet._attachment"},
     "fleet._conclusion.verdict": {"read_and_judge": "aliases.conclusions"},
     "report.outcome": _in("aliases.conclusions", "judge_and_report report_run"),
     "fleet._conclusion.summary": {"format_duration": "report.numbers:duration"},

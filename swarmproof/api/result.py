@@ -132,10 +132,12 @@ class RunResult:
 
     @property
     def ok(self) -> bool:
+        """Whether the exit code is 0: the run is valid, met its thresholds and had no harness error."""
         return self.exit_code == EXIT_VALID
 
     @property
     def percentiles(self) -> Percentiles:
+        """The response times of all requests together."""
         return self.total.percentiles
 
     def __bool__(self) -> bool:

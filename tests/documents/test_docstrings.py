@@ -36,7 +36,6 @@ ALSO_PUBLIC = (
     "users.websocket.library:WebSocketClient",
     "workloads.ledger.write:Ref",
 )
-STILL_MISSING = {"RunResult.ok", "RunResult.percentiles"}
 
 
 def public_objects() -> Iterator[Any]:
@@ -70,7 +69,7 @@ def test_every_public_name_and_method_has_a_docstring() -> None:
     # In another process, because the user classes monkey-patch the one that imports them.
     done = subprocess.run([sys.executable, "-m", __name__], cwd=ROOT, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
-    assert set(done.stdout.split()) - STILL_MISSING == set()
+    assert set(done.stdout.split()) == set()
 
 
 def test_missing_docstrings_are_found() -> None:
