@@ -15,6 +15,7 @@ from typing import Annotated, Any
 from swarmproof.records._formats import RUN_FORMAT
 from swarmproof.records._json_record import ANY_SIZE, EMPTY, NULL, JsonRecord
 from swarmproof.records._load_info import LoadInfo
+from swarmproof.records._locking import locked
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError
 
 
@@ -282,14 +283,16 @@ def write_run_info(run: RunDirectory, info: RunInfo) -> None:
 
 def update_run_info(run: RunDirectory, changes: RunInfo) -> RunInfo:
     """Store the fields that `changes` has, and return the whole. Errors: RunDirectoryError, OSError."""
-    info = read_run_info(run) | changes
-    write_run_info(run, info)
+    with locked(run.path):
+        info = read_run_info(run) | changes
+        write_run_info(run, info)
     return info
 
 
 def update_load_info(run: RunDirectory, changes: LoadInfo) -> LoadInfo:
     """Store in `load` the fields that `changes` has, and return all of `load`. Errors: RunDirectoryError, OSError."""
-    info = read_run_info(run)
-    load = info.load | changes
-    write_run_info(run, info | RunInfo(load=load))
+    with locked(run.path):
+        info = read_run_info(run)
+        load = info.load | changes
+        write_run_info(run, info | RunInfo(load=load))
     return load
