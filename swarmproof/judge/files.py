@@ -81,8 +81,10 @@ def _judge_history(path: Path, found: Format, model: str | None, initial: str | 
     if about is None:
         names = ", ".join(sorted({event.what for event in first}))
         raise HistoryError(f"{path}: no model has the operations {names or '(none)'}; name one with --model")
-    if about in SPECS:
-        SPECS[about]  # a broken plugin raises its error
+    try:
+        SPECS.get(about)
+    except PluginError as error:
+        raise HistoryError(f"{path}: {error}") from error
     if about not in ESTABLISHED_BY:
         raise HistoryError(f"{path}: there is no model {about}; there are {', '.join(ESTABLISHED_BY)}")
     _refuse_uncheckable(path, claims, [about])
