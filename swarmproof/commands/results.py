@@ -111,9 +111,14 @@ def export(
 
     Example: `swarmproof export runs/latest -o - | head`
     """
+    from swarmproof.records._damage import open_salvaged
+    from swarmproof.records.run_directory import RunDirectory
     from swarmproof.report.outcome import export as export_history
+    from swarmproof.report.printer import Printer
 
     count, where = export_history(run_dir, output)
+    for problem in open_salvaged(RunDirectory.open(run_dir))[0].damage.values():
+        Printer().warn(f"{problem}; the export says so, and cannot be checked as valid")
     if where is not None:
         say(f"{count} operations in {where}")
 

@@ -1,5 +1,6 @@
 """`Case`: the records of one run, or one bare history, read once for all checks."""
 
+import contextlib
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any
@@ -19,10 +20,12 @@ from swarmproof.judge.verdict import Examined, plural
 from swarmproof.outages._history import UserHistory
 from swarmproof.outages.affected import Clients
 from swarmproof.outages.impact import Impact, impacts_of
-from swarmproof.records._formats import check_run_formats
+from swarmproof.records._damage import cross_check, needs_cross_check, open_salvaged
+from swarmproof.records._formats import OBSERVATIONS_FORMAT, check_run_formats
 from swarmproof.records._observations import Observation, read_observations
-from swarmproof.records._run_info import RunInfo, read_run_info
-from swarmproof.records._traffic import Traffic, read_traffic
+from swarmproof.records._run_info import RunInfo
+from swarmproof.records._salvage import SalvagedRun, salvaging
+from swarmproof.records._traffic import TRAFFIC_JSON, Traffic, read_traffic
 from swarmproof.records.clocks import read_clocks
 from swarmproof.records.faults import FaultPeriod, FaultRecord, read_faults
 from swarmproof.records.history import user_operations
@@ -30,7 +33,7 @@ from swarmproof.records.latency import LatencyStore
 from swarmproof.records.leadership import Leader, read_leaders
 from swarmproof.records.ledgers import LEDGER
 from swarmproof.records.request_names import ADVICE, is_folded
-from swarmproof.records.run_directory import RunDirectory
+from swarmproof.records.run_directory import VERDICT_JSON, RunDirectory, RunDirectoryError
 from swarmproof.records.violations import Violation, read_violations
 from swarmproof.records.workloads import is_declared
 
@@ -97,29 +100,51 @@ class Case:
         self.claim: Claim = claim_in(self.claims)
         #: Workers that died with operations that are in no history.
         self.unsalvaged_workers = unsalvaged_workers(self.facts) if unsalvaged is None else unsalvaged
+        #: By the name of each damaged file or folder of the run, what is wrong with it.
+        self.damage = run.damage if isinstance(run, SalvagedRun) else dict(self.info.damaged_files)
+        #: How many operations an earlier check counted; only read for a run without a list of its files.
+        self.operations_before = 0
 
     @classmethod
     def of_run(cls, run: RunDirectory, limits: Limits | None = None, claim: AnyClaim | None = None) -> "Case":
-        """Read a run directory; a missing file counts as empty. Errors: HistoryError, RunDirectoryError."""
+        """Read a run directory, as far as its files are whole. Errors: HistoryError, RunDirectoryError."""
         check_run_formats(run)
-        facts = read_run_info(run).to_json()
+        run, info = open_salvaged(run)
+        facts = info.to_json()
         of_keys = claim_in(claim or stated_in(facts))
         counts, examples = read_violations(run)
         errors_ns = clock_errors_ns(run)
         events = run_events(run, errors_ns)
-        return cls(
+        latency = LatencyStore.load(run)
+        case = cls(
             read_history(user_operations(run), widen_ns=errors_ns, sessions=of_keys != LINEARIZABLE),
             clock_errors_ns=errors_ns,
             faults=read_faults(run),
             leaders=read_leaders(run),
             events=events,
-            latency=LatencyStore.load(run),
+            latency=latency,
             protocol=Protocol(dict(counts), examples),
             facts=facts,
             limits=limits,
             claim=claim,
             run=run,
         )
+        _ = case._traffic, case.observations  # any damage must be known before the first check
+        if needs_cross_check(run, info):
+            cross_check(run, info, latency)
+            case._compare_with_stored_verdict(run)
+        return case
+
+    def _compare_with_stored_verdict(self, run: SalvagedRun) -> None:
+        """Note a history that has shrunk since it was checked. A verdict without `claimed` counted probes too."""
+        with contextlib.suppress(OSError, RunDirectoryError, LookupError, TypeError, ValueError, AttributeError):
+            stored = run.read_json(VERDICT_JSON)
+            if "claimed" in stored:
+                kept = [check["evidence"].get("operations_before", 0) for check in stored["checks"]]
+                self.operations_before = max(map(int, [stored["operations"], *kept]))
+        if self.operations < self.operations_before:
+            text = f"the history has only {self.operations} of the {self.operations_before} operations that it had"
+            self.damage.setdefault(run.operations_dir.name, text)
 
     @property
     def info(self) -> RunInfo:
@@ -176,12 +201,19 @@ class Case:
     def observations(self) -> list[Observation]:
         """What the run's processes reported as abnormal. Checks derive further observations from other records."""
         of_users = self.latency.evidence.observations() if self.latency is not None else ()
-        return [*(read_observations(self._run) if self._run else ()), *of_users]
+        stored: list[Observation] = []
+        if self._run:
+            with salvaging(self._run, self._run.file(OBSERVATIONS_FORMAT.files)):
+                stored = read_observations(self._run)
+        return [*stored, *of_users]
 
     @cached_property
     def _traffic(self) -> Traffic | None:
-        """Who exchanged data with each target; None if it was not recorded. Errors: RunDirectoryError."""
-        return read_traffic(self._run) if self._run else None
+        """Who exchanged data with each target; None if it was not recorded, or is damaged."""
+        if self._run:
+            with salvaging(self._run, self._run.file(TRAFFIC_JSON), RunDirectoryError):
+                return read_traffic(self._run)
+        return None
 
     @cached_property
     def node_names(self) -> NodeNames:

@@ -33,6 +33,7 @@ _RENUMBERED_FROM: Final = 1 << 40
 def write_export(run: RunDirectory, file: IO[str]) -> int:
     """Gives the number of operations written. Errors: HistoryError, RunDirectoryError, OSError."""
     case = Case.of_run(run)
+    run = case._run or run  # the same records, as far as they are whole
     header = RunInfo(
         claims=case.stated,
         claims_stated=case.stated is not None,
@@ -43,6 +44,7 @@ def write_export(run: RunDirectory, file: IO[str]) -> int:
         tolerate=case.info.tolerate or None,  # type: ignore[arg-type]  # None leaves the key out
         limits=case.scope_limits(),
         harness_problems=case.harness_problems(),
+        damaged_files=case.damage or None,  # type: ignore[arg-type]
     ).to_json()
     header |= case.info.only_final_reads().to_json()  # with its damage, for a reader that ignores `checks`
     header["checks"] = [check.to_result() for check in checks_of_run(case) if check.verdict != NOT_APPLICABLE]

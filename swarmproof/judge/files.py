@@ -13,7 +13,7 @@ from swarmproof.judge.exports import judge_export
 from swarmproof.judge.foreign import registers
 from swarmproof.judge.foreign.events import READS, WRITES, Event
 from swarmproof.judge.foreign.formats import OWN, Format, beginning_of, first_of_own, format_of, header_of, read_events
-from swarmproof.judge.gaps import unproven
+from swarmproof.judge.gaps import unproven, with_damaged_history
 from swarmproof.judge.judging import judge_operations
 from swarmproof.judge.verdict import Verdict
 from swarmproof.records._run_info import RunInfo
@@ -58,6 +58,8 @@ def _judge_file(path: Path, model: str | None, initial: str | None, claims: str 
     else:
         if initial not in (None, *NIL) or (model is not None and (model,) != RunInfo.from_json(header).workloads):
             verdict = _judge_history(path, found, model, initial, claims or stated_in(header))
+            damage = RunInfo.from_json(header).damaged_files
+            verdict.checks = [with_damaged_history(check, damage) for check in verdict.checks]
             verdict.omissions.append("the run's own checks and its lagging nodes: --model or --initial was given")
         else:
             verdict = judge_export(path, header, claims)

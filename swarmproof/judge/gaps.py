@@ -1,25 +1,54 @@
-"""What is missing from a run's records: the last of a worker that was lost on another machine, or the run's end.
+"""What a check may still say when records are missing: those of a lost worker, or those in a damaged file.
 
-A write that was sent and is in no history may explain a value that nobody is known to have written, and such a delete
-a token that is not there. So what would convict the store from the history alone is then only unknown, and says why.
+A write that is in no history can explain a value that nobody seems to have written, and a fault that is in no record
+can explain an outage. A violation that the missing records might explain is therefore only UNKNOWN.
 """
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import replace
+from typing import Final
 
 from swarmproof.judge.case import Case
-from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check
+from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, Check
+from swarmproof.records._file_list import RECORDS_JSON
+from swarmproof.records._formats import OBSERVATIONS_FORMAT, TRAFFIC_FORMAT
+from swarmproof.records.clocks import CLOCKS_JSON
+from swarmproof.records.run_directory import FAULTS_JSONL, RUN_JSON
 
 #: Checks that take the history for all that was sent.
-_OF_HISTORY = frozenset({"linearizability", "sequential", "values", "durability", "duplicates"})
+_OF_HISTORY: Final = frozenset({"linearizability", "sequential", "values", "durability", "duplicates"})
+
+#: The files and folders that the checks of workloads depend on. run.json has the claim and the lagging nodes.
+_HISTORY: Final = ("operations", "events", "writers", CLOCKS_JSON, RUN_JSON)
+#: The same for the checks of what happened when; this is the default.
+_TIMELINE: Final = (*_HISTORY, "latency", FAULTS_JSONL, OBSERVATIONS_FORMAT.files)
+#: Other checks, by the first word of their name. No gap explains a wrong reply or a broken invariant that was recorded.
+_DEPENDS_ON: Final[dict[str, tuple[str, ...]]] = {
+    **dict.fromkeys(("records", "generator", "invariant", "protocol"), ()),
+    "targets": (*_TIMELINE, TRAFFIC_FORMAT.files),
+    "thresholds": ("latency", FAULTS_JSONL, RUN_JSON),
+}
+_REPLIES: Final = ("violations", "latency")
 
 
 def softened(check: Check, case: Case) -> Check:
-    """The check as it may be said of a history with a gap; unchanged when there is none."""
-    if check.name == "generator" and check.verdict == VALID and _has_no_end(case):
-        reason = "the process that controlled the load died before it could end the run: the records stop there"
-        return replace(check, verdict=UNKNOWN, reason=reason)
-    return unproven(check, case.unsalvaged_workers) if check.name in _OF_HISTORY else check
+    """Return a check of keys or of the run as far as the records support it."""
+    if check.name in _OF_HISTORY:
+        return with_damaged_history(unproven(check, case.unsalvaged_workers), case.damage)
+    if _affects(case.damage, _DEPENDS_ON.get(check.name.partition(" ")[0], _TIMELINE)):
+        return _undecided(check)
+    if check.name == "protocol" and _affects(case.damage, _REPLIES):
+        return replace(check, reason=_partial(check)) if check.verdict == INVALID else _undecided(check)
+    return check
+
+
+def with_damaged_history(check: Check, damage: Collection[str]) -> Check:
+    """Return the check of a workload as far as the records support it. `damage` names the damaged files."""
+    if _affects(damage, _HISTORY):
+        return _undecided(check)
+    if RECORDS_JSON in damage and "lost_writes" in check.evidence:  # nothing shows that the history is complete
+        return replace(check, evidence={**check.evidence, "lost_at_least": True})
+    return check
 
 
 def unproven(check: Check, lost: Sequence[str]) -> Check:
@@ -32,7 +61,29 @@ def unproven(check: Check, lost: Sequence[str]) -> Check:
     return replace(check, verdict=UNKNOWN, reason=reason, evidence=evidence)
 
 
-def _has_no_end(case: Case) -> bool:
-    """A load generator writes when it began, and at its end when that was."""
-    load = case.info.load
-    return bool(load.role) and load.start_ns is not None and load.end_ns is None
+def _affects(damage: Collection[str], sources: Collection[str]) -> bool:
+    return any(name.partition("/")[0] in sources for name in damage)
+
+
+def _partial(check: Check) -> str:
+    return f"in the records that are left: {check.reason}"
+
+
+def _undecided(check: Check) -> Check:
+    """Return the check without its verdict, and without anything that presents a violation as proven."""
+    if check.verdict == NOT_APPLICABLE:
+        return check
+    evidence = {name: value for name, value in check.evidence.items() if name not in ("duplicated_writes", "losses")}
+    if check.name == "thresholds":
+        evidence["results"] = [{**one, "holds": None} for one in evidence.get("results", ())]
+    return replace(
+        check,
+        verdict=UNKNOWN,
+        reason=_partial(check),
+        evidence=evidence | {"incomplete_records": True},
+        brief="",
+        counterexample=None,
+        explanation=None,
+        invalid_keys=(),
+        rulings=tuple(replace(one, effect=UNKNOWN) if one.effect == INVALID else one for one in check.rulings),
+    )

@@ -26,7 +26,7 @@ from swarmproof.judge.checks import (
     values,
 )
 from swarmproof.judge.claims import KEYS, LINEARIZABLE, NO_LOST_WRITES, AnyClaim, Claim, conclude
-from swarmproof.judge.gaps import softened
+from swarmproof.judge.gaps import softened, with_damaged_history
 from swarmproof.judge.history import read_history
 from swarmproof.judge.order.linearizability import Limits
 from swarmproof.judge.verdict import NOT_APPLICABLE, Check, Verdict
@@ -68,8 +68,8 @@ def judge(
     such as "snapshot isolation" for transactions. `limits` bounds the search for an order of the operations. With
     `write`, the result is saved as verdict.json, and any counterexample as counterexample.json.
 
-    Raises RunDirectoryError if there is no such run, HistoryError if its history is damaged, and OSError if the result
-    cannot be written.
+    Missing or damaged records rule out "valid"; the check `records` names them. Raises RunDirectoryError if there is no
+    such run, HistoryError if its history cannot be checked at all, and OSError if the result cannot be written.
     """
     started = time.monotonic()
     run = run if isinstance(run, RunDirectory) else RunDirectory.open(run)
@@ -118,7 +118,8 @@ def judge_operations(operations: Iterable[Operation], stated: str | None, limits
         if operations.has_other_models:
             raise HistoryError("the export has other workloads: `judge_file` or a plain `check` covers them all")
         case.unsalvaged_workers = list(operations.unsalvaged_workers)
-        case.facts = RunInfo.from_json(operations.header).only_final_reads().to_json()
+        header = RunInfo.from_json(operations.header)
+        case.facts, case.damage = header.only_final_reads().to_json(), dict(header.damaged_files)
     verdict = verdict_of(case, [], needs_final_reads=stated == NO_LOST_WRITES)
     verdict.judged_in_s = time.monotonic() - started
     return verdict
@@ -134,9 +135,7 @@ def verdict_of(case: Case, of_run: list[Check] | None = None, *, needs_final_rea
     of_keys = _answers(_OF_KEYS, case)
     if not needs_final_reads and not case.history.final.any():
         of_keys = [check for check in of_keys if check.name != durability.NAME]
-    by_workload = {
-        name: of_keys if name == KEYS else _accounted(beside_keys.checks(case, name), case) for name in case.workloads
-    }
+    by_workload = {name: of_keys if name == KEYS else _of_workload(case, name) for name in case.workloads}
     verdict = conclude(
         {name: [case.read_back.qualify(check, name) for check in checks] for name, checks in by_workload.items()},
         case.stated,
@@ -152,13 +151,17 @@ def verdict_of(case: Case, of_run: list[Check] | None = None, *, needs_final_rea
     checks += of_run
     if case.protocol is None:  # a history: most questions are not asked at all
         checks = [check for check in checks if check.verdict != NOT_APPLICABLE] or [linearizability.check(case)]
-    verdict.checks = sorted(checks, key=lambda check: check.name != protocol.NAME)
+    verdict.checks = sorted(checks, key=lambda check: (check.name != _records.NAME, check.name != protocol.NAME))
     verdict.invalid_keys = sorted({key for check in checks for key in check.invalid_keys})
     verdict.unknown_keys = sorted({key for check in checks for key in check.unknown_keys})
     verdict.operations = case.operations
     verdict.harness_problems = case.harness_problems()
     verdict.omissions += [*(case.read_back.omissions if by_workload else ()), *case.scope_limits()]
     return verdict
+
+
+def _of_workload(case: Case, name: str) -> list[Check]:
+    return [with_damaged_history(check, case.damage) for check in _accounted(beside_keys.checks(case, name), case)]
 
 
 def _answers(checks: Iterable[Callable[[Case], Check | None]], case: Case) -> list[Check]:

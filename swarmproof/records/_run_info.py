@@ -213,6 +213,8 @@ class RunInfo(JsonRecord):
     origin: Origin = Origin()
 
     # Written by Locust's master.
+    #: Whether the run writes records.json when it finishes; earlier releases did not.
+    lists_records: bool = False
     load: LoadInfo = LoadInfo()
     invariants: Sequence[InvariantOutcome] = ()
     #: The check `thresholds` as verdict.json would have it.
@@ -238,6 +240,8 @@ class RunInfo(JsonRecord):
     workloads: Sequence[str] = ()
     #: How many operations follow, so that a truncated file is noticed.
     operations: int | None = None
+    #: The damaged files of the exported run, each with what is wrong.
+    damaged_files: Mapping[str, str] = EMPTY
 
     @property
     def stored_plan(self) -> StoredPlan:

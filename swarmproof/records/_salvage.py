@@ -24,6 +24,8 @@ class SalvagedRun(RunDirectory):
         self.damage: dict[str, str] = {}
         #: Files of which no part can be trusted; `files_in` leaves them out.
         self.untrusted: set[Path] = set()
+        #: Whether the files were compared with the run's list of them.
+        self.is_listed = False
 
 
 def note_damage(run: object, path: Path, problem: str) -> None:

@@ -1,6 +1,6 @@
 """The conclusion of a run, whichever way it was started: from its directory to one result and all of its outputs.
 
-    outages.csv -> checks -> verdict.json -> Result -> junit.xml, report.html, Markdown, console, exit code
+    outages.csv -> records.json -> checks -> verdict.json -> Result -> junit.xml, report.html, Markdown, console, exit code
 
 Every output is rendered from `Contents.result`, so none can show success while another shows a failure.
 """
@@ -15,7 +15,9 @@ from swarmproof.judge import Verdict, judge
 from swarmproof.judge.checks import thresholds
 from swarmproof.judge.judging import write_verdict
 from swarmproof.outages.costs import write_outages
+from swarmproof.records._file_list import RECORDS_JSON, write_file_list
 from swarmproof.records._run_info import RunInfo, Spread, update_run_info
+from swarmproof.records._salvage import SalvagedRun
 from swarmproof.records.operations import HistoryError
 from swarmproof.records.run_directory import (
     JUNIT_XML,
@@ -61,8 +63,11 @@ def conclude(
     problems = list(problems)
     with progress_bar([run.path], printer):
         with _noting_errors(problems, f"{OUTAGES_CSV} into {run.path}"):
-            recovery = {column: Spread.from_json(spread) for column, spread in write_outages(run).items()}
+            salvaged = SalvagedRun(run.path)  # the check reports any damage
+            recovery = {column: Spread.from_json(spread) for column, spread in write_outages(salvaged).items()}
             update_run_info(run, RunInfo(recovery=recovery))
+        with _noting_errors(problems, f"{RECORDS_JSON} into {run.path}"):
+            write_file_list(run)
         conclusion = judge_and_publish(run, printer, problems, markdown)
     limits = next((one for one in conclusion.contents.checks if one.get("name") == thresholds.NAME), {})
     with contextlib.suppress(OSError, RunDirectoryError):  # these only repeat verdict.json

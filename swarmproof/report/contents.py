@@ -7,16 +7,18 @@ import time
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from pathlib import Path
 from typing import Any, Final, TypeVar
 
 from swarmproof.outages.affected import is_connection_attempt
+from swarmproof.records._damage import needs_cross_check, open_salvaged
 from swarmproof.records._formats import check_run_formats
 from swarmproof.records._run_info import RunInfo
+from swarmproof.records._salvage import SalvagedRun
 from swarmproof.records.breakers import Breakers, read_breakers
 from swarmproof.records.faults import FaultRecord, read_faults
 from swarmproof.records.latency import LatencyStore
 from swarmproof.records.leadership import Leader, read_leaders
+from swarmproof.records.operations import HistoryError
 from swarmproof.records.progress import read_totals
 from swarmproof.records.resources import RESOURCES_JSONL, ResourceReader, ServiceUsage
 from swarmproof.records.run_directory import (
@@ -71,6 +73,8 @@ class Contents:
     #: Harness errors that are in no file, such as a report that could not be written.
     problems: list[str] = field(default_factory=list)
     services: dict[str, ServiceUsage] = field(default_factory=dict)
+    #: By the name of each damaged record file, what is wrong with it.
+    damage: dict[str, str] = field(default_factory=dict)
 
     @property
     def result(self) -> Result:
@@ -148,18 +152,16 @@ class Contents:
 def read_contents(run: RunDirectory) -> Contents:
     """Read a run; missing or damaged files become `notes`. Errors: RunDirectoryError for a newer format."""
     check_run_formats(run)
-    contents = Contents(run)
+    run, info = open_salvaged(run)
+    contents = Contents(run, damage=run.damage)
     contents.facts = _read_object(contents, RUN_JSON, "the run's configuration is unknown (no run.json)")
     contents.verdict = _read_object(
         contents, VERDICT_JSON, f"the run has not been judged yet; run `swarmproof check {run.path}`"
     )
     contents.counterexample = _read_object(contents, COUNTEREXAMPLE_JSON, "") or None
 
-    def damaged_latencies(path: Path) -> None:
-        contents.notes.append(f"{path} is damaged: the rest of the file was skipped")
-
     contents.faults = _read(contents, "faults", lambda: read_faults(run), [])
-    contents.latency = _read(contents, "latencies", lambda: LatencyStore.load(run, damaged_latencies), LatencyStore())
+    contents.latency = _read(contents, "latencies", lambda: LatencyStore.load(run), LatencyStore())
     _leave_out_warm_up(contents)
     if not contents.latency.operations():
         contents.notes.append("no response times were recorded, so there are no percentiles")
@@ -171,6 +173,9 @@ def read_contents(run: RunDirectory) -> Contents:
     contents.outages = _read(contents, "outages", lambda: redact_data(_read_outages(run)), [])
     contents.services = _read(contents, "resource samples", lambda: _read_services(contents), {})
     contents.breakers = _read(contents, "circuit breakers", lambda: read_breakers(run), Breakers())
+    if contents.verdict:
+        _renew_verdict(contents, run, info)
+    contents.notes += [text for name, text in contents.damage.items() if name != RUN_JSON]  # that has its note
     contents.notes += [f"harness error: {text}" for text in contents.info.harness_problems]
     if damaged := contents.info.damaged:
         contents.notes.append(
@@ -179,6 +184,31 @@ def read_contents(run: RunDirectory) -> Contents:
     if ending := _why_unfinished(contents):
         contents.notes.insert(0, ending)
     return contents
+
+
+def _renew_verdict(contents: Contents, run: SalvagedRun, info: RunInfo) -> None:
+    """Check the run again, without storing the result, if its records have damage that verdict.json does not know."""
+    records = next((one for one in contents.checks if one.get("name") == "records"), {})
+    known = mapping(mapping(records.get("evidence")).get("damaged_files"))
+    if contents.damage.items() <= known.items() and not needs_cross_check(run, info):
+        return
+    from swarmproof.judge.case import Case  # the pages of a Locust process read runs too, and rarely get here
+    from swarmproof.judge.judging import verdict_of
+
+    try:
+        case = Case.of_run(run)
+        contents.damage |= case.damage
+        case.damage |= contents.damage
+        if contents.damage.items() <= known.items():
+            return
+        verdict = verdict_of(case)
+    except (HistoryError, *BROKEN) as error:
+        if contents.damage:
+            contents.verdict, contents.counterexample = {}, None
+            contents.notes.append(f"the stored verdict no longer applies, and the run cannot be checked: {error}")
+        return
+    contents.verdict = _redacted(VERDICT_JSON, verdict.to_json())
+    contents.counterexample = _redacted(COUNTEREXAMPLE_JSON, verdict.counterexample)
 
 
 def _read(contents: Contents, what: str, read: Callable[[], T], nothing: T) -> T:

@@ -39,6 +39,7 @@ from swarmproof.fleet._startup.run_directory import RunHome, mark
 from swarmproof.locust_adapter.final_csv import complete_csv_files
 from swarmproof.locust_adapter.listeners import prepend_listener
 from swarmproof.own_options import own_name, own_option
+from swarmproof.records._file_list import RECORDS_JSON, write_file_list
 from swarmproof.records._load_info import LoadInfo, RequestError, UsedUpFeed
 from swarmproof.records._run_info import RunInfo, read_run_info, update_load_info, update_run_info
 from swarmproof.records.clock import read_clock
@@ -163,7 +164,7 @@ class Commander(RunExtension):
         self._watch, self._aborted = Watch(read_run_info(self.run).to_json()), ""
         role = "master" if self.is_master else "standalone"
         described = describe_load(self.environment, role, self.start_ns, self._clock, self.offered.rate)
-        update_run_info(self.run, RunInfo(load=LoadInfo.from_json(described)))
+        update_run_info(self.run, RunInfo(load=LoadInfo.from_json(described), lists_records=True))
         self._progress = ProgressWriter(self.run)
         if self.loading:
             self.loading.start(self.run.path, f"standalone-{os.getpid()}")
@@ -334,6 +335,16 @@ class Commander(RunExtension):
             self._final_reads.read()
         if self._verdicts.is_due:
             self._verdicts.conclude(self.run)
+        self._list_records()
+
+    def _list_records(self) -> None:
+        """List the record files of a test that gets no verdict. For any other, its conclusion does that."""
+        run, is_concluded = self.run, self._verdicts.is_due or is_planned(self.environment.parsed_options)
+        if run is not None and not is_concluded and not run.file(RECORDS_JSON).exists():
+            try:
+                write_file_list(run)
+            except OSError as error:
+                logger.error("cannot write %s into %s: %s", RECORDS_JSON, run.path, error.strerror or error)
 
     def _judge_and_print(self) -> None:
         self._judge()
@@ -348,6 +359,7 @@ class Commander(RunExtension):
         if self._progress:
             self._progress.close()
             self._progress = None
+        self._list_records()
         if advice := self.health.advice():
             logger.warning("%s", advice)
         if advice := self.offered.advice():

@@ -1,12 +1,15 @@
-"""The check `records`: run.json has no value of the wrong type.
+"""The check `records`: the run finished, none of its record files is damaged, and run.json has no invalid value.
 
 Such a value reads as its default, which may hide a lost worker, a threshold or an incomplete final read.
 """
 
-from typing import Final
+from typing import Any, Final
 
+from swarmproof.judge._rules import UNFINISHED_RUN
 from swarmproof.judge.case import Case
-from swarmproof.judge.verdict import UNKNOWN, Check
+from swarmproof.judge.verdict import VALID, Check
+from swarmproof.records._damage import is_unfinished
+from swarmproof.records._observations import DAMAGED_RECORDS, Observation
 from swarmproof.records.run_directory import RUN_JSON
 
 NAME: Final = "records"
@@ -15,10 +18,18 @@ _NAMED: Final = 3
 
 
 def check(case: Case) -> Check | None:
-    """Return UNKNOWN if a value is damaged, and no check otherwise."""
-    if not (damaged := case.info.damaged):
+    """Return no check if the records are whole. The rules for its observations make it UNKNOWN."""
+    found = [Observation(DAMAGED_RECORDS, name, text) for name, text in case.damage.items()]
+    if damaged := case.info.damaged:
+        source = "the first line of the export" if case.protocol is None else RUN_JSON
+        more = f" and {len(damaged) - _NAMED} more" if len(damaged) > _NAMED else ""
+        text = f"{source} is damaged: invalid value for {', '.join(damaged[:_NAMED])}{more}"
+        found.append(Observation(DAMAGED_RECORDS, RUN_JSON, text))
+    if is_unfinished(case.info) and case.info.load.end_ns is not None:  # the check `generator` reports the load's end
+        found.append(Observation(UNFINISHED_RUN, "", "the run did not finish: its supervisor recorded no end"))
+    if not found:
         return None
-    source = "the first line of the export" if case.protocol is None else RUN_JSON
-    more = f" and {len(damaged) - _NAMED} more" if len(damaged) > _NAMED else ""
-    reason = f"{source} is damaged: invalid value for {', '.join(damaged[:_NAMED])}{more}"
-    return Check(NAME, UNKNOWN, reason, {"damaged": damaged})
+    evidence: dict[str, Any] = {"damaged": damaged, "damaged_files": dict(case.damage)}
+    if case.operations_before > case.operations:  # this verdict replaces the one that has the number
+        evidence["operations_before"] = case.operations_before
+    return Check(NAME, VALID, "", evidence, observations=tuple(found))

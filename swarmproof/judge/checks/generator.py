@@ -1,10 +1,14 @@
 """The generator check: the load was what was asked for, and what it measured was the server, not itself."""
 
+from collections.abc import Iterator
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
+from swarmproof.judge._rules import GENERATOR_TROUBLE, LOST_WORKER, RETURNED_WORKER, SURPLUS_ARRIVALS, UNFINISHED_RUN
 from swarmproof.judge.checks.hidden_waits import blocked_text
-from swarmproof.judge.verdict import UNKNOWN, VALID, Check, Examined, grouped
+from swarmproof.judge.verdict import VALID, Check, Examined, grouped
 from swarmproof.records._load_info import LoadInfo
+from swarmproof.records._observations import Observation
 
 if TYPE_CHECKING:  # a load that has thresholds needs no histories
     from swarmproof.judge.case import Case
@@ -19,6 +23,8 @@ _REASONS_NAMED = 3
 
 def check(case: "Case") -> Check | None:
     """The load generator dropped nothing, had what it needed, was not the bottleneck itself, and lost no worker."""
+    from swarmproof.judge._accounting import Accounting  # every Locust process imports this module, but never checks
+
     load = case.info.load
     if not load:
         return None
@@ -30,8 +36,7 @@ def check(case: "Case") -> Check | None:
         troubles.append(f"the generator dropped {dropped} arrivals that it could not issue in time")
     if lag_s is not None and lag_s > MAX_HUB_LAG_S:
         troubles.append(f"the generator itself was the bottleneck: its event loop woke up to {lag_s:.2f} s late")
-    if lost:
-        troubles.append(f"{len(lost)} workers were lost; their unsaved samples are missing from the percentiles")
+    found = list(_of_workers(load))
     not_checked = []
     if surplus := _surplus(load):
         evidence["surplus_arrivals"] = surplus
@@ -41,14 +46,27 @@ def check(case: "Case") -> Check | None:
         else:
             why = ", and a worker's share was reassigned while it was cut off" if load.returned_workers else ""
             not_checked.append(f"the requested rate, which was exceeded: {counts}{why}")
+            found.append(Observation(SURPLUS_ARRIVALS, "", counts))
     if case.latency is not None and (blocked := blocked_text(case.latency.evidence)):
         evidence["blocked_users"] = sum(count for count, _ in case.latency.evidence.blocked.values())
         not_checked.append(blocked)
     reason = "the generator kept up and no worker was lost"
     if advice := load.generator_advice:
         reason = f"no arrival was dropped and no worker lost, but {advice}"
-    verdict, reason = (UNKNOWN, "; ".join(troubles)) if troubles else (VALID, reason)
-    return Check(NAME, verdict, reason, evidence, examined=_examined(case), not_checked=tuple(not_checked))
+    observations = (*(Observation(GENERATOR_TROUBLE, "", text) for text in troubles), *found)
+    result = Check(NAME, VALID, reason, evidence, examined=_examined(case), not_checked=tuple(not_checked))
+    return Accounting(case).apply(replace(result, observations=observations))
+
+
+def _of_workers(load: LoadInfo) -> Iterator[Observation]:
+    if lost := load.lost_workers:
+        text = f"{len(lost)} workers were lost; their unsaved samples are missing from the percentiles"
+        yield Observation(LOST_WORKER, ", ".join(lost), text)
+    for worker in load.returned_workers:
+        yield Observation(RETURNED_WORKER, worker, f"the worker {worker} was cut off from the master for a time")
+    if load.role and load.start_ns is not None and load.end_ns is None:
+        text = "the process that controlled the load died before it could end the run: the records stop there"
+        yield Observation(UNFINISHED_RUN, "", text)
 
 
 def _examined(case: "Case") -> Examined:
