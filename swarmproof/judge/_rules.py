@@ -16,6 +16,11 @@ NOTED: Final = "noted"
 FAILED_REQUESTS: Final = "failed requests"
 WEAK_THRESHOLD: Final = "weak threshold"
 UNUSED_TOLERANCE: Final = "unused tolerance"
+UNFINISHED_RUN: Final = "unfinished run"
+LOST_WORKER: Final = "lost worker"
+RETURNED_WORKER: Final = "returned worker"
+GENERATOR_TROUBLE: Final = "generator trouble"
+SURPLUS_ARRIVALS: Final = "surplus arrivals"
 
 #: The tolerance for load that is meant to exceed the system's capacity.
 OVERLOAD: Final = "overload"
@@ -50,7 +55,13 @@ RULES: Final[dict[str, Rule]] = {
     # The locustfile.
     # Final reads.
     # Records.
-    DAMAGED_RECORDS: Rule("A record file is missing, cut short or unreadable", UNKNOWN),
+    DAMAGED_RECORDS: Rule("A record file is missing, incomplete, altered or was added after the run", UNKNOWN),
+    UNFINISHED_RUN: Rule("The run was killed, or is still in progress", UNKNOWN),
+    # The load generator.
+    LOST_WORKER: Rule("A worker died or was cut off, and did not return", UNKNOWN),
+    RETURNED_WORKER: Rule("A worker was cut off from the master, and returned with its records", NOTED),
+    GENERATOR_TROUBLE: Rule("The generator fell behind, ran out of a resource, or could not run some users", UNKNOWN),
+    SURPLUS_ARRIVALS: Rule("The workers sent more requests than `--rate` asked for", NOTED),
 }
 #: For a kind that this release does not know, such as that of a plugin.
 DEFAULT_RULE: Final = Rule("Any other kind", UNKNOWN)

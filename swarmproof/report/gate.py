@@ -110,6 +110,10 @@ def exit_code(outcomes: Sequence[Outcome]) -> int:
 
 def judge_changes(changes: Sequence[Change], base: Contents, run: Contents) -> list[Outcome]:
     """Errors: GateError for an operation that neither run has."""
+    for which, contents in (("base", base), ("run", run)):
+        if problem := next(iter(contents.damage.values()), ""):
+            why = f"the records of the {which} are damaged: {problem}"
+            return [Outcome(change.text, UNKNOWN, f"{change.text}: {why}") for change in changes]
     return [_judge(change, base, run) for change in changes]
 
 
