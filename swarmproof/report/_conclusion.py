@@ -1,6 +1,6 @@
 """The conclusion of a run, whichever way it was started: from its directory to one result and all of its outputs.
 
-    outages.csv -> records.json -> checks -> verdict.json -> Result -> junit.xml, report.html, Markdown, console, exit code
+    outages.csv -> records.json -> checks -> verdict.json -> Result -> reports, console, exit code
 
 Every output is rendered from `Contents.result`, so none can show success while another shows a failure.
 """
