@@ -16,6 +16,8 @@ NOTED: Final = "noted"
 FAILED_REQUESTS: Final = "failed requests"
 WEAK_THRESHOLD: Final = "weak threshold"
 UNUSED_TOLERANCE: Final = "unused tolerance"
+DIVERGED_NODES: Final = "diverged nodes"
+INCOMPLETE_FINAL_STATE: Final = "incomplete final state"
 UNFINISHED_RUN: Final = "unfinished run"
 LOST_WORKER: Final = "lost worker"
 RETURNED_WORKER: Final = "returned worker"
@@ -54,6 +56,8 @@ RULES: Final[dict[str, Rule]] = {
     # Services.
     # The locustfile.
     # Final reads.
+    DIVERGED_NODES: Rule("The nodes of a store disagree in the final reads, in a way that the claim allows", NOTED),
+    INCOMPLETE_FINAL_STATE: Rule("A node was late for the final reads or missed some that the claim can spare", NOTED),
     # Records.
     DAMAGED_RECORDS: Rule("A record file is missing, incomplete, altered or was added after the run", UNKNOWN),
     UNFINISHED_RUN: Rule("The run was killed, or is still in progress", UNKNOWN),

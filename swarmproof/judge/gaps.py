@@ -25,6 +25,7 @@ _TIMELINE: Final = (*_HISTORY, "latency", FAULTS_JSONL, OBSERVATIONS_FORMAT.file
 #: Other checks, by the first word of their name. No gap explains a wrong reply or a broken invariant that was recorded.
 _DEPENDS_ON: Final[dict[str, tuple[str, ...]]] = {
     **dict.fromkeys(("records", "generator", "invariant", "protocol"), ()),
+    "final": _HISTORY,
     "targets": (*_TIMELINE, TRAFFIC_FORMAT.files),
     "thresholds": ("latency", FAULTS_JSONL, RUN_JSON),
 }

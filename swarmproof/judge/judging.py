@@ -8,6 +8,7 @@ from typing import Final
 from swarmproof.judge._accounting import Accounting
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks import (
+    _final_state,
     _observations,
     _records,
     _targets,
@@ -48,6 +49,7 @@ _OF_KEYS: Final[tuple[Callable[[Case], Check | None], ...]] = (
 _OF_RUN: Final[tuple[Callable[[Case], Check | None], ...]] = (
     _records.check,
     protocol.check,
+    _final_state.check,
     _targets.check,
     faults.check,
     liveness.check,

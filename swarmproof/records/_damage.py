@@ -67,9 +67,10 @@ def needs_cross_check(run: SalvagedRun, info: RunInfo) -> bool:
 def cross_check(run: SalvagedRun, info: RunInfo, latency: LatencyStore) -> None:
     """Note the files that other records show to be missing or incomplete."""
     present = record_files(run)
+    clocks = {process: one for process, one in (info.load.clocks or {}).items() if process.startswith(_WITH_USERS)}
     processes = {path.stem for path in present.values() if path.stem.startswith(_WITH_USERS)}
-    expected = [f"operations/{process}.msgpack" for process in sorted(processes | set(info.load.clocks or ()))]
-    expected += [CLOCKS_JSON] if any(not one.shared for one in (info.load.clocks or {}).values()) else []
+    expected = [f"operations/{process}.msgpack" for process in sorted(processes | clocks.keys())]
+    expected += [CLOCKS_JSON] if any(not one.shared for one in clocks.values()) else []
     for name in expected:
         if name not in present:
             note_damage(run, run.file(name), "is missing")

@@ -10,7 +10,7 @@ from swarmproof.judge import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, judge
 from swarmproof.judge.verdict import MISSED, Check, Verdict
 from swarmproof.records import violations as kinds
 from swarmproof.records.latency import LatencyLog, LatencyRecorder
-from swarmproof.records.operations import HistoryError, Operation
+from swarmproof.records.operations import Operation
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
 from swarmproof.records.violations import ViolationLog
 from tests.judge.synthetic import S, fault, simulate, write_run
@@ -93,12 +93,13 @@ def test_a_directory_that_is_none_is_said_in_a_sentence(tmp_path: Path) -> None:
         judge(tmp_path / "nowhere")
 
 
-def test_a_damaged_history_is_refused_by_name(tmp_path: Path, history: list[Operation]) -> None:
+def test_a_damaged_history_is_unknown_and_named(tmp_path: Path, history: list[Operation]) -> None:
     run = write_run(tmp_path, history)
     (path,) = run.operations_dir.iterdir()
     path.write_bytes(path.read_bytes()[:200] + b"\xc1\xc1\xc1" + path.read_bytes()[200:])
-    with pytest.raises(HistoryError, match=r"worker-1\.msgpack"):
-        judge(run)
+    verdict = judge(run)
+    assert verdict.exit_code == 2
+    assert list(verdict.check("records").evidence["damaged_files"]) == ["operations/worker-1.msgpack"]
 
 
 @pytest.mark.parametrize(

@@ -143,10 +143,12 @@ def test_any_value_at_any_place_is_judged_and_reported(run: RunDirectory, steps:
     assert not list(differences(contents, contents))
 
 
-def test_a_file_without_an_object_is_refused(run: RunDirectory) -> None:
+def test_a_file_without_an_object_is_damaged(run: RunDirectory) -> None:
     store(run, [STORED])
     with pytest.raises(RunDirectoryError, match=RUN_JSON):
-        judge(run, write=False)
+        read_run_info(run)
+    verdict = judge(run, write=False)
+    assert (verdict.verdict, list(verdict.check("records").evidence["damaged_files"])) == (UNKNOWN, [RUN_JSON])
 
 
 def test_damage_reaches_an_export_and_is_found_in_its_header(run: RunDirectory, tmp_path: Path) -> None:

@@ -97,13 +97,10 @@ def test_a_damaged_file_is_told_and_the_rest_is_shown(
     code, text = command("compare", run, whole)
     assert code == 0, text
     code, text = command("export", run, "-o", tmp_path / "history.jsonl")
-    assert code in (0, 3), text
+    assert code == 0, text
     code, text = command("check", run)
-    assert code in (0, 1, 2, 3), text
-    if name.startswith(("operations/", "violations/")) and damage in ("noise", "another JSON", "a folder"):
-        assert code == 3, text
-    if name.startswith("latency/") and damage == "another JSON":
-        assert code == 3, text
+    # The run lost a write. Only a gap in the history, or the loss of its claim, could explain that.
+    assert code == (2 if name.startswith(("operations/", "run.json")) else 1), text
 
 
 @pytest.mark.parametrize(

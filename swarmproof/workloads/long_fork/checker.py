@@ -20,7 +20,7 @@ from swarmproof.judge.foreign.models import (
 from swarmproof.judge.loss_checks import with_durability
 from swarmproof.judge.models.answers import Answers, judged_apart
 from swarmproof.judge.verdict import Check, plural
-from swarmproof.records.operations import OK, HistoryError
+from swarmproof.records.operations import FAIL, OK, HistoryError
 from swarmproof.workloads.registers import losses as lost_registers
 
 
@@ -54,9 +54,21 @@ def check(events: Sequence[Event], *, start_ns: int | None = None) -> Check:
                     "each shows a write that the other does not have yet"
                 )
                 return answers.wrong("long fork", sentence, one, other)
+    if unwritten := _unwritten_value(events):
+        read, key, value = unwritten
+        return answers.wrong("unwritten value", f"a final read shows {key} = {value!r}, which nobody wrote", read)
     if not reads:
         return answers.undecided("no group of keys was read")
     return answers.right(f"{plural(reads, 'read')} saw the writes in one order")
+
+
+def _unwritten_value(events: Sequence[Event]) -> tuple[Event, Any, Any] | None:
+    """Return a final read with a key and value that no transaction may have written. Only runs have final reads."""
+    final = [event for event in events if event.final and event.status == OK and event.told]
+    steps = (step for event in events if final and event.status != FAIL for step in event.value or ())
+    written = {(key, repr(value)) for what, key, value in steps if what == "w"}
+    seen = ((read, key, value) for read in final for what, key, value in read.value if what == "r")
+    return next((one for one in seen if one[2] is not None and (one[1], repr(one[2])) not in written), None)
 
 
 def _ranked(keys: Sequence[Any], states: dict[tuple[Any, ...], Event]) -> dict[tuple[int, ...], Event]:

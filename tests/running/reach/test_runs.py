@@ -14,7 +14,7 @@ import pytest
 from swarmproof.judge import Verdict, judge
 from swarmproof.plan.toml import dump_toml
 from swarmproof.records._traffic import TRAFFIC_JSON
-from swarmproof.records.run_directory import RunDirectoryError
+from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
 from swarmproof.runtime.ports import free_ports
 from swarmproof.targets.base import accepts
 from tests.processes import wait_until
@@ -134,11 +134,15 @@ def test_a_load_on_the_real_server_says_nothing_about_the_target(tmp_path: Path,
     assert f"127.0.0.1:{real}" in verdict.summary
 
     record = tmp_path / "runs/latest" / TRAFFIC_JSON
-    for damaged in ('{"format": 2}', '{"format": 1}', "[]"):
+    record.write_text('{"format": 2}')
+    with pytest.raises(RunDirectoryError):
+        judge(record.parent, write=False)
+    record.with_name("records.json").unlink()  # as earlier releases stored it
+    RunDirectory(record.parent).update_json("run.json", {"lists_records": False})
+    for damaged in ('{"format": 1}', "[]"):
         record.write_text(damaged)
-        with pytest.raises(RunDirectoryError):
-            judge(record.parent, write=False)
-    record.unlink()  # as earlier releases stored it
+        assert list(judge(record.parent, write=False).check("records").evidence["damaged_files"]) == [TRAFFIC_JSON]
+    record.unlink()
     assert judge(record.parent, write=False).verdict == "valid"
 
 
