@@ -1,6 +1,5 @@
 """Writes down every change of leader that the supervisor sees, for the ribbon under the charts."""
 
-import contextlib
 from collections.abc import Sequence
 
 from swarmproof.records.leadership import Leader, append_leader
@@ -26,6 +25,4 @@ class LeadershipLog:
                 # A leader that was briefly unreachable counts from now, not from its election.
                 since_ns = now_ns if found is None or (last_leader is None and term == last_term) else found.since_ns
                 self._last[cluster.name] = (leader, term)
-                # A full disk takes a ribbon from a chart; the run goes on.
-                with contextlib.suppress(OSError):
-                    append_leader(self._run, Leader(since_ns, cluster.name, leader, term))
+                append_leader(self._run, Leader(since_ns, cluster.name, leader, term))
