@@ -24,9 +24,11 @@ from swarmproof.fleet._processes.master import Commander
 from swarmproof.fleet._processes.worker import Worker
 from swarmproof.fleet._recording import name_limit
 from swarmproof.fleet._recording.redacted_output import redact_locust_output
+from swarmproof.fleet._startup._idle_options import refuse_idle_options
 from swarmproof.locust_adapter.default_options import remember_default_options
 from swarmproof.locust_adapter.html_report import extend_html_report
 from swarmproof.locust_adapter.late_join import hold_spawning_until_init
+from swarmproof.locust_adapter.listeners import listeners_of
 from swarmproof.locust_adapter.locust_csv import escape_locust_csv
 from swarmproof.own_options import add_own_options
 
@@ -47,6 +49,8 @@ def _add_options(parser: Any) -> None:
     tolerances.add_options(parser)
     name_limit.add_options(parser)
     add_metrics_options(parser)
+    if refuse_idle_options not in listeners_of(events.init):  # now it follows the listeners of the locustfile
+        events.init.add_listener(refuse_idle_options)
 
 
 def _on_init(environment: Any, **_: Any) -> None:

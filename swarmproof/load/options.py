@@ -6,14 +6,19 @@ web form converts what was typed to the type of the default.
 """
 
 import argparse
+import contextlib
 import functools
-from collections.abc import Callable
+import sys
+from collections.abc import Callable, Iterator
+from importlib import resources
+from pathlib import Path
 from typing import Any, Final
 
 from swarmproof._web_guard import guard_web_ui
 from swarmproof.load.connections.base import REPLY_TIMEOUT_S
 from swarmproof.load.connections.opening import CONNECT_DEADLINE_S
 from swarmproof.own_options import add_own_options, own_option
+from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.records.durations import parse_duration_s
 from swarmproof.records.rates import parse_stages
 from swarmproof.stores.options import StoreOption
@@ -263,6 +268,17 @@ OPTIONS |= {
 }
 
 _offered: dict[str, dict[str, Any]] = {}
+#: The modules that have offered each option.
+_offered_by: dict[str, set[str]] = {}
+
+#: Options that have an effect only together with another one.
+_NEEDS: Final = {"arrivals": "rate", "arrivals_seed": "rate", "max_lateness": "rate", "breaker_reset": "breaker"}
+#: Options that only the default workload of a store reads.
+_OF_KEYS_WORKLOAD: Final = ("mix", "stale_reads")
+#: Options that the base classes of all users read, whichever module has offered them.
+_OF_ALL_USERS: Final = ("depth", "engine", "timeout", "connect_deadline")
+_SCHEMES_WITHOUT_TLS: Final = ("ws", "kv")
+_USERS_PACKAGE: Final = "swarmproof.users."
 
 
 @functools.cache
@@ -301,8 +317,60 @@ def _settings(name: str) -> dict[str, Any]:
 
 def offer(*names: str) -> None:
     """Make these options (of OPTIONS or of a system) part of the command line and the web form."""
+    module = sys._getframe(1).f_globals.get("__name__", "")
     for name in names:
         _offered[name] = _settings(name)
+        _offered_by.setdefault(name, set()).add(module)
+
+
+def _without_effect(environment: Any) -> Iterator[str]:
+    """Yield one sentence for each option that differs from its default, and that no user of this test would read."""
+    parsed, users = environment.parsed_options, environment.user_classes
+    defaults = {name: _offered[name]["default"] for name in _offered_by}
+    given = [name for name, default in defaults.items() if own_option(parsed, name, default) != default]
+    for name in given:
+        flag = f"--{name.replace('_', '-')}"
+        if name in _NEEDS and _NEEDS[name] not in given:
+            yield f"{flag} has no effect without --{_NEEDS[name]}"
+        elif name in _OF_KEYS_WORKLOAD and "workload" in given and all(map(_is_built_in, users)):
+            yield f"{flag} has no effect on the workload {own_option(parsed, 'workload')}; leave it out"
+        elif not any(_may_read(user, name) for user in users):
+            yield f"{flag} has no effect on {', '.join(user.__name__ for user in users)}; leave it out"
+        elif name == "tls_ca":
+            schemes = [_scheme(user, environment) for user in users if _may_read(user, name)]
+            if set(schemes) <= set(_SCHEMES_WITHOUT_TLS):
+                remedy = "use a wss:// host, or leave it out" if "ws" in schemes else "leave it out"
+                yield f"{flag} has no effect, because {'ws' if 'ws' in schemes else schemes[0]}:// has no TLS; {remedy}"
+
+
+def _is_built_in(user: type) -> bool:
+    """Whether the class is one of a built-in scenario. Locust imports those by their path."""
+    file = getattr(sys.modules.get(user.__module__), "__file__", None)
+    scenarios = Path(str(resources.files("swarmproof.locustfiles"))).resolve()
+    return file is not None and Path(file).resolve().parent == scenarios
+
+
+def _may_read(user: type, name: str) -> bool:
+    """Whether a user class may read an option. A built-in one reads those that the modules of its bases offer."""
+    modules = _offered_by[name]
+    if name in _OF_ALL_USERS or not all(one.startswith(_USERS_PACKAGE) for one in modules) or not _is_built_in(user):
+        return True
+    bases = {base.__module__ for base in user.__mro__}
+    # A module without a user class, such as that of a client, serves the users of its package.
+    helpers = {one.rpartition(".")[0] for one in modules if not _defines_a_user(one)}
+    return bool(bases & modules or helpers & {base.rpartition(".")[0] for base in bases})
+
+
+def _defines_a_user(module: str) -> bool:
+    found = vars(sys.modules[module]).values()
+    return any(isinstance(one, type) and one.__module__ == module and hasattr(one, "follows_rate") for one in found)
+
+
+def _scheme(user: Any, environment: Any) -> str:
+    """The scheme of the host that a user class will load; "" if that is not known."""
+    with contextlib.suppress(AttributeError, LocalProtocolError):
+        return str(user.target(environment).scheme)
+    return ""
 
 
 def offer_host(name: str, default: str, what: str) -> None:

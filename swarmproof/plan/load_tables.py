@@ -1,9 +1,11 @@
 """What a plan may say about its load."""
 
+from importlib import resources
 from typing import Annotated, Literal
 
 from pydantic import BaseModel, BeforeValidator, Field, model_validator
 
+from swarmproof.fleet._startup.plan_options import key_of
 from swarmproof.records.periods import parse_load_rate
 from swarmproof.targets.tables import STRICT, Duration, Environment, PathText
 
@@ -63,7 +65,23 @@ class LoadTable(BaseModel):
             raise ValueError("give rate or [[load.stage]], not both")
         if self.schedule() is None and (self.arrivals != "constant" or self.max_lateness is not None):
             raise ValueError("arrivals and max_lateness apply to open-loop load; give it a rate")
+        self._check_options()
         return self
+
+    @property
+    def _is_built_in(self) -> bool:
+        """Whether `locustfile` names one built-in scenario."""
+        name = self.locustfile
+        return name.isidentifier() and (resources.files("swarmproof") / "locustfiles" / f"{name}.py").is_file()
+
+    def _check_options(self) -> None:
+        """Raise ValueError for an entry of `options` that another key of this table would override."""
+        decided = {"users", "spawn_rate", "locustfile", *(["run_time"] if self.run_time is not None else [])}
+        if self.schedule() is not None and self._is_built_in:  # a locustfile may have options of these names
+            decided |= {"rate", "arrivals", "arrivals_seed", *(["max_lateness"] if self.max_lateness else [])}
+        for name in decided.intersection(map(key_of, self.options)):
+            key = "`seed` in the plan" if name == "arrivals_seed" else f"`{name}` in [load]"
+            raise ValueError(f"the option {name} would have no effect; set {key} instead")
 
     def schedule(self) -> str | None:
         """The rate with all its stages; None for a closed load."""

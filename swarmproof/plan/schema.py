@@ -1,5 +1,6 @@
 """The schema of a plan. It is validated before anything starts; errors give the file, line and key."""
 
+import difflib
 import os
 import re
 from collections import ChainMap
@@ -128,6 +129,13 @@ class Plan(BaseModel):
     def _numbers(cls, evidence: dict[str, Any]) -> dict[str, Any]:
         if wrong := EvidenceBounds.from_json(evidence).damaged:
             raise ValueError(f"{wrong[0]} must be a number")
+        known = list(EvidenceBounds.__annotations__)
+        for key, value in evidence.items():
+            if key not in known:
+                hint = "".join(f"did you mean {one}? " for one in difflib.get_close_matches(key, known, 1))
+                raise ValueError(f"unknown key {key}; {hint}the keys are: {', '.join(known)}")
+            if not value >= 0:
+                raise ValueError(f"{key} must be 0 or more")
         return evidence
 
     @field_validator("thresholds", mode="before")
@@ -251,9 +259,8 @@ class Plan(BaseModel):
 
 def _workloads_of(load: LoadTable) -> list[str] | None:
     """The workloads whose history the users will record; None if only the run can show that."""
-    name = load.locustfile
-    is_built_in = name.isidentifier() and (resources.files("swarmproof") / "locustfiles" / f"{name}.py").is_file()
-    if is_built_in and name not in _SCENARIOS_WITH_HISTORY:
+    is_built_in = load._is_built_in
+    if is_built_in and load.locustfile not in _SCENARIOS_WITH_HISTORY:
         return []
     workload = str(load.options.get("workload", KEYS))
     return [workload] if workload in ESTABLISHED_BY and (is_built_in or workload != KEYS) else None

@@ -1,0 +1,55 @@
+"""Refuses options that would have no effect on this test, such as a mistyped tag. A plain load test only warns."""
+
+import difflib
+import logging
+from collections.abc import Iterable, Iterator
+from typing import Any
+
+from swarmproof.fleet._conclusion.claims import needs_verdict
+from swarmproof.fleet._startup.launch import is_planned
+from swarmproof.fleet._startup.settings import ERROR_PREFIX
+from swarmproof.own_options import own_option
+
+logger = logging.getLogger("swarmproof.fleet")
+
+
+def refuse_idle_options(environment: Any, **_: Any) -> None:
+    """A listener of `init`. It must be the last one, because the locustfile's may add tasks or set options."""
+    parsed = environment.parsed_options
+    if parsed is None or getattr(parsed, "worker", False) or not hasattr(environment, "swarmproof"):
+        return
+    for sentence in idle_options(environment):
+        if is_planned(parsed) or needs_verdict(environment):
+            raise SystemExit(f"{ERROR_PREFIX}{sentence}")
+        logger.warning("%s", sentence)
+
+
+def idle_options(environment: Any) -> Iterator[str]:
+    """Yield one sentence for each option that was given and cannot have an effect."""
+    parsed = environment.parsed_options
+    classes = [*environment.user_classes, *(environment.available_user_classes or {}).values()]
+    for flag, given in (("--tags", parsed.tags), ("--exclude-tags", parsed.exclude_tags)):
+        known = sorted(_tags(classes)) if given else []
+        for tag in (tag for tag in given or () if tag not in known):
+            hint = "".join(f"did you mean {one}? " for one in difflib.get_close_matches(tag, known, 1))
+            yield f"{flag}: no task has the tag {tag!r}; {hint}the tags are: {', '.join(known) or 'none'}"
+    if own_option(parsed, "metrics_host", "127.0.0.1") != "127.0.0.1" and own_option(parsed, "metrics_port") == "":
+        yield "--metrics-host has no effect without --metrics-port"
+    # The start form can still change the host and the options. Only swarmproof's users have any, and import them.
+    if parsed.headless and any(hasattr(one, "follows_rate") for one in environment.user_classes):
+        from swarmproof.load.options import _without_effect
+
+        yield from _without_effect(environment)
+
+
+def _tags(classes: Iterable[Any]) -> set[str]:
+    """Return the tags of all tasks, also those in task sets, which may refer to each other."""
+    tags: set[str] = set()
+    seen: set[int] = set()
+    waiting = list(classes)
+    while waiting:
+        if id(one := waiting.pop()) not in seen:
+            seen.add(id(one))
+            tags.update(getattr(one, "locust_tag_set", ()))
+            waiting += getattr(one, "tasks", ())
+    return tags
