@@ -95,6 +95,9 @@ class ProtocolUser(User):
         Raise `OptionMistake` for an invalid value: the user then runs no tasks and reports it as a failed "connect".
         """
 
+    #: For the extension, which may not import this package.
+    _options_without_effect = staticmethod(options._without_effect)
+
     @classmethod
     def _host_text(cls, environment: Any) -> str:
         given = getattr(environment.parsed_options, cls.host_option, "") if cls.host_option else environment.host

@@ -35,11 +35,9 @@ def idle_options(environment: Any) -> Iterator[str]:
             yield f"{flag}: no task has the tag {tag!r}; {hint}the tags are: {', '.join(known) or 'none'}"
     if own_option(parsed, "metrics_host", "127.0.0.1") != "127.0.0.1" and own_option(parsed, "metrics_port") == "":
         yield "--metrics-host has no effect without --metrics-port"
-    # The start form can still change the host and the options. Only swarmproof's users have any, and import them.
-    if parsed.headless and any(hasattr(one, "follows_rate") for one in environment.user_classes):
-        from swarmproof.load.options import _without_effect
-
-        yield from _without_effect(environment)
+    ours = [one for one in environment.user_classes if hasattr(one, "_options_without_effect")]
+    if ours and parsed.headless:  # the start form can still change the host and the options
+        yield from ours[0]._options_without_effect(environment)
 
 
 def _tags(classes: Iterable[Any]) -> set[str]:
