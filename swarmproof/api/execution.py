@@ -25,6 +25,7 @@ from swarmproof.records.run_directory import REPORT_HTML
 from swarmproof.redaction import redact
 from swarmproof.report.contents import Contents
 from swarmproof.report.ledgers import ledgers_of
+from swarmproof.report.outage_section import _unplanned_outages
 from swarmproof.report.printer import Printer
 from swarmproof.running.run import RunRequest, supervise
 
@@ -127,6 +128,7 @@ def _result(exit_code: int, contents: Contents) -> RunResult:
         outages=tuple(TypeAdapter(list[Outage]).validate_python(rows)),
         ledgers=TypeAdapter(dict[str, LedgerResult]).validate_python(ledgers_of(contents.verdict)),
         observations=tuple(map(dict, result.observations)),
+        unplanned_outages=tuple(map(dict, _unplanned_outages(contents))),
         directory=directory,
         report=directory / REPORT_HTML if (directory / REPORT_HTML).is_file() else None,
     )

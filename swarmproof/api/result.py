@@ -131,6 +131,8 @@ class RunResult:
     ledgers: dict[str, LedgerResult] = field(default_factory=dict)
     #: The abnormal things that the run saw, each with the keys that it has in verdict.json.
     observations: tuple[dict[str, Any], ...] = ()
+    #: The outages that no fault caused, each with `name`, `symptom`, `from_s`, `to_s` and `has_ended`.
+    unplanned_outages: tuple[dict[str, Any], ...] = ()
 
     @property
     def ok(self) -> bool:

@@ -7,13 +7,19 @@ import difflib
 import re
 from typing import Final, NamedTuple
 
-from swarmproof.judge.verdict import UNKNOWN
+from swarmproof.judge.verdict import INVALID, UNKNOWN
 from swarmproof.records._observations import DAMAGED_RECORDS
 
 #: The effect of an observation that leaves the verdict alone, and is printed beside it.
 NOTED: Final = "noted"
 
 FAILED_REQUESTS: Final = "failed requests"
+OUTAGE: Final = "outage"
+SILENCE: Final = "silence"
+OPEN_OUTAGE: Final = "open outage"
+LASTING_OUTAGE: Final = "lasting outage"
+UNPROVEN_RECOVERY: Final = "unproven recovery"
+NO_RECOVERY: Final = "no recovery"
 WEAK_THRESHOLD: Final = "weak threshold"
 UNUSED_TOLERANCE: Final = "unused tolerance"
 DIVERGED_NODES: Final = "diverged nodes"
@@ -47,6 +53,26 @@ RULES: Final[dict[str, Rule]] = {
     # Requests.
     FAILED_REQUESTS: Rule(
         "Requests failed, and no `fail_ratio` threshold covers them", NOTED, True, ("failures", OVERLOAD)
+    ),
+    OUTAGE: Rule("A request name failed or hung, and then worked again", NOTED, True, ("outages", OVERLOAD)),
+    SILENCE: Rule("A busy request name fell silent, and nothing shows why", NOTED, True, ("outages", OVERLOAD)),
+    OPEN_OUTAGE: Rule(
+        "An outage had not ended when the load did, before its deadline",
+        UNKNOWN,
+        tolerances=("unrecovered", OVERLOAD),
+        is_always_listed=True,
+    ),
+    LASTING_OUTAGE: Rule(
+        "An outage that lasted to the end, or a relapse after a fault, passed its deadline",
+        INVALID,
+        tolerances=("unrecovered", OVERLOAD),
+        is_always_listed=True,
+    ),
+    UNPROVEN_RECOVERY: Rule(
+        "Nothing shows a recovery from a fault", UNKNOWN, tolerances=("unrecovered",), is_always_listed=True
+    ),
+    NO_RECOVERY: Rule(
+        "No success between a fault and its deadline", INVALID, tolerances=("unrecovered",), is_always_listed=True
     ),
     # Thresholds and tolerances.
     WEAK_THRESHOLD: Rule(

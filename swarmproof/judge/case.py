@@ -18,8 +18,9 @@ from swarmproof.judge.run_events import RunEvents, no_events, run_events
 from swarmproof.judge.stale_reads import StaleReads, stale_reads
 from swarmproof.judge.verdict import Examined, plural
 from swarmproof.outages._history import UserHistory
+from swarmproof.outages._incidents import Incident
 from swarmproof.outages.affected import Clients
-from swarmproof.outages.impact import Impact, impacts_of
+from swarmproof.outages.impact import Impact, _incidents_of, _unplanned, impacts_of
 from swarmproof.records._damage import cross_check, needs_cross_check, open_salvaged
 from swarmproof.records._formats import OBSERVATIONS_FORMAT, check_run_formats
 from swarmproof.records._observations import Observation, read_observations
@@ -190,7 +191,16 @@ class Case:
         run, history = self._run, None
         if run and self.fault_periods and self.workloads not in ([], [LEDGER]):  # ledgers have no request names
             history = UserHistory.read(run)
-        return impacts_of(self.faults, self.latency or LatencyStore(), self.facts, history)
+        return impacts_of(self.faults, self.latency or LatencyStore(), self.facts, history, incidents=self._incidents)
+
+    @cached_property
+    def unplanned_outages(self) -> list[Incident]:
+        """The outages and silences that are no part of `impacts`."""
+        return _unplanned(self._incidents, self.impacts, self.facts)
+
+    @cached_property
+    def _incidents(self) -> list[Incident]:
+        return _incidents_of(self.latency or LatencyStore(), self.facts)
 
     @cached_property
     def read_back(self) -> ReadBack:

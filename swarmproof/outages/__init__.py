@@ -4,8 +4,11 @@ _history     the users' recorded operations, as one table
 _timeline    the requests of one name over time: by seconds, and exact where there is a history
 _symptoms    the seconds of a timeline in which requests failed or hung
 _periods     their exact or rounded begin and end
-_detection   the outages of a timeline, and whether it recovered; needs no fault
-impact       those outages by fault, for the liveness check and the `recovery` threshold
+_detection   the outages of a timeline after a disturbance, and whether it recovered
+_onsets      failures and hangs at any time, by stricter limits
+_silence     seconds without any sample, and whether the script or the server was the cause
+_incidents   the outages that the requests alone show
+impact       the outages by fault, and the unplanned rest, for the liveness check and the `recovery` threshold
 _figures     counts and response times around an outage
 _charts      the series and outage bands of the live page and the report
 costs        outages.csv

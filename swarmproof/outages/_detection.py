@@ -1,6 +1,6 @@
-"""Finds the outages on a timeline, and decides whether its requests recovered. This is the only place that does.
+"""Finds the outages on a timeline, and decides whether its requests recovered.
 
-It needs no fault. Where one is known, a `Window` says when trouble is expected and by when it must be over.
+A `Window` says when trouble is expected and by when it must be over. `_incidents` searches the whole run without one.
 """
 
 import math
@@ -69,6 +69,11 @@ class Outage:
     has_ended: bool = True
     #: The separate outages within `periods`, without the times between them in which requests succeeded.
     downtime: list[Period] = field(default_factory=list)
+    #: Whether it succeeded between the disturbance and the deadline, whatever happened later.
+    has_resumed: bool = False
+    #: Whether it had no more samples until the load ended, and what shows that the server was the cause.
+    has_ceased: bool = False
+    reason: str = ""
 
     @property
     def longest_s(self) -> float:
@@ -81,11 +86,14 @@ class Outage:
         return self.periods[-1][1] if self.periods else 0.0
 
 
-def find_outages(line: Timeline, windows: Sequence[Window] = (), users: float = math.inf) -> dict[int, Outage]:
+def find_outages(
+    line: Timeline, windows: Sequence[Window] = (), users: float = math.inf, silences: Sequence[Trouble] = ()
+) -> dict[int, Outage]:
     """Return the outages of a timeline by the index of their window. Windows before its first success are left out.
 
     `windows` follow each other without overlap. Without any, everything after the timeline's usual seconds is one
     window with no deadline. `users`, their number, tells a name that has ceased from one that only `on_start` sends.
+    `silences` are periods without samples that are known to be outages.
     """
     begin = line.usual_until
     windows = windows or [Window(begin, int(line.end_s) + 1, begin, begin, line.end_s)]
@@ -95,13 +103,15 @@ def find_outages(line: Timeline, windows: Sequence[Window] = (), users: float = 
         if not line.good or line.good[0] > window.begin_s:
             break
         in_window = list(_symptoms.failures(line, window.first, window.stop))
-        outage = found[index] = _examine(line, window, in_window)
+        outage = found[index] = _examine(line, window, in_window, silences)
+        deadline = min(window.stop, math.ceil(window.healed_s + window.bound_s))
+        outage.has_resumed = line.counts(int(window.injected_s) + 2, deadline).ok > 0
         if later := found.get(index + 1):
             _continue(outage, later, window)
         elif line.history is None and line.usual.ok > ON_START_REQUESTS * users and _has_ceased(line, windows):
             hangs = _blocked_s(line) >= RELAPSE_S and line.end_s > window.healed_s + window.bound_s
             outage.state = State.FAILS if hangs or outage.state is State.FAILS else State.OPEN
-            outage.has_ended = False
+            outage.has_ended, outage.has_ceased = False, not outage.periods
             outage.periods = joined([*outage.periods, (max(line.good[-1], window.begin_s), line.end_s)])
         failures += in_window
         ended = outage.periods if outage.has_ended else outage.periods[:-1]
@@ -110,7 +120,7 @@ def find_outages(line: Timeline, windows: Sequence[Window] = (), users: float = 
     return found
 
 
-def _examine(line: Timeline, window: Window, failures: list[Trouble]) -> Outage:
+def _examine(line: Timeline, window: Window, failures: list[Trouble], silences: Sequence[Trouble]) -> Outage:
     """Return the periods and the state of one window, without regard to later windows."""
     first, stop, deadline_s = window.first, window.stop, window.healed_s + window.bound_s
     failed, is_exact = line.counts(first, stop).failed, line.history is not None
@@ -120,8 +130,13 @@ def _examine(line: Timeline, window: Window, failures: list[Trouble]) -> Outage:
     )
     if window.is_slowed and not failures:
         waits = _symptoms.beyond_delay(line, waits, int(window.begin_s) + 1, min(window.healed_s, stop))
-    stalls = [one for one in waits if one.is_brief and window.is_rolling and _has_ended(line, one, stop)]
-    troubles = _merged({*failures, *waits}.difference(stalls))
+    stalls = [one for one in waits if one.is_brief and window.is_rolling and has_ended(line, one, stop)]
+    quiet = [
+        Trouble(max(one.first, first), min(one.last, stop - 1))
+        for one in silences
+        if one.first < stop and one.last > first
+    ]
+    troubles = merged({*failures, *waits, *quiet}.difference(stalls))
     # Trouble that came and went after a recovery in time has another cause.
     troubles = [one for one in troubles if one.first <= deadline_s or _is_lasting(line, one, window)]
     periods = [period_of(line, trouble, window.begin_s, stop) for trouble in troubles]
@@ -140,22 +155,22 @@ def _examine(line: Timeline, window: Window, failures: list[Trouble]) -> Outage:
             return Outage(State.OPEN, failed, [(window.begin_s, min(stop, line.end_s))], has_ended=False)
         return Outage(state, failed, [])
     last = troubles[-1]
-    has_ended = _has_ended(line, last, stop)
-    if has_ended:
+    is_over = has_ended(line, last, stop)
+    if is_over:
         state = State.FAILS if last.last >= deadline_s and not last.is_brief else State.WORKS
     else:
         never_worked = not line.counts(healed_s + 1, stop).ok
         is_lasting = never_worked or last.first <= deadline_s or last.last - last.first >= RELAPSE_S
         state = State.FAILS if last.last >= deadline_s and is_lasting else State.OPEN
-    return Outage(state, failed, joined(periods), is_exact, has_ended)
+    return Outage(state, failed, joined(periods), is_exact, is_over)
 
 
 def _is_lasting(line: Timeline, trouble: Trouble, window: Window) -> bool:
     """Whether the window has no recovery before this trouble, or none after it."""
-    return not line.counts(window.first + 1, trouble.first).ok or not _has_ended(line, trouble, window.stop)
+    return not line.counts(window.first + 1, trouble.first).ok or not has_ended(line, trouble, window.stop)
 
 
-def _has_ended(line: Timeline, trouble: Trouble, stop: int) -> bool:
+def has_ended(line: Timeline, trouble: Trouble, stop: int) -> bool:
     """Whether the successes between a trouble and second `stop` are too many to be luck."""
     in_last = line.at(trouble.last)
     successes = line.counts(trouble.last + 1, stop).ok + (0 if in_last.failed else in_last.ok)
@@ -190,7 +205,7 @@ def _blocked_s(line: Timeline) -> float:
     return max((waited_s for _, waited_s in line.latency.evidence.blocked.values()), default=0.0)
 
 
-def _merged(troubles: Iterable[Trouble]) -> list[Trouble]:
+def merged(troubles: Iterable[Trouble]) -> list[Trouble]:
     """Join troubles that overlap or follow each other directly."""
     merged: list[Trouble] = []
     for trouble in sorted(troubles):

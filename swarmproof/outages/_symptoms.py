@@ -120,8 +120,13 @@ def _is_unusual(line: Timeline, seconds: Sequence[int], calm: Counts) -> bool:
         in_a_row = line.counts(line.good[-1] + 1, seconds[-1] + 1).failed
         if in_a_row >= MIN_FAILURES and calm.share**in_a_row < BY_CHANCE:
             return True
+    return g_statistic(found, calm) > MIN_G
+
+
+def g_statistic(found: Counts, calm: Counts) -> float:
+    """Return the G statistic of two shares of failures: the higher, the less likely that they differ by chance."""
     together = Counts(found.ok + calm.ok, found.failed + calm.failed)
-    return 2 * (_log_likelihood(found) + _log_likelihood(calm) - _log_likelihood(together)) > MIN_G
+    return 2 * (_log_likelihood(found) + _log_likelihood(calm) - _log_likelihood(together))
 
 
 def _is_down(line: Timeline, first: int, at_s: int) -> bool:

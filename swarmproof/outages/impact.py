@@ -5,15 +5,16 @@ examined, whatever the target was: only the users' requests show what depends on
 """
 
 import math
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from swarmproof.outages._detection import RECOVERY_BOUND_S, RELAPSE_S, Outage, State, Window, find_outages
+from swarmproof.outages._detection import RECOVERY_BOUND_S, Outage, State, Window, find_outages
 from swarmproof.outages._history import UserHistory
+from swarmproof.outages._incidents import SILENT, Incident, find_incidents, request_names
 from swarmproof.outages._periods import Period, joined
+from swarmproof.outages._symptoms import Trouble
 from swarmproof.outages._timeline import NS_PER_S, Timeline
-from swarmproof.outages.affected import is_connection_attempt
 from swarmproof.records._run_info import RunInfo
 from swarmproof.records.faults import FaultRecord
 from swarmproof.records.latency import LatencyStore
@@ -100,11 +101,12 @@ def impacts_of(
     *,
     end_s: float | None = None,
     pause: Callable[[], None] = lambda: None,
+    incidents: Sequence[Incident] | None = None,
 ) -> list[Impact]:
     """Return the impact of each fault that took effect, in the order of time.
 
     `facts` is run.json, and `exact` the users' history. While the load is running, `end_s` says until when the
-    latencies are complete, and `pause` is called after each request name.
+    latencies are complete, and `pause` is called after each request name. `incidents` saves finding them again.
     """
     span = latency.span()
     end_s = span.end_s if end_s is None else end_s
@@ -119,18 +121,88 @@ def impacts_of(
     if not impacts:
         return []
     info = RunInfo.from_json(facts)
-    bound_s = RECOVERY_BOUND_S if info.evidence.recovery_within_s is None else info.evidence.recovery_within_s
+    bound_s = _bound_s(info)
+    if incidents is None:
+        incidents = _incidents_of(latency, facts, end_s, pause)
+    silences = [one for one in incidents if _is_silent_outage(one, impacts)]
     users = math.inf if info.load.users is None else info.load.users
     windows = [_window_of(impact, bound_s) for impact in impacts]
-    for name in tracked("analysing outages", _request_names(latency)):
+    for name in tracked("analysing outages", request_names(latency)):
         history = exact if exact is not None and exact.covers(name) else None
         line = Timeline(latency, name, history=history, end_s=end_s, usual_until=impacts[0].first)
-        for index, outage in find_outages(line, windows, users).items():
+        own = [one for one in silences if one.name == name]
+        ended = [Trouble(int(one.begin_s), math.ceil(one.end_s) - 1) for one in own if one.has_ended]
+        for index, outage in find_outages(line, windows, users, ended).items():
             impacts[index].outages[name] = outage
+        for silence in own:
+            if not silence.has_ended:
+                _add_final_silence(silence, impacts, bound_s)
         pause()
     for impact in impacts:
         _excuse_untried(impact, end_s)
     return impacts
+
+
+def _incidents_of(
+    latency: LatencyStore,
+    facts: Mapping[str, Any],
+    end_s: float | None = None,
+    pause: Callable[[], None] = lambda: None,
+) -> list[Incident]:
+    """Return what the requests show without any fault. The arguments are those of `impacts_of`."""
+    info = RunInfo.from_json(facts)
+    return find_incidents(latency, info.load, _bound_s(info), latency.span().end_s if end_s is None else end_s, pause)
+
+
+def _unplanned(incidents: Iterable[Incident], impacts: Sequence[Impact], facts: Mapping[str, Any]) -> list[Incident]:
+    """Return the incidents that are no part of a fault's impact, without unremarkable silences and the warm-up's."""
+    info = RunInfo.from_json(facts)
+    bound_s, warm_s = _bound_s(info), (info.load.warm_up_end_ns or 0) / NS_PER_S
+
+    def is_covered(incident: Incident, impact: Impact) -> bool:
+        outage = impact.outages.get(incident.name)
+        if outage is None or incident.begin_s < impact.first - 1 or incident.begin_s >= impact.stop:
+            return False
+        if not incident.has_ended:
+            return not outage.has_ended or outage.state is State.FAILS
+        is_listed = any(begin < incident.end_s and incident.begin_s < end for begin, end in outage.periods)
+        return is_listed or (_only_slows(impact.fault) and incident.end_s <= impact.healed_s + bound_s)
+
+    return [
+        one
+        for one in incidents
+        if (one.is_remarkable or not one.is_doubtful)
+        and not (one.has_ended and one.end_s <= warm_s + 1)
+        and not any(is_covered(one, impact) for impact in impacts)
+    ]
+
+
+def _bound_s(info: RunInfo) -> float:
+    return RECOVERY_BOUND_S if info.evidence.recovery_within_s is None else info.evidence.recovery_within_s
+
+
+def _is_silent_outage(incident: Incident, impacts: Sequence[Impact]) -> bool:
+    """Whether it is a silence that began under a fault: with its injection, or later and with other evidence."""
+    if incident.symptom != SILENT:
+        return False
+    return any(
+        impact.first - 1 <= incident.begin_s <= (impact.injected_s if incident.is_doubtful else impact.healed_s) + 1
+        and (incident.is_remarkable or not incident.is_doubtful or incident.is_total)
+        and not (incident.is_doubtful and _only_slows(impact.fault))
+        for impact in impacts
+    )
+
+
+def _add_final_silence(silence: Incident, impacts: Sequence[Impact], bound_s: float) -> None:
+    """Mark a name that fell silent for good under a fault as not recovered."""
+    impact = impacts[-1]
+    if (outage := impact.outages.get(silence.name)) is None:
+        return
+    is_proven = (silence.is_total or not silence.is_doubtful) and silence.end_s > impact.healed_s + bound_s
+    outage.state = State.FAILS if is_proven or outage.state is State.FAILS else State.OPEN
+    outage.has_ended, outage.has_ceased, outage.reason = False, True, silence.reason
+    period = max(silence.begin_s, impact.begin_s), silence.end_s
+    outage.periods, outage.downtime = joined([*outage.periods, period]), joined([*outage.downtime, period])
 
 
 def _window_of(impact: Impact, bound_s: float) -> Window:
@@ -144,13 +216,6 @@ def _only_slows(fault: FaultRecord) -> bool:
         return False
     toxics = {part.partition("=")[0].rpartition(":")[2] for part in fault.how.split()} - {"from"}
     return fault.kind in _SLOWING_KINDS or (fault.kind == "link" and bool(toxics) and toxics <= _SLOWING_TOXICS)
-
-
-def _request_names(latency: LatencyStore) -> list[str]:
-    """Return the names to examine. Connection attempts count only if the users got no further than connecting."""
-    last = {name: max(latency.seconds(name), default=0) for name in latency.operations()}
-    last_call = max((at_s for name, at_s in last.items() if not is_connection_attempt(name)), default=0)
-    return [name for name, at_s in last.items() if not is_connection_attempt(name) or at_s > last_call + RELAPSE_S]
 
 
 def _excuse_untried(impact: Impact, end_s: float) -> None:

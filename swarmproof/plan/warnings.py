@@ -58,7 +58,7 @@ def _never_reached(plan: Plan, schedule: Sequence[ScheduledFault]) -> list[str]:
         found += [
             f"the threshold {limit.left} cannot be measured, and will count as missed: no fault is injected in this run"
             for limit in plan._limits
-            if limit.needs_a_fault
+            if limit.phase is not None or (limit.needs_a_fault and plan.fault)  # `recovery` also covers other outages
         ]
     return [f"{sentence}; a longer run (-t) would reach it" if plan.fault else sentence for sentence in found]
 

@@ -8,6 +8,7 @@ import shlex
 from pathlib import Path
 from typing import Any
 
+from swarmproof.outages._periods import joined
 from swarmproof.records._load_info import LoadInfo
 from swarmproof.records._run_info import Machine
 from swarmproof.records.ledgers import LEDGER
@@ -20,7 +21,7 @@ from swarmproof.report.json_values import objects, texts
 from swarmproof.report.key_history import key_history
 from swarmproof.report.ledgers import ledger_marks, ledger_section
 from swarmproof.report.numbers import count, local_time, times_of
-from swarmproof.report.outage_section import faults_section
+from swarmproof.report.outage_section import _unplanned_outages, faults_section
 from swarmproof.report.page import render
 from swarmproof.report.series import (
     arrivals,
@@ -53,6 +54,7 @@ def render_html(contents: Contents) -> str:
         "arrivals": arrivals(contents),
         "curves": percentile_curves(contents),
         "faults": fault_bands(contents),
+        "unplanned": joined((row["from_s"], row["to_s"]) for row in _unplanned_outages(contents)),
         "ledgers": ledger_marks(contents.verdict),
         "leaders": leader_ribbon(contents),
     }

@@ -2,13 +2,14 @@
 
 import statistics
 from collections import defaultdict
-from collections.abc import Sequence
-from typing import Final
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
 
+from swarmproof.judge.checks._outages import EVIDENCE
 from swarmproof.outages.recovery import SECONDS, WORDS, bound_of
 from swarmproof.records.faults import FaultRecord
 from swarmproof.report.contents import Contents
-from swarmproof.report.json_values import mapping, objects
+from swarmproof.report.json_values import is_number, mapping, objects
 from swarmproof.report.numbers import count, duration
 from swarmproof.report.page import element, render, svg
 from swarmproof.report.wording import fault_summary
@@ -43,10 +44,22 @@ def faults_section(contents: Contents) -> str:
     )
 
 
+def _unplanned_outages(contents: Contents) -> list[dict[str, Any]]:
+    """Return the outages without a fault from the liveness check's evidence, except for doubtful silences."""
+    return [
+        row
+        for row in objects(_liveness(contents).get(EVIDENCE))
+        if is_number(row.get("from_s")) and is_number(row.get("to_s")) and not row.get("is_doubtful")
+    ]
+
+
+def _liveness(contents: Contents) -> Mapping[str, Any]:
+    return mapping(next((one.get("evidence") for one in contents.checks if one.get("name") == "liveness"), None))
+
+
 def _requests(contents: Contents) -> list[list[str]]:
     """The liveness check's table of request names, the worst first."""
-    evidence = next((check.get("evidence") for check in contents.checks if check.get("name") == "liveness"), None)
-    rows = objects(mapping(evidence).get("requests"))
+    rows = objects(_liveness(contents).get("requests"))
     rows.sort(key=lambda row: (row.get("recovered") is not False, -(_number(row.get("outage_s", "")) or 0)))
     return [
         [

@@ -8,8 +8,9 @@ import gevent
 
 from swarmproof.fleet._load.time_slices import PAUSE_S
 from swarmproof.outages._charts import PERIODS, Chart, periods_cell, time_axis
+from swarmproof.outages._periods import Period, joined
 from swarmproof.outages._timeline import NS_PER_S, Timeline
-from swarmproof.outages.impact import impacts_of
+from swarmproof.outages.impact import _incidents_of, _unplanned, impacts_of
 from swarmproof.records.faults import FaultRecord
 from swarmproof.records.latency import LatencyStore
 
@@ -29,6 +30,7 @@ class LiveCharts:
         self._chart = Chart(self._pause)
         self._slice_ends = 0.0
         self._rows: dict[int, dict[str, str]] = {}
+        self._unplanned: list[Period] = []
         self._rows_of: object = None
         self._rows_fresh_until = 0.0
 
@@ -43,16 +45,29 @@ class LiveCharts:
         self, faults: Sequence[FaultRecord], facts: Mapping[str, Any], until_s: int | None
     ) -> dict[int, dict[str, str]]:
         """Return the outage periods so far by fault id, as outages.csv will have them, but in whole seconds."""
+        self._find_outages(faults, facts, until_s)
+        return self._rows
+
+    def unplanned_outages(
+        self, faults: Sequence[FaultRecord], facts: Mapping[str, Any], until_s: int | None
+    ) -> list[Period]:
+        """Return the periods so far of the outages that no fault caused, in seconds of the monotonic clock."""
+        self._find_outages(faults, facts, until_s)
+        return self._unplanned
+
+    def _find_outages(self, faults: Sequence[FaultRecord], facts: Mapping[str, Any], until_s: int | None) -> None:
         faults = [fault for fault in faults if until_s is None or fault.requested_ns < until_s * NS_PER_S]
         inputs = faults, until_s, self.store.outcomes()
         if inputs != self._rows_of and time.monotonic() >= self._rows_fresh_until:
             self._rows_of, self._rows_fresh_until, began = inputs, float("inf"), time.process_time()
             try:
-                impacts = impacts_of(faults, self.store, facts, end_s=until_s, pause=self._pause)
+                incidents = _incidents_of(self.store, facts, until_s, self._pause)
+                impacts = impacts_of(faults, self.store, facts, end_s=until_s, pause=self._pause, incidents=incidents)
             finally:
                 self._rows_fresh_until = time.monotonic() + (time.process_time() - began) / _MAX_SHARE
             self._rows = {impact.fault.id: {PERIODS: periods_cell(impact.downtime)} for impact in impacts}
-        return self._rows
+            others = _unplanned(incidents, impacts, facts)
+            self._unplanned = joined((one.begin_s, one.end_s) for one in others if not one.is_doubtful)
 
     def _pause(self) -> None:
         if time.monotonic() >= self._slice_ends:

@@ -95,15 +95,16 @@ function timeAxis(parts, f, bottom) {
 
 function bands(parts, f, top, bottom) {
   let labelEnd = -1, row = 0;
+  const outage = ([from, to]) => parts.push(shape("rect", { class: "outage", x: f.x(from), y: top,
+    width: Math.max(2, f.x(to) - f.x(from)), height: bottom - top }));
+  data.unplanned.forEach(outage);
   for (const fault of data.faults) {
     if (fault.pending || fault.at > f.to + 1) continue;
     const begin = f.x(fault.at);
     if (fault.took_effect) {
       const end = f.x(fault.until === null ? f.now : fault.until);
       parts.push(shape("rect", { class: "band", x: begin, y: top, width: Math.max(2, end - begin), height: bottom - top }));
-      for (const [from, to] of fault.outages)
-        parts.push(shape("rect", { class: "outage", x: f.x(from), y: top,
-          width: Math.max(2, f.x(to) - f.x(from)), height: bottom - top }));
+      fault.outages.forEach(outage);
     }
     parts.push(shape("line", { class: fault.took_effect ? "strike" : "strike none", x1: begin, x2: begin, y1: top, y2: bottom }));
     const text = `${fault.kind} ${fault.target}`;

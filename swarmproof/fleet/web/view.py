@@ -34,6 +34,10 @@ def view(live: Live, now_ns: int) -> dict[str, Any]:
         "failures": failure_rows(live.failures()),
         "series": _series(live, until_s),
         "faults": _faults(live, until_s),
+        "unplanned": [
+            [round(live.elapsed_s(int(at_s * 1e9)), 3) for at_s in period]
+            for period in live.charts.unplanned_outages(live.faults(), live.facts(), until_s)
+        ],
         "leaders": [
             {
                 "at": round(live.elapsed_s(change.at_ns), 2),

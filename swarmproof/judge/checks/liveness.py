@@ -1,29 +1,36 @@
-"""The liveness check: did everything that worked before a fault work again by the recovery deadline?
+"""The liveness check: did everything that once worked keep working, or work again by the recovery deadline?
 
-The request names are judged by their outages (`Case.impacts`). Two kinds of write have no request name of their own,
-so they are looked up in the history: those that share a name with reads, as in transactions, and a ledger's writes
-through a client such as psycopg, which reports no requests to Locust.
+The request names are judged by their outages, after faults (`Case.impacts`) and without one (`Case.unplanned_outages`).
+Each is an observation. Two kinds of write have no request name of their own, so after a fault they are looked up in
+the history: those that share a name with reads, as in transactions, and a ledger's writes through a client such as
+psycopg, which reports no requests to Locust.
 """
 
 from collections import defaultdict
 from collections.abc import Sequence
+from dataclasses import replace
 from pkgutil import resolve_name
 from typing import Any
 
 import numpy as np
 
+from swarmproof.judge._accounting import Accounting
 from swarmproof.judge.case import NS_PER_S, Case
+from swarmproof.judge.checks import _outages
 from swarmproof.judge.history import NEVER, STATUS_OK
 from swarmproof.judge.run_events import Activity, Ints
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, plural
 from swarmproof.outages._detection import MISSING_REQUESTS, ON_START_REQUESTS, RELAPSE_S
 from swarmproof.outages.affected import WITH_HISTORY
 from swarmproof.outages.impact import RECOVERY_BOUND_S, Impact, Outage, State
+from swarmproof.records._observations import Observation
 from swarmproof.records.latency import LatencyStore
 from swarmproof.records.ledgers import LEDGER
 from swarmproof.records.workloads import installed
 
 NAME = "liveness"
+
+_NO_OUTAGE = "no outage"
 
 #: A sentence lists so many request names; the evidence has all.
 NAMES_SHOWN = 3
@@ -32,22 +39,52 @@ FAIR_CHANCE_NS = NS_PER_S
 
 
 def check(case: Case) -> Check:
-    """Check that every request name, and the users' writes, recovered from each fault that took effect."""
-    impacts = case.impacts
-    if not impacts:
-        return Check(NAME, NOT_APPLICABLE, "no fault took effect in this run")
+    """Check the recovery from each fault that took effect, and report all outages as observations."""
+    unplanned = case.unplanned_outages
+    if case.impacts:
+        result = _check_faults(case, case.impacts)
+    elif unplanned and case.latency is not None:
+        examined = Examined(sum(case.latency.outcomes()[:3]), "requests")
+        result = Check(NAME, VALID, "", examined=examined)
+    else:
+        return Check(NAME, NOT_APPLICABLE, "no fault took effect, and no outage was found")
+    if not unplanned:
+        return result
+    summary = _outages.summary(unplanned)
+    return replace(
+        result,
+        reason=result.reason or summary,
+        brief=summary if result.brief in ("", _NO_OUTAGE) else f"{result.brief}; {summary}",
+        evidence=result.evidence | {_outages.EVIDENCE: _outages.rows(case, unplanned)},
+        observations=(*result.observations, *_outages.of_incidents(case, unplanned)),
+    )
+
+
+def _check_faults(case: Case, impacts: Sequence[Impact]) -> Check:
+    """Check that every request name, and the users' writes, recovered from each fault."""
+    accounting = Accounting(case)
     bound_s = case.required("recovery_within_s", RECOVERY_BOUND_S)
     by_name: dict[str, list[Outage]] = defaultdict(list)
     for impact in impacts:
         for name, outage in impact.outages.items():
             by_name[name].append(outage)
+    observations = list(_outages.of_impacts(impacts, bound_s))
+    decisive = {
+        one.subject for one in observations if one.kind in _outages.DECISIVE and not accounting.explanation(one)
+    }
     names: dict[State, list[str]] = {state: [] for state in State}
+    tolerated = []
     for name, outages in by_name.items():
-        names[_state_of(outages)].append(name)
+        state = _state_of(outages)
+        (tolerated if state in (State.FAILS, State.OPEN) and name not in decisive else names[state]).append(name)
     requests = [_row(name, outages) for name, outages in sorted(by_name.items())]
     latency = case.latency or LatencyStore()
     end_s = latency.span().end_s
-    verdict, reason = _verdict_on_names(names, bound_s, end_s - impacts[-1].healed_s)
+    verdict, reason = _verdict_on_names(names, impacts[-1], bound_s, end_s - impacts[-1].healed_s)
+    if tolerated and not decisive:
+        verdict, reason = VALID, f"{_listed(tolerated)} did not recover, which is tolerated"
+    elif by_name and verdict == UNKNOWN and not decisive:
+        observations.append(_outages.of_others("", UNKNOWN, reason))
     brief = _longest_outage(impacts, requests) if requests else reason
     evidence: dict[str, Any] = {"bound_s": bound_s, "requests": requests}
     examined = sum(latency.outcomes(None, impacts[0].first)[:3])
@@ -55,11 +92,16 @@ def check(case: Case) -> Check:
         evidence |= writes.evidence
         examined = examined or writes.evidence["writes_tried_after"]
         is_worse = writes.verdict == INVALID or (writes.verdict == UNKNOWN and verdict != INVALID)
+        if is_worse:
+            observations.append(_outages.of_others("writes", writes.verdict, writes.reason))
+            is_worse = not accounting.explanation(observations[-1])
         if is_worse or (writes.verdict == VALID and not by_name):
             verdict, reason = writes.verdict, writes.reason
         if verdict != VALID and not (names[State.FAILS] or names[State.OPEN]):
             brief = reason
-    if verdict == VALID and (ledgers := unrecovered_ledgers(case, impacts)):
+    of_ledgers = _unrecovered_writes(case, impacts) if verdict == VALID else []
+    observations += of_ledgers
+    if ledgers := [one.subject for one in of_ledgers if not accounting.explanation(one)]:
         verdict, evidence["unrecovered_ledgers"] = UNKNOWN, ledgers
         reason = brief = f"writes to {_listed(ledgers)} had not recovered when the load ended"
     not_checked = []
@@ -71,7 +113,15 @@ def check(case: Case) -> Check:
         not_checked.append("ledger writes after the last heal: none was acknowledged")
     from_s = round(case.seconds(impacts[0].fault.requested_ns), 3)
     period = Examined(examined, "requests", (), from_s, max(from_s, round(case.seconds(int(end_s * 1e9)), 3)))
-    return Check(NAME, verdict, reason, evidence, brief=brief, examined=period, not_checked=tuple(not_checked))
+    result = Check(NAME, verdict, reason, evidence, brief=brief, examined=period, not_checked=tuple(not_checked))
+    return replace(result, observations=tuple(observations))
+
+
+def _unrecovered_writes(case: Case, impacts: Sequence[Impact]) -> list[Observation]:
+    return [
+        _outages.of_others(name, UNKNOWN, f"writes to {name} had not recovered when the load ended", has_resumed=True)
+        for name in unrecovered_ledgers(case, impacts)
+    ]
 
 
 def recorded_types(case: Case) -> set[str]:
@@ -94,17 +144,25 @@ def _row(name: str, outages: Sequence[Outage]) -> dict[str, Any]:
     }
 
 
-def _verdict_on_names(names: dict[State, list[str]], bound_s: float, watched_s: float) -> tuple[str, str]:
-    """Return the verdict on the request names and its reason. The load ran for `watched_s` after the last heal."""
+def _verdict_on_names(names: dict[State, list[str]], last: Impact, bound_s: float, watched_s: float) -> tuple[str, str]:
+    """Return the verdict on the request names and its reason. The load ran for `watched_s` after the `last` heal."""
+    ceased = {name: outage.reason for name, outage in last.outages.items() if outage.has_ceased}
+    probe_s = last.fault.figures.get("probe_ack_s")
+    probe = "" if probe_s is None else f", though the supervisor's probe write succeeded after {probe_s:.1f} s"
     if failing := names[State.FAILS]:
-        return INVALID, f"{_listed(failing)} did not recover: still failing or unanswered {bound_s:g} s after the heal"
+        how = "still failing or unanswered"
+        if why := ceased.get(failing[0]):
+            how = f"it ceased while {why}, and was still silent"
+        return INVALID, f"{_listed(failing)} did not recover: {how} {bound_s:g} s after the heal{probe}"
     if undecided := names[State.OPEN]:
+        if watched_s >= bound_s and all(name in ceased for name in undecided):
+            return UNKNOWN, f"{_listed(undecided)} ceased with the fault, and no later request shows a recovery{probe}"
         if watched_s >= bound_s:
             late = f"the load ended {watched_s - bound_s:.1f} s after the deadline of {bound_s:g} s"
             return UNKNOWN, f"too few requests show whether {_listed(undecided)} recovered: {late}; run it for longer"
         when = f"{watched_s:.1f} s after the last heal (the deadline is {bound_s:g} s)"
         when = when if watched_s > 0 else "before the fault was healed"
-        return UNKNOWN, f"{_listed(undecided)} had not recovered when the load ended, {when}"
+        return UNKNOWN, f"{_listed(undecided)} had not recovered when the load ended, {when}{probe}"
     if not names[State.WORKS]:
         return UNKNOWN, "no previously successful request completed after the last fault"
     when = "again after the faults" if watched_s > 0 else "when the load ended, before the last fault was healed"
@@ -116,7 +174,7 @@ def _longest_outage(impacts: Sequence[Impact], requests: Sequence[dict[str, Any]
         return f"{_listed(unrecovered)} had not recovered when the load ended"
     worst = max(requests, key=lambda row: row["outage_s"])
     if not worst["outage_s"]:
-        return "no outage" if impacts[-1].is_observed else "no request ended after the last fault"
+        return _NO_OUTAGE if impacts[-1].is_observed else "no request ended after the last fault"
     bound = "" if all(impact.is_exact for impact in impacts) else "up to "
     return f"longest outage {bound}{worst['outage_s']:.2f} s ({worst['name']})"
 

@@ -51,6 +51,7 @@ def check(case: "Case") -> Check:
     skipped: tuple[str, ...] = ()
     if case.info.interrupted and not any(fault.chosen for fault in case.faults):
         unreached = [one for one in limits.values() if isinstance(one, Limit) and one.needs_a_fault]
+        unreached = [one for one in unreached if one.metric != RECOVERY or case.faults or case.info.planned_faults]
         skipped = tuple(f"threshold {one.left}: the run was stopped before any fault" for one in unreached)
         limits = {written: one for written, one in limits.items() if one not in unreached}
     if not limits and not chosen:
@@ -128,15 +129,16 @@ def _left_out(case: "Case", limit: Limit) -> str:
 
 
 def _recovery(case: "Case", limit: Limit) -> tuple[float | None, bool, str]:
-    """Evaluate a limit on the longest recovery time of any request name after any fault."""
-    impacts = case.impacts
-    if unrecovered := [name for impact in impacts for name in impact.unrecovered]:
-        return None, False, f"{limit.left}: {unrecovered[0]} had not recovered when the load ended"
-    times = [seconds for impact in impacts if (seconds := impact.recovery_s) is not None]
-    if not times or len(times) < len(impacts):
-        return None, False, f"{limit.left} was not measured"
-    rounded = "" if all(impact.is_exact for impact in impacts) else " (overestimated by up to a second)"
-    return max(times), limit.holds(max(times)), limit.show(max(times)) + rounded
+    """Evaluate a limit on the longest recovery time, after a fault or from an unplanned outage."""
+    from swarmproof.judge.checks._outages import recovery_of  # a load that has thresholds does not need it
+
+    seconds, remark, silence = recovery_of(case)
+    if seconds is None:
+        return None, False, limit.left + remark
+    if silence is not None and limit.holds(seconds) and not limit.holds(max(seconds, silence.length_s)):
+        why = f"{silence.name} was silent for up to {silence.length_s:.0f} s, which may have been an outage"
+        return None, False, f"{limit.left} was not measured: {why}"
+    return seconds, limit.holds(seconds), limit.show(seconds) + remark
 
 
 def _measure(case: "Case", limit: Limit) -> float | None:

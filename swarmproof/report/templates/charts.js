@@ -12,14 +12,16 @@ const range = [Math.min(0, span[0] - step), span[span.length - 1] + step];
 function faultMarks() {
   const shapes = [], annotations = [], room = 0.13 * (range[1] - range[0]);
   let last = -Infinity, level = 0;
+  const band = (x0, x1, more) => shapes.push({type: "rect", xref: "x", yref: "paper", x0, x1, y0: 0, y1: 1,
+    fillcolor: css("--band"), line: {width: 0}, layer: "below", ...more});
+  const outage = ([from, to]) => band(from, to, {y0: 0.96, fillcolor: css("--invalid"), layer: "above"});
+  data.unplanned.forEach(outage);
   for (const fault of data.faults) {
     const colour = fault.took_effect ? css("--orange") : css("--grey");
     shapes.push({type: "line", xref: "x", yref: "paper", x0: fault.from, x1: fault.from, y0: 0, y1: 1,
       line: {color: colour, width: 1, dash: "dot"}});
-    const band = (x0, x1, more) => shapes.push({type: "rect", xref: "x", yref: "paper", x0, x1, y0: 0, y1: 1,
-      fillcolor: css("--band"), line: {width: 0}, layer: "below", ...more});
     if (fault.took_effect) band(fault.from, fault.to);
-    for (const [from, to] of fault.outages) band(from, to, {y0: 0.96, fillcolor: css("--invalid"), layer: "above"});
+    fault.outages.forEach(outage);
     if (fault.healed !== null)
       shapes.push({type: "line", xref: "x", yref: "paper", x0: fault.healed, x1: fault.healed, y0: 0, y1: 1,
         line: {color: css("--valid"), width: 1, dash: "dot"}});

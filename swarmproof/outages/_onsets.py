@@ -1,0 +1,107 @@
+"""Failures and hangs at any time of a timeline, when no fault says where to look.
+
+Every second of every name is a chance for a false alarm, so the limits are stricter than those of `_symptoms`. Each
+period is compared with all the ordinary seconds before it: an outage can begin in the second second of a run.
+"""
+
+import math
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from swarmproof.outages._symptoms import BY_CHANCE, MIN_FAILURES, MIN_G, Trouble, g_statistic
+from swarmproof.outages._timeline import STALL_FACTOR, US_PER_S, Counts, Timeline
+
+#: At least this share of the requests that would have succeeded must fail. Less is for the `fail_ratio` threshold.
+_LEAST_LOSS: Final = 0.25
+#: The odds of an accident that are accepted for a name that never failed, and then never worked again.
+_BY_CHANCE_IF_CLEAN: Final = 0.01
+#: A request hangs after this long, and this many times the earlier p99.
+_HANGS_S: Final = 1.0
+_HANG_FACTOR: Final = 10
+#: Fewer earlier successes do not show how long a request usually takes.
+_LEAST_SAMPLES: Final = 3
+#: With fewer, the slow kind of a name's requests may not have occurred yet.
+_ENOUGH_SAMPLES: Final = 20
+#: The earlier response times are those of so many seconds.
+_LOOK_BACK_S: Final = 300
+
+
+def failing_periods(line: Timeline) -> Iterator[Trouble]:
+    """Yield the periods after the first success in which many more requests failed than before."""
+    seconds = line.active(line.good[0], int(line.end_s) + 1)
+    is_clean = not line.counts(int(line.begin_s) - 1, seconds[0]).failed
+    calm, place = line.at(seconds[0]), 1
+    while place < len(seconds):
+        stop = _end_of_loss(line, seconds, place, calm)
+        if stop > place and _is_no_accident(line, seconds[place], seconds[stop - 1], calm, is_clean=is_clean):
+            first, last = seconds[place], seconds[stop - 1]
+            # A complete outage began and ended within the seconds beside it.
+            first -= not line.at(first).ok and line.at(first - 1).failed > 0
+            last += not line.at(last).ok and line.at(last + 1).failed > 0
+            yield Trouble(first, last)
+            place = stop
+        else:
+            ok, failed = line.at(seconds[place])
+            calm, place = Counts(calm.ok + ok, calm.failed + failed), place + 1
+
+
+def _end_of_loss(line: Timeline, seconds: Sequence[int], begin: int, calm: Counts) -> int:
+    """Return the index at which the failures beyond the limit, summed from `begin`, reach their maximum."""
+    limit = calm.share + (1 - calm.share) * _LEAST_LOSS
+    total, most, stop = 0.0, 0.0, begin
+    sent = lost = in_a_row = 0
+    for place in range(begin, len(seconds)):
+        ok, failed = line.at(seconds[place])
+        total += failed - limit * (ok + failed)
+        if failed:
+            sent, lost, in_a_row = sent + in_a_row + ok + failed, lost + failed, 0
+        else:
+            in_a_row += ok
+        if total <= 0 or (1 - lost / sent) ** in_a_row < BY_CHANCE:  # later failures are another outage
+            break
+        if total > most:
+            most, stop = total, place + 1
+    return stop
+
+
+def _is_no_accident(line: Timeline, first: int, last: int, calm: Counts, *, is_clean: bool) -> bool:
+    found = line.counts(first, last + 1)
+    if found.failed < MIN_FAILURES:
+        return False
+    if g_statistic(found, calm) > MIN_G:
+        return True
+    if last <= line.good[-1]:
+        return False
+    # It never succeeded again. How likely is it that, in a random order, so many of its failures come last?
+    in_a_row = line.counts(line.good[-1] + 1, last + 1).failed
+    ok, failed = calm.ok + found.ok, calm.failed + found.failed
+    chance = math.prod((failed - done) / (ok + failed - done) for done in range(min(in_a_row, 1000)))
+    is_clean = is_clean and not calm.failed and first >= line.good[-1]
+    return in_a_row >= MIN_FAILURES and chance < (_BY_CHANCE_IF_CLEAN if is_clean else BY_CHANCE)
+
+
+def hanging_periods(line: Timeline, patience_s: float) -> Iterator[Trouble]:
+    """Yield the periods in which a request waited unusually long, and a whole second passed without a success.
+
+    A wait of `patience_s` is unusual even for a name with few earlier requests.
+    """
+    longest: dict[int | None, Trouble] = {}  # by the second of the next success
+    is_waiting = any(stall.hangs for stall in line.stalls)
+    for (sent, ended, _), took_s in line.stalls.items():
+        resumed = line.success_after(sent)
+        last = min(resumed or ended, ended)
+        # A name's last request may time out like any other: that is one failure.
+        least_s = _HANGS_S if resumed or is_waiting else patience_s
+        if took_s >= least_s and last - sent >= 2 and sent >= line.good[0]:
+            known = longest.get(resumed, Trouble(sent, last, took_s=took_s))
+            longest[resumed] = Trouble(min(sent, known.first), max(last, known.last), took_s=max(took_s, known.took_s))
+    for resumed, wait in longest.items():
+        earlier = line.histogram(wait.first - _LOOK_BACK_S, wait.first + 1)
+        usual_s = earlier.percentile_us(99) / US_PER_S
+        least_s = (
+            _HANG_FACTOR * usual_s if earlier.total >= _ENOUGH_SAMPLES else max(patience_s, _HANG_FACTOR * usual_s)
+        )
+        if resumed is None:  # it is only known to take longer than this, as an earlier slow request may have
+            least_s = max(least_s, min(STALL_FACTOR * earlier.max_us / US_PER_S, patience_s))
+        if earlier.total >= _LEAST_SAMPLES and wait.took_s >= least_s:
+            yield wait._replace(first=wait.first - (line.at(wait.first - 1).ok > 0 and not line.at(wait.first).ok))

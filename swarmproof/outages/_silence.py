@@ -1,0 +1,186 @@
+"""Seconds in which a busy request name has no sample at all, and what the rest of the run says about the cause.
+
+Some clients report only responses, so a dead server leaves nothing. So does a script that has moved on. A silence is
+
+    dropped     if users ended, a feed was used up, the rate paused, or other names took over
+    an outage   if the users kept connecting, were blocked, or failed under another name
+    doubtful    otherwise
+"""
+
+import contextlib
+import heapq
+from bisect import bisect_left
+from collections.abc import Iterator, Sequence
+from enum import Enum
+from itertools import pairwise
+from typing import Final, NamedTuple
+
+from swarmproof.outages._detection import MISSING_REQUESTS, ON_START_REQUESTS, RELAPSE_S
+from swarmproof.outages._symptoms import MIN_FAILURES
+from swarmproof.outages._timeline import Timeline
+from swarmproof.outages.affected import is_connection_attempt
+from swarmproof.records._load_info import LoadInfo
+from swarmproof.records.evidence import _CONNECTS, _USERS_ENDED, _USERS_STARTED
+from swarmproof.records.latency import LatencyStore
+from swarmproof.records.rates import Stages, parse_stages
+
+#: The rate before a silence is that of so many seconds.
+_RECENT_S: Final = 10
+#: Even with other evidence, at least so many requests must be missing.
+_LEAST_MISSING: Final = 4
+#: The longest silences of each name are examined: each reads all other names.
+_MAX_GAPS: Final = 100
+
+
+class Gap(NamedTuple):
+    """The whole seconds without a success after second `after` and before second `before`."""
+
+    after: int
+    before: int
+    is_final: bool
+    #: The successes that the earlier rate would have brought.
+    missing: float
+    #: Whether the name stopped at its full rate and has no habit of such pauses.
+    is_sudden: bool
+    #: Whether its first failures came as it fell silent.
+    follows_failures: bool
+
+
+class Cause(Enum):
+    """What the run shows about a silence. The values of the outages complete a sentence."""
+
+    SCRIPT = "the script moved on"
+    UNCLEAR = "nothing shows why"
+    CONNECTING = "the users kept trying to connect"
+    BLOCKED = "the users were blocked in their client"
+    FAILING = "requests began to fail"
+
+
+class Surroundings:
+    """What the users, the schedule and the other names of one run did."""
+
+    def __init__(self, latency: LatencyStore, load: LoadInfo, end_s: float) -> None:
+        self._latency, self._load, self._end_s = latency, load, end_s
+        self._activity = latency.evidence.activity
+        self._users = max(load.users or 0, self._activity[_USERS_STARTED].total())
+        self._stages: Stages = ()
+        with contextlib.suppress(ValueError):
+            self._stages = parse_stages(load.rate)
+
+    def gaps(self, line: Timeline) -> list[Gap]:
+        """Return the gaps between a name's successes, and after the last, that its earlier rate does not explain."""
+        good, stop = line.good, int(self._end_s)
+        pauses = sorted(before - after - 1 for after, before in pairwise(good) if before > after + 1)
+        found: list[Gap] = []
+        usual = sent = 0
+        for after, before in pairwise([*good, stop] if stop > good[-1] else good):
+            sent += line.at(after).ok
+            length, is_final = before - after - 1, after == good[-1]
+            if not length:
+                continue
+            first = max(good[0], after - _RECENT_S)
+            rate = line.counts(first, after).ok / max(after - first, 1) if length > 2 * usual else 0.0
+            if after - first < 2 or rate * length < _LEAST_MISSING or sent <= ON_START_REQUESTS * self._users:
+                usual = max(usual, 0 if line.counts(after + 1, before).failed else length)
+                continue
+            alike = len(pauses) - bisect_left(pauses, length / 2) - (not is_final)
+            is_sudden = alike < 2 and line.counts(after - 2, after).ok >= rate
+            is_first = line.counts(after, before).failed > 0 and not line.counts(first, after).failed
+            found.append(Gap(after, before, is_final, rate * length, is_sudden, is_first))
+        return heapq.nlargest(_MAX_GAPS, found, key=lambda gap: gap.before - gap.after)
+
+    def cause(self, names: Sequence[str], gap: Gap) -> tuple[Cause, str]:
+        """Return why `names` were silent, and the name that failed in their place, if any."""
+        load = self._load
+        if load.lost_workers or load.returned_workers or self._rate_fell(gap) or self.was_late(gap.after, gap.before):
+            return Cause.SCRIPT, ""
+        if self._kept_connecting(gap):
+            return Cause.CONNECTING, ""
+        if self._count(_USERS_ENDED, gap.after - 1, gap.after + 4) or (gap.is_final and load.used_up_feeds):
+            return Cause.SCRIPT, ""
+        if failing := next(self._failing_instead(names, gap), names[0] if gap.follows_failures else ""):
+            return Cause.FAILING, failing
+        if gap.is_final and self._was_blocked(names, gap):
+            return Cause.BLOCKED, ""
+        if (gap.is_final and self._ramp_ended(gap)) or self._others_took_over(names, gap):
+            return Cause.SCRIPT, ""
+        return Cause.UNCLEAR, ""
+
+    def is_total(self, gap: Gap) -> bool:
+        """Whether no request of any name ended in the gap."""
+        return not any(self._latency.outcomes(None, gap.after + 2, gap.before - 1)[:3])
+
+    def was_late(self, first: int, last: int) -> bool:
+        """Whether the load generator itself stood still for much of these seconds."""
+        is_long = (self._load.hub_lag_max_s or 0) >= (last - first - 1) / 2
+        return is_long and any(first <= second <= last + 1 for second in self._load.lagged_seconds)
+
+    def _count(self, key: str, first: int, stop: int) -> int:
+        return sum(self._activity[key][at_s] for at_s in range(first, stop))
+
+    def _kept_connecting(self, gap: Gap) -> bool:
+        attempts = [self._activity[_CONNECTS][at_s] for at_s in range(gap.after + 2, gap.before)]
+        seconds = sum(map(bool, attempts))
+        return seconds >= max(2, len(attempts) / 3) and sum(attempts) >= MIN_FAILURES and self.is_total(gap)
+
+    def _rate_fell(self, gap: Gap) -> bool:
+        """Whether the schedule of an open load asked for less than half as much when the gap began."""
+        if not self._stages:
+            return False
+        at_s = gap.after - self._latency.span().begin_s
+        before = max(self._offered(at_s - back_s) for back_s in range(_RECENT_S))
+        return min(self._offered(at_s + step / 2) for step in range(-2, 5)) <= before / 2
+
+    def _offered(self, at_s: float) -> float:
+        for stage in self._stages:
+            if stage.duration_s is None:
+                return stage.first_per_s
+            if at_s < stage.duration_s:
+                return stage.first_per_s + (stage.last_per_s - stage.first_per_s) * max(at_s, 0) / stage.duration_s
+            at_s -= stage.duration_s
+        return 0.0
+
+    def _failing_instead(self, names: Sequence[str], gap: Gap) -> Iterator[str]:
+        """Yield the names that began to fail with the gap and only failed in it, unless they are other requests."""
+        outcomes = self._latency.outcomes
+        request_type, _, what = names[0].partition(" ")
+        for other in self._others(names):
+            if not sum(outcomes(other)[1:3]) or sum(outcomes(other, gap.after - _RECENT_S, gap.after)[1:3]):
+                continue
+            ok, failed, unknown, _ = outcomes(other, gap.after + 1, gap.before)
+            if ok or failed + unknown < MIN_FAILURES or not sum(outcomes(other, gap.after, gap.after + 4)[1:3]):
+                continue
+            # HTTP clients report a failure under the name of the request, so another page is another step.
+            is_alias = other.partition(" ")[2] == what or not request_type.isupper()
+            if is_connection_attempt(other) or (is_alias and not outcomes(other)[0]):
+                yield other
+
+    def _was_blocked(self, names: Sequence[str], gap: Gap) -> bool:
+        evidence = self._latency.evidence
+        blocked_s = max((waited_s for _, waited_s in evidence.blocked.values()), default=0.0)
+        is_since_then = blocked_s >= RELAPSE_S and abs(self._end_s - blocked_s - gap.after) <= RELAPSE_S + 1
+        return is_since_then and names[0] in evidence.heard
+
+    def _ramp_ended(self, gap: Gap) -> bool:
+        """Whether the last users started as the name ceased: `on_start` may send it many times."""
+        return max(self._activity[_USERS_STARTED], default=0) >= gap.after - 1
+
+    def _others_took_over(self, names: Sequence[str], gap: Gap) -> bool:
+        """Whether names that had been idle succeeded in the gap, and no rare task can account for that."""
+        outcomes = self._latency.outcomes
+        # Users that started one after another also reach the next phase one after another.
+        since = max(gap.after - _RECENT_S, int(self._latency.span().begin_s) + 2)
+        fresh = [
+            other
+            for other in self._others(names)
+            if not outcomes(other, gap.after - 4, gap.after - 2)[0] or not outcomes(other, None, since)[0]
+        ]
+        stop = gap.before + 1
+        fresh = [other for other in fresh if outcomes(other, gap.after, stop)[0]]
+        theirs = sum(outcomes(other, gap.after, stop)[0] for other in fresh)
+        earlier = sum(outcomes(other, since - (stop - gap.after), since)[0] for other in fresh)
+        is_alone = theirs > 0 and theirs >= outcomes(None, gap.after + 1, gap.before)[0] and not earlier
+        return is_alone or theirs - earlier >= max(gap.missing / 10, MISSING_REQUESTS / 4)
+
+    def _others(self, names: Sequence[str]) -> list[str]:
+        return sorted(set(self._latency.operations()).difference(names))
