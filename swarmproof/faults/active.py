@@ -16,7 +16,7 @@ from swarmproof.faults.fault import Fault, Injection, NoEffect
 from swarmproof.faults.probe import Probe
 from swarmproof.faults.sequences import BACK_WITHIN_S, LOOK_AGAIN_S, wait_until_back
 from swarmproof.faults.sources import FROM
-from swarmproof.faults.triggers import await_commits
+from swarmproof.faults.triggers import _hides_commits, await_commits
 from swarmproof.records.faults import FaultRecord
 from swarmproof.records.periods import show_s
 from swarmproof.runtime.errors import TargetError
@@ -159,6 +159,8 @@ class ActiveFault:
                 record.why += f"; {waited}"
                 self._say(f"the {record.kind} was delayed so that it would interrupt writes: {waited}")
         record.before = cluster_state(self.choice.cluster)
+        if self._fault.is_deadly and _hides_commits(self.choice.cluster):
+            record.before["hides_commits"] = True
         record.requested_ns = time.monotonic_ns()
         if self._load_start_ns is not None:
             record.elapsed_s = round((record.requested_ns - self._load_start_ns) / 1e9, 3)

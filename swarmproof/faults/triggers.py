@@ -73,12 +73,17 @@ class Resumption:
 
     def is_pending(self, cluster: ClusterTarget | None) -> bool:
         """Whether nothing has succeeded since the first call. Users that were never served are not waited for."""
-        leader = cluster.leader() if cluster else None
-        status = cluster.watch.status(leader.node) if cluster and cluster.watch and leader else None
-        if status is None or status.position:
+        if not _hides_commits(cluster):
             return False
         before, since = self._first = self._first or (self._successes(), time.monotonic())
         return 0 < before == self._successes() and time.monotonic() < since + self._within_s
+
+
+def _hides_commits(cluster: ClusterTarget | None) -> bool:
+    """Whether it has a leader that does not report its position, so that a kill cannot wait for a commit."""
+    leader = cluster.leader() if cluster else None
+    status = cluster.watch.status(leader.node) if cluster and cluster.watch and leader else None
+    return status is not None and not status.position
 
 
 def in_flight(cluster: ClusterTarget) -> int:

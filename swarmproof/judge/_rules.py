@@ -8,6 +8,7 @@ import re
 from typing import Final, NamedTuple
 
 from swarmproof.judge.verdict import INVALID, UNKNOWN
+from swarmproof.records import _service_kinds as services
 from swarmproof.records._observations import DAMAGED_RECORDS
 
 #: The effect of an observation that leaves the verdict alone, and is printed beside it.
@@ -80,6 +81,21 @@ RULES: Final[dict[str, Rule]] = {
     ),
     UNUSED_TOLERANCE: Rule("A tolerance names a request or service that the run did not have", NOTED),
     # Services.
+    services.RESTART: Rule("A service exited and was restarted", UNKNOWN, True, ("restarts",), is_always_listed=True),
+    services.EXIT: Rule("A service exited and stayed down", UNKNOWN, False, ("exits",), is_always_listed=True),
+    services.UNHEALTHY: Rule(
+        "A service failed its health check for a while", UNKNOWN, True, ("unhealthy", OVERLOAD), is_always_listed=True
+    ),
+    services.UNHEALTHY_AT_END: Rule(
+        "At the end, a service fails its health or readiness check, keeps restarting, or has not rejoined its cluster",
+        UNKNOWN,
+        tolerances=("unhealthy",),
+        is_always_listed=True,
+    ),
+    services.UNRECOVERED: Rule("One of the four above, not tolerated, outlasted the recovery deadline", INVALID),
+    services.FAILED_HEAL: Rule("A fault could not be healed as planned", UNKNOWN),
+    services.LEADER_CHANGE: Rule("Another node became the leader", NOTED, True, ("elections", OVERLOAD)),
+    services.FAILED_HARNESS: Rule("swarmproof's proxy, network, simulated disk or health probe failed", UNKNOWN),
     # The locustfile.
     # Final reads.
     DIVERGED_NODES: Rule("The nodes of a store disagree in the final reads, in a way that the claim allows", NOTED),

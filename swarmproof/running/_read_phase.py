@@ -99,6 +99,11 @@ class ReadPhase:
             self._result = read_back(self._supervisor, self._fleet, self._run, self._say, self._recover(), read=read)
         return self._result
 
+    @property
+    def late_nodes(self) -> dict[str, list[str]]:
+        """The nodes that had not caught up before the final reads, by cluster."""
+        return self._late_nodes or {}
+
     def release_locust(self) -> None:
         """Tell Locust to wait for no further step."""
         if self._fleet.commander.pid is not None:

@@ -9,6 +9,7 @@ from typing import Any, NoReturn
 from swarmproof.faults.schedule import ScheduledFault
 from swarmproof.launcher.locust_process import LocustFleet
 from swarmproof.launcher.scenarios import is_built_in
+from swarmproof.records._observations import Observation, append_observation
 from swarmproof.records._run_info import (
     Action,
     FinalRead,
@@ -18,6 +19,7 @@ from swarmproof.records._run_info import (
     update_run_info,
     write_run_info,
 )
+from swarmproof.records._service_kinds import FAILED_HARNESS
 from swarmproof.records._traffic import TRAFFIC_JSON
 from swarmproof.records.operations import HistoryError
 from swarmproof.records.progress import ProgressReader
@@ -186,15 +188,23 @@ class Session:
     def read_back(self, *, keeps_locust: bool = False) -> None:
         """Heal the faults and run the final reads. With `keeps_locust`, the web UI stays for another test."""
         self._reads: dict[str, Any] = {}
+        supervisor = self._supervisor
+        supervisor._service_watch.end_load()
         with self._writing("the final reads"):
             # Reads at every node would look like load, so the traffic is saved before them.
             self._reads = self._read_phase.run(self._save_traffic, keeps_locust=keeps_locust)
         self._read_phase.release_locust()
+        within_s = 0.0 if self._interrupted or self._problems else supervisor._recovery_within_s
+        supervisor._service_watch.check_all(self._read_phase.late_nodes, supervisor._last_healed_ns, within_s)
         self._lost_disks = lost_disks([member for target in self._supervisor.targets for member in target.members])
         print_cleanup(self._run, self._printer)
 
     def note_end(self) -> None:
         """Add to run.json how the test ended: its time, final reads, unexpected exits and harness errors."""
+        lost = [Observation(FAILED_HARNESS, "disk", sentence) for sentence in self._lost_disks]
+        with self._writing("the observations"):
+            for observation in (*self._supervisor._service_watch.observations(), *lost):
+                append_observation(self._run, observation)
         for sentence in self._supervisor.unwritten:
             self._add_problem(sentence)
         ending = RunInfo(
@@ -249,6 +259,7 @@ class Session:
 
     def _read_progress(self, live: LiveProgress) -> None:
         self._leadership.look(time.monotonic_ns())
+        self._supervisor._service_watch.poll_restarts()
         for line in self._reader.read_new():
             if not self._supervisor.progress:
                 self._begin(int(line.get("start_ns", line["at_ns"])))
@@ -259,6 +270,7 @@ class Session:
 
     def _begin(self, start_ns: int) -> None:
         self.tell_settings()
+        self._supervisor._service_watch.start()
         if self._traffic:
             self._traffic.note_load()
         self._supervisor.engine.hold = self._read_phase.why_faults_wait
@@ -277,7 +289,6 @@ class Session:
             raise HarnessFailed(problem)
         clusters = [target for target in self._supervisor.targets if len(target.members) > 1]
         redundant = {member.process for target in clusters for member in target.members}
-        redundant |= {one.process for target in self._supervisor.targets for one in target.members if one.recovers}
         for child, sentence in self._supervisor.deaths:
-            if child not in redundant:
+            if child not in redundant and self._supervisor._service_watch.ends_the_run(child):
                 raise HarnessFailed(sentence)

@@ -20,19 +20,21 @@ from swarmproof.faults.schedule import parse_fault
 from swarmproof.fleet._startup.launch import Launch
 from swarmproof.network.links import LinkControl, NetworkFactory, is_client_link
 from swarmproof.outages.affected import is_connection_attempt
+from swarmproof.outages.impact import RECOVERY_BOUND_S
 from swarmproof.plan._services import Services
 from swarmproof.plan.outside import assigned_ports
 from swarmproof.records.faults import FaultRecord, append_fault
 from swarmproof.records.run_directory import FAULTS_JSONL, RunDirectory
 from swarmproof.report.printer import Printer
 from swarmproof.running._resolved import ResolvedPlan
+from swarmproof.running._service_watch import ServiceWatch
 from swarmproof.running.building import build_targets
 from swarmproof.running.private_network import ADDRESS_NOTE, PrivateNetwork, enter_if_chosen
 from swarmproof.running.sampler import Sampler
 from swarmproof.running.services import start_all, stop_all
 from swarmproof.runtime.control import ControlError, ControlServer, Reply, Request
 from swarmproof.runtime.guard import Guard
-from swarmproof.runtime.node import Node
+from swarmproof.runtime.node import Node, State
 from swarmproof.targets.base import Context, Target
 from swarmproof.targets.cluster import ClusterTarget
 from swarmproof.targets.tables import TargetTable
@@ -74,6 +76,9 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         self._services = resolved.services if resolved else Services.of(tables)
         self._start_order = resolved.start_order if resolved else self._services.graph.start_order()
         self._has_fault_record = False
+        self._last_healed_ns = 0
+        evidence = resolved.plan.evidence if resolved else {}
+        self._recovery_within_s = float(evidence.get("recovery_within_s", RECOVERY_BOUND_S))
         self.guard = Guard()
         self.deaths: list[tuple[Node, str]] = []
         # What targets did by themselves, such as replacing a leader: the time (monotonic ns) and a description.
@@ -102,6 +107,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
             self._hub = private.create_hub(context) if private else None
             isolated = private.isolated if private else ()
             self.targets: list[Target] = build_targets(tables, context._replace(hub=self._hub), isolated)
+            self._service_watch = ServiceWatch(self.targets, resolved.plan.tolerate if resolved else ())
             if private is not None:
                 private.bypass_http_proxies()
             self.history = SupervisorHistory(run)
@@ -151,6 +157,8 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         self._records, self.progress = run, {}
         # Each test has its own key: a value left by an earlier test would look like an unexplained write.
         self.engine = self._new_engine(f"{PROBE_KEY}-{run.path.name}")
+        self._service_watch = self._service_watch.next_test()
+        self.deaths = [death for death in self.deaths if death[0].state is State.EXITED]
         self._start_sampler()
 
     def _start_sampler(self) -> None:
@@ -198,6 +206,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
     def stop_targets(self) -> None:
         """Resume paused processes, then stop the targets, the proxy and the namespaces. Idempotent."""
         self.engine.abandon()
+        self._service_watch.end_load()
         self.sampler.stop()
         for problem in stop_all(self.targets, self._services.graph.dependencies):
             self.say(problem)
@@ -296,6 +305,9 @@ class Supervisor(AbstractContextManager["Supervisor"]):
     def _on_death(self, child: Node, message: str) -> None:
         if self.engine.explains_death(child):
             return
+        is_recovering = time.monotonic_ns() < self._last_healed_ns + self._recovery_within_s * 1e9
+        follows_fault = bool(self.engine.active() or (self._last_healed_ns and is_recovering))
+        self._service_watch.note_exit(child, message, follows_fault=follows_fault)
         self.deaths.append((child, message))
         self.say(message)
 
@@ -305,6 +317,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
 
     def _write_fault(self, record: FaultRecord) -> None:
         self._has_fault_record = True
+        self._last_healed_ns = max(self._last_healed_ns, record.healed_ns or 0)
         self.sampler.note_fault(record)
         with self._records_lock:
             try:

@@ -48,6 +48,18 @@ class MemberRow(NamedTuple):
     term: int | None = None
 
 
+class _HealthCheck(NamedTuple):
+    """The latest result of a health check that somebody else runs regularly, such as the container engine."""
+
+    #: Differs for each run of the check.
+    check_id: str
+    has_passed: bool
+    #: Whether it has not passed yet since the start, and is still given time for that.
+    is_starting: bool
+    #: Whether enough checks in a row have failed.
+    is_unhealthy: bool
+
+
 class Member(ABC):
     """One node of a running system, as a fault sees it. Most faults need only `name`, `pid`, `pids` and `data`."""
 
@@ -96,6 +108,21 @@ class Member(ABC):
     def recovers(self) -> bool:
         """Whether a container's restart policy restarts it after its last crash."""
         return False
+
+    @property
+    def _has_health_check(self) -> bool:
+        """Whether `_last_health_check` has results."""
+        return False
+
+    def _last_health_check(self) -> _HealthCheck | None:
+        """Look it up without sending anything to the member. None if there is none, or the member is not running."""
+        return None
+
+    def _probe_health(self) -> str:
+        """Return why the running member is not healthy now; "" if it is. Errors: TargetError."""
+        if self.process.is_stopped_by_kernel():
+            return "it is paused"
+        return "" if self.answers() else "it is running, but fails its readiness check"
 
     def can_pause_now(self) -> bool:
         """Whether the fault `pause` may begin now. It waits briefly while a pause could not be ended on time."""

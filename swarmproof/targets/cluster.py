@@ -102,6 +102,10 @@ class ClusterMember(Member):
         with self.connect(STATUS_TIMEOUT_S) as connection:
             return connection.answers()
 
+    def _probe_health(self) -> str:
+        """Its cluster's `wait_until_all_answer` has asked for its status."""
+        return ""
+
 
 M = TypeVar("M", bound=ClusterMember)
 
@@ -283,6 +287,10 @@ class ClusterTarget(Target):
     def why_leader_is_unknown(self) -> str:
         """Return the reason why `leader()` has returned None, for a message."""
         return "the cluster had no leader"
+
+    def _why_unobservable(self) -> str:
+        """Return why the nodes' status is missing through no fault of theirs; "" if it is not."""
+        return ""
 
     def member_of(self, node_id: int) -> ClusterMember:
         """Return the node with this number, counted from 1."""

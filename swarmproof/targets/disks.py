@@ -160,6 +160,11 @@ def check_disk(member: "Member") -> None:
         raise TargetNotStarted(f"cannot start {member.name}: {_failure(member)}")
 
 
+def _is_disk_failure(member: "Member") -> bool:
+    """Whether the member's exit was reported as a failure of its simulated disk."""
+    return member.disk is not None and member.disk in _reported
+
+
 def lost_disks(members: "Sequence[Member]") -> list[str]:
     """A sentence for each whose file system has failed, unless `on_death` has reported that."""
     lost = [member for member in members if member.disk is not None and not member.disk.is_healthy()]

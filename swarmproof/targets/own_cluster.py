@@ -21,6 +21,7 @@ from swarmproof.runtime.own_python import own_environment, own_program
 from swarmproof.runtime.process import LocalRuntime, describe_log
 from swarmproof.stores.systems import LEADER
 from swarmproof.targets import role_server
+from swarmproof.targets.base import Member
 from swarmproof.targets.cluster import ClusterMember, ClusterTarget
 from swarmproof.targets.kv_client import CALL_TIMEOUT_S, KvConnection, KvUnavailable, NodeConnection, NodeStatus
 from swarmproof.targets.leader_watch import ANSWER_WITHIN_S, ClusterWatch
@@ -74,6 +75,10 @@ class OwnMember(ClusterMember):
 
     def has_closed_its_port(self) -> bool:
         return not self.answers()
+
+    def _probe_health(self) -> str:
+        """Its status may come from a log, so its readiness check counts too."""
+        return Member._probe_health(self)
 
     def connect(self, timeout_s: float = CALL_TIMEOUT_S) -> NodeConnection:
         return self.protocol(self.host, self.port, timeout_s)
@@ -180,6 +185,11 @@ class OwnCluster(ClusterTarget):
         if behind := [one.name for one, source in zip(self._members, self._sources, strict=False) if source.is_behind]:
             return f"the log of {', '.join(behind)} could not be followed (log less, or use a `leader` command)"
         return super().why_leader_is_unknown()
+
+    def _why_unobservable(self) -> str:
+        if self._helper and self._helper.pid is None and any(isinstance(one, HelperSource) for one in self._sources):
+            return f"the process that asks for the leader of {self.name} {self._helper.describe_end()}"
+        return self.why_leader_is_unknown() if any(source.is_behind for source in self._sources) else ""
 
     def limits(self) -> list[str]:
         unknown = self._users_error and not self.has_leader

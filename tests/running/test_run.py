@@ -304,6 +304,6 @@ def test_a_node_that_dies_by_itself_is_an_effect_without_a_fault(tmp_path: Path)
     assert command.wait(240) == 2
     verdict = json.loads(latest(tmp_path).file("verdict.json").read_text())
     assert verdict["verdict"] == "unknown"
-    (check,) = [check for check in verdict["checks"] if check["name"] == "faults"]
+    (check,) = [check for check in verdict["checks"] if check["name"] == "services"]
     assert "n2 died: it was killed by SIGSEGV" in check["reason"]
     command.close()

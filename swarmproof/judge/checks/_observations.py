@@ -6,6 +6,7 @@ from typing import Final
 from swarmproof.judge._accounting import Accounting
 from swarmproof.judge._rules import FAILED_REQUESTS, OVERLOAD
 from swarmproof.judge.case import NS_PER_S, Case
+from swarmproof.judge.checks import _services
 from swarmproof.judge.checks.thresholds import limited_failures
 from swarmproof.judge.verdict import VALID, Check, Examined, grouped
 from swarmproof.records._observations import Observation
@@ -18,7 +19,7 @@ _MOST: Final = 0.5
 
 def check(case: Case) -> Check | None:
     """Return None if nothing was observed. The rules make the verdict worse where they have to."""
-    observations = (*case.observations, *_failed_requests(case))
+    observations = (*(one for one in case.observations if one.kind not in _services.KINDS), *_failed_requests(case))
     if not observations:
         return None
     examined = Examined(sum(one.count for one in observations), "observations")

@@ -1,7 +1,7 @@
 """The faults check: each fault took effect, and there was something for it to break.
 
-A fault that silently did not happen, or that hit an idle system, proves nothing: then the answer is ``unknown``. So it
-is when there was an effect without a fault: a process that died by itself is a finding, whatever the history says.
+A fault that silently did not happen, or that hit an idle system, proves nothing: then the answer is ``unknown``.
+Slow users are not idle: the time in which load is expected before a fault grows with their pauses.
 """
 
 from typing import Any
@@ -11,9 +11,12 @@ import numpy as np
 from swarmproof.judge.case import NS_PER_S, Case
 from swarmproof.judge.checks.liveness import recorded_types
 from swarmproof.judge.counterexamples.explain import moment_of
+from swarmproof.judge.history import Ints
 from swarmproof.judge.run_events import Activity
-from swarmproof.judge.verdict import NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, plural
+from swarmproof.judge.verdict import NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, lasting, plural
 from swarmproof.outages.affected import Clients
+from swarmproof.records._observations import Observation
+from swarmproof.records._service_kinds import FAILED_HEAL
 from swarmproof.records.faults import FaultRecord
 from swarmproof.records.ledgers import LEDGER
 
@@ -25,6 +28,12 @@ AT_RISK_MS = 100
 MIN_WRITES_AT_RISK = 1
 #: Something must have succeeded this shortly before any fault.
 LOAD_BEFORE_S = 2
+#: Users have stalled when they are silent for this many times their longest pause outside the faults.
+_STALL_FACTOR = 3
+#: Fewer pauses than this do not show how long one may be, so `LOAD_BEFORE_S` is the least that is allowed.
+_MIN_PAUSES = 20
+#: The pace of requests is read this far around a fault.
+_PACE_WITHIN_S = 120
 #: What is missing is told for so many faults; the evidence has all.
 GAPS_SHOWN = 3
 
@@ -35,7 +44,6 @@ DEADLY = frozenset({"kill", "term", "kill-compacting", "rolling-kill", "kill-ele
 def check(case: Case) -> Check:
     info, faults = case.info, case.faults
     planned = len(faults) if info.planned_faults is None else info.planned_faults
-    deaths = list(info.unexpected_deaths or ())
     skipped: tuple[str, ...] = ()
     if info.interrupted:  # stopped by hand: it is judged on what happened
         faults = [fault for fault in faults if fault.took_effect or fault.chosen]
@@ -43,10 +51,11 @@ def check(case: Case) -> Check:
         unreached = max(len(ids - {fault.id for fault in faults}), max(planned, len(case.faults)) - len(faults))
         skipped = (f"{plural(unreached, 'planned fault')}: the run was stopped first",) if unreached else ()
         planned = len(faults)
-    if not faults and not planned and not deaths:
+    if not faults and not planned:
         reason = "the run was stopped before any fault" if skipped else "no faults were planned"
         return Check(NAME, NOT_APPLICABLE, reason, not_checked=skipped)
-    gaps: list[str] = [f"unexpectedly, {_in_one_line(death)}" for death in deaths]
+    gaps: list[str] = []
+    unhealed: list[Observation] = []
     details: list[dict[str, Any]] = []
     effective = 0
     for fault in faults:
@@ -55,13 +64,20 @@ def check(case: Case) -> Check:
         details.append(detail)
         if gap:
             gaps.append(f"{_title(case, fault)} {gap}")
+        if fault.took_effect and fault.error:  # the system that was judged was not whole
+            detail["error"] = fault.error
+            text = f"{_title(case, fault)} was not healed as planned: {fault.error}"
+            unhealed.append(Observation(FAILED_HEAL, fault.chosen or fault.target, text))
+        if age_ms := detail.get("newest_write_age_ms"):
+            age = lasting(age_ms * 1_000_000)
+            skipped += (f"the loss of writes younger than {age} in {_title(case, fault)}: the users sent none",)
     if planned > len(case.faults):
         gaps.append(f"only {len(case.faults)} of {planned} planned faults were injected")
     evidence: dict[str, Any] = {
         "planned": max(planned, len(faults)),
         "recorded": len(faults),
         "took_effect": effective,
-        "unexpected_deaths": deaths,
+        "unexpected_deaths": list(info.unexpected_deaths or ()),  # the check `services` decides on them
         "faults": details,
     }
     unseen = sum(fault.took_effect and not fault.was_checked for fault in faults)
@@ -74,18 +90,12 @@ def check(case: Case) -> Check:
     nodes = tuple(sorted({name for fault in faults if fault.chosen for name in fault.chosen.split(", ")}))
     before = sum(detail.get("succeeded_before", 0) for detail in details)
     examined = Examined(before, "requests just before a fault", nodes)
-    return Check(NAME, verdict, reason, evidence, examined=examined, not_checked=skipped)
+    return Check(NAME, verdict, reason, evidence, examined=examined, not_checked=skipped, observations=tuple(unhealed))
 
 
 def is_on_cluster(fault: FaultRecord) -> bool:
     """Whether a fault hit a cluster whose leadership the supervisor follows."""
     return "term" in fault.before
-
-
-def _in_one_line(death: str) -> str:
-    """Keeps only the last line of its log, which has the error of a traceback."""
-    first, *log = death.split("\n")
-    return f"{first} {log[-1].strip()}" if log else first
 
 
 def _hits_recorded_users(case: Case, fault: FaultRecord) -> bool:
@@ -100,7 +110,8 @@ def _hits_recorded_users(case: Case, fault: FaultRecord) -> bool:
 def _is_timed_by_users_commits(case: Case, fault: FaultRecord) -> bool:
     """The supervisor waits for a commit before it kills a cluster's node. An application's may be any write."""
     is_indirect = case.clients.is_elsewhere(fault) or case.clients.is_behind_a_service(fault)
-    return is_on_cluster(fault) and not is_indirect and recorded_types(case) != {LEDGER}
+    is_timed = is_on_cluster(fault) and not fault.before.get("hides_commits")
+    return is_timed and not is_indirect and recorded_types(case) != {LEDGER}
 
 
 def _title(case: Case, fault: FaultRecord) -> str:
@@ -122,13 +133,17 @@ def _judge(case: Case, fault: FaultRecord) -> tuple[str, dict[str, Any]]:
     if case.clients.misses(fault):
         detail["succeeded_before"] = 0
         return "was injected without load: neither the users nor another target use that cluster", detail
-    succeeded = _successes_before(case, fault.requested_ns)
+    succeeded = _successes_before(case, fault.requested_ns) or _successes_of_slow_users(case, fault.requested_ns)
     detail["succeeded_before"] = succeeded
     if not succeeded:
         return f"was injected without load: nothing succeeded in the {LOAD_BEFORE_S} s before it", detail
     if (fault.is_deadly or fault.kind in DEADLY) and _hits_recorded_users(case, fault):
         within_ms = AT_RISK_MS if _is_timed_by_users_commits(case, fault) else LOAD_BEFORE_S * 1000
         at_risk, read_back = _writes_at_risk(case, fault, within_ms)
+        is_pace_allowed = case.required("writes_before_kill", 0) < 1  # a stated number keeps its window
+        if not at_risk and is_pace_allowed and (age_ms := _pause_before_ms(case, fault)):
+            detail["newest_write_age_ms"] = age_ms
+            at_risk, read_back = _writes_at_risk(case, fault, age_ms)
         detail["writes_at_risk"], detail["writes_at_risk_read_back"] = at_risk, read_back
         needed = case.required("writes_before_kill", MIN_WRITES_AT_RISK)
         if at_risk < needed:
@@ -140,9 +155,6 @@ def _judge(case: Case, fault: FaultRecord) -> tuple[str, dict[str, Any]]:
                 f"put {at_risk} writes at risk, but the keys of {at_risk - read_back} were not read afterwards",
                 detail,
             )
-    if fault.error:  # it took effect, so this is of the healing: the cluster that was judged was not whole
-        detail["error"] = fault.error
-        return f"was not healed as planned: {fault.error}", detail
     return "", detail
 
 
@@ -155,6 +167,47 @@ def _successes_before(case: Case, at_ns: int) -> int:
     if case.latency is None:
         return recorded
     return max(recorded, case.latency.outcomes(None, since // NS_PER_S, at_ns // NS_PER_S + 1)[0])
+
+
+def _successes_of_slow_users(case: Case, at_ns: int) -> int:
+    """The successes of the last second that had any, if nothing failed since and such pauses are usual."""
+    if (latency := case.latency) is None:
+        return 0
+    now = at_ns // NS_PER_S
+    seconds = range(max(now - _PACE_WITHIN_S, case.start_ns // NS_PER_S), now + _PACE_WITHIN_S)
+    outcomes = {second: latency.outcomes(None, second, second + 1) for second in seconds}
+    active = [second for second in seconds if any(outcomes[second][:3])]
+    last = max((second for second in active if second < now), default=None)
+    if last is None or (now - last) * NS_PER_S > _usual_pause_ns(case, np.array(active, np.int64) * NS_PER_S):
+        return 0
+    return outcomes[last][0]
+
+
+def _pause_before_ms(case: Case, fault: FaultRecord) -> int:
+    """The age of the newest acknowledged write at the fault, if the users pause that long anyway; otherwise 0."""
+    history, done = case.history, case.events.activity
+    times = np.sort(np.concatenate([history.ret[history.is_acknowledged_write], done.ret[done.changes & done.is_ok]]))
+    earlier = times[times <= fault.requested_ns]
+    failures = np.sort(np.concatenate([history.call[history.status != 0], done.call[~done.is_ok]]))
+    if not len(earlier) or (age_ns := fault.requested_ns - int(earlier[-1])) > _usual_pause_ns(case, times, failures):
+        return 0
+    return age_ns // 1_000_000 + 1
+
+
+def _usual_pause_ns(case: Case, times: Ints, failures: Ints | None = None) -> int:
+    """How long users who were served at these sorted times may be silent without having stalled.
+
+    A pause that has a fault or one of the sorted `failures` in it is an outage, and does not count.
+    """
+    begins, ends = times[:-1], times[1:]
+    is_healthy = np.ones(len(begins), bool)
+    if failures is not None:
+        is_healthy &= np.searchsorted(failures, begins) == np.searchsorted(failures, ends)
+    for fault in case.fault_periods:
+        is_healthy &= (ends < fault.requested_ns) | (begins > (fault.healed_ns or np.inf))
+    pauses = (ends - begins)[is_healthy]
+    least_ns = LOAD_BEFORE_S * NS_PER_S if len(pauses) < _MIN_PAUSES else 0
+    return max(least_ns, _STALL_FACTOR * int(pauses.max(initial=0)))
 
 
 def _writes_at_risk(case: Case, fault: FaultRecord, within_ms: int) -> tuple[int, int]:

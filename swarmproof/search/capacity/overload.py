@@ -45,7 +45,7 @@ def read_recovery(trial: Trial, goal: Goal, stages: list[Stage], capacity_per_s:
     if trial.result is None:
         return Recovery(trial, overload, after, None, reason=trial.error)
     contents = contents_of(trial)
-    if deaths := contents.info.unexpected_deaths:
+    if (deaths := contents.info.unexpected_deaths) and "services" not in trial.checks_with("valid"):
         return Recovery(trial, overload, after, False, reason=deaths[0].partition("\n")[0].removesuffix(":"))
     store = contents.latency
     ended_s = store.span().begin_s + sum(one.duration_s for one in stages[:-1]) + ARRIVALS_LEAD_S * goal.by_rate

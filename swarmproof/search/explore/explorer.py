@@ -189,10 +189,11 @@ def _label(experiment: Experiment, specs: Sequence[FaultSpec]) -> str:
 def _ended_too_early(trial: Trial) -> bool:
     """Whether it is unknown only because the load ended before a fault's turn or before recovery."""
     unknown = set(trial.checks_with("unknown"))
-    if trial.result is None or trial.exit_code != EXIT_UNKNOWN or not unknown <= {"liveness", "faults"}:
+    if trial.result is None or trial.exit_code != EXIT_UNKNOWN or not unknown <= {"liveness", "faults", "services"}:
+        return False
+    if "services" in unknown and not trial.result.checks["services"].evidence["ended_before_deadline"]:
         return False
     if "faults" not in unknown:
         return True
     evidence = trial.result.checks["faults"].evidence
-    is_unfinished = any(not one["chosen"] or one["kind"].startswith("rolling") for one in evidence["faults"])
-    return is_unfinished and not evidence["unexpected_deaths"]
+    return any(not one["chosen"] or one["kind"].startswith("rolling") for one in evidence["faults"])

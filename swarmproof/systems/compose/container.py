@@ -295,6 +295,10 @@ class Container:
             code = json.load(answer).get("StatusCode")
         ended_ns = time.monotonic_ns()
         copier.join(1.0)
+        if code == 128 + Signals.SIGKILL and not self._end_is_wanted and not self._closed.is_set():
+            with suppress(EngineError):
+                if self.inspect()["State"].get("OOMKilled"):
+                    self._cause = ", because it ran out of memory"
         with self._lock:
             self._code, self.ended_ns = code, ended_ns
             is_crash = not self._closed.is_set() and (code is None or not self._end_is_wanted)

@@ -1,4 +1,4 @@
-"""When the engine starts a container's health checks.
+"""A container's health check: its latest result, running it on demand, and when the engine starts it.
 
 If a container is frozen while a check is starting, the engine cannot inspect or resume it until that check times out.
 """
@@ -7,12 +7,51 @@ import time
 from datetime import datetime
 from typing import Any, Final
 
+from swarmproof.redaction._logs import quote_output
 from swarmproof.systems.compose.container import Container
 from swarmproof.systems.compose.engine import EngineError
+from swarmproof.targets.base import _HealthCheck
 
 _DEFAULT_INTERVAL_NS: Final = 30_000_000_000
+_DEFAULT_TIMEOUT_NS: Final = 30_000_000_000
+_DEFAULT_RETRIES: Final = 3
+_CHECK_OUTPUT_CHARS: Final = 200
 #: The time that a request to pause may take to arrive. At most half of the interval is reserved for it.
 _MARGIN_S: Final = 0.5
+
+
+def _last_check(container: Container) -> _HealthCheck | None:
+    """The status alone would mislead: the engine sets it to unhealthy on a pause, until the next check."""
+    try:
+        details = container.inspect()
+    except EngineError:
+        return None
+    health = details["State"].get("Health") or {}
+    if details["State"]["Status"] != "running" or not health.get("Log"):
+        return None
+    last, retries = health["Log"][-1], details["Config"]["Healthcheck"].get("Retries") or _DEFAULT_RETRIES
+    is_starting, is_unhealthy = health["Status"] == "starting", health["FailingStreak"] >= retries
+    return _HealthCheck(last["End"], last["ExitCode"] == 0, is_starting, is_unhealthy)
+
+
+def _run_check(container: Container) -> str:
+    """Run the health check now, as the engine would. Returns why it failed, or "". Errors: EngineError."""
+    config = container.inspect()["Config"]
+    form, *words = config["Healthcheck"]["Test"]
+    command = [*(config.get("Shell") or ["/bin/sh", "-c"]), *words] if form == "CMD-SHELL" else words
+    timeout_s = (config["Healthcheck"].get("Timeout") or _DEFAULT_TIMEOUT_NS) / 1e9
+    try:
+        code, output = container.engine.execute(container.id, command, timeout_s)
+    except EngineError as error:
+        if not isinstance(error.__cause__, TimeoutError):
+            raise
+        return f"its health check does not end within {timeout_s:g} s"
+    return _describe_failure(code, output) if code else ""
+
+
+def _describe_failure(code: int, output: str) -> str:
+    output = " ".join(quote_output(output).split())[-_CHECK_OUTPUT_CHARS:]
+    return f"its health check exits with code {code}" + (f" ({output})" if output else "")
 
 
 def check_is_starting(container: Container) -> bool:

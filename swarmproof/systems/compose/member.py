@@ -3,19 +3,17 @@
 import time
 from collections.abc import Mapping
 
-from swarmproof.redaction._logs import quote_output
 from swarmproof.runtime.errors import TargetNotReady, TargetNotStarted
 from swarmproof.runtime.node import State
 from swarmproof.systems.compose.container import EXIT_REPORTED_WITHIN_S, POLL_S, Container
 from swarmproof.systems.compose.definition import Service
 from swarmproof.systems.compose.engine import EngineError
-from swarmproof.systems.compose.health import check_is_starting
+from swarmproof.systems.compose.health import _describe_failure, _last_check, _run_check, check_is_starting
 from swarmproof.systems.compose.inspection import listeners, stays_open
-from swarmproof.targets.base import LOOPBACK, Member
+from swarmproof.targets.base import LOOPBACK, Member, _HealthCheck
 
 #: Without a health check or a port, a container is ready when it has run this long.
 RUNNING_FOR_S = 1.0
-_CHECK_OUTPUT_CHARS = 200
 #: Those of Delve, Python, Java, Xdebug and Node. They say nothing about whether the service is ready.
 _DEBUGGER_PORTS = frozenset({2345, 40000, 5678, 5005, 9003, 9229})
 
@@ -38,6 +36,8 @@ class ContainerMember(Member):
         self._is_server = False
         #: Whether it is ready without listening on a port that only the file names.
         self._may_stay_silent = False
+        #: Whether the run went on without it, as an optional dependency that failed at the start.
+        self._is_left_out = False
 
     @property
     def stop_grace_s(self) -> float:
@@ -52,6 +52,24 @@ class ContainerMember(Member):
         """Whether it has finished as a one-shot job. Any service may be one, unless it listens or the plan calls it."""
         may_be_job = self.service.is_job or not (self.service.used or self._is_server)
         return may_be_job and self.process.has_ended and self.process.exit_code == 0
+
+    @property
+    def _has_health_check(self) -> bool:
+        return self.process.has_health_check and not self._is_left_out
+
+    def _last_health_check(self) -> _HealthCheck | None:
+        return _last_check(self.process) if self._has_health_check and self.process.state is State.RUNNING else None
+
+    def _probe_health(self) -> str:
+        if self._is_left_out or self.service.is_job:
+            return ""
+        if self.process.is_stopped_by_kernel():
+            return "it is paused"
+        if self.process.has_health_check:
+            return _run_check(self.process)
+        if not self.listens():
+            return "it no longer listens on a port that the plan uses"
+        return self._silence() if self._is_server else ""
 
     def can_pause_now(self) -> bool:
         return not (self.process.has_health_check and check_is_starting(self.process))
@@ -119,9 +137,7 @@ class ContainerMember(Member):
         if (health := state.get("Health")) and health["Status"] != "healthy":
             if not health.get("Log"):
                 return "its health check has not run yet"
-            last = health["Log"][-1]
-            output = " ".join(quote_output(last["Output"]).split())[-_CHECK_OUTPUT_CHARS:]
-            return f"its health check exits with code {last['ExitCode']}" + (f" ({output})" if output else "")
+            return _describe_failure(health["Log"][-1]["ExitCode"], health["Log"][-1]["Output"])
         tcp = [port for port, protocol in self.service.ports if protocol == "tcp"]
         if used := [port for port in tcp if port in self.service.used]:
             return next(filter(None, (self._closed(port, state["Pid"]) for port in used)), "")

@@ -161,6 +161,7 @@ class Stack(Target):
         self._failed = startup.failed
         for name, member in self.instances.items():
             if name in startup.failed:
+                member._is_left_out = True
                 self._limits.append(f"the stack with {name}, an optional dependency that failed at the start")
                 continue
             member.process.on_death = self._on_death

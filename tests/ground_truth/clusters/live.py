@@ -61,8 +61,7 @@ class ClusterRun(Harness):
         )
         target, host = self._commands(case) if case.target == COMMAND else self._containers(case)
         (self._folder / "plan.toml").write_text(
-            "[evidence]\nwrites_before_kill = 0\n"  # at this rate there may be none in the last 100 ms
-            + table("[[target]]", kind=case.target, **target)
+            table("[[target]]", kind=case.target, **target)
             + table("[load]", locustfile="scenario.py", users=USERS, run_time=10, host=host)
             + table("[load.options]", keys=4, **{"catch-up": 2})
             + table("[[fault]]", **FAULTS[case.fault][0], at=2, for_=2)

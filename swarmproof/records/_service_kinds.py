@@ -1,0 +1,23 @@
+"""The kinds of observation about services. Their subject is the name of a process or container."""
+
+from typing import Final
+
+#: From the exit until it was up again.
+RESTART: Final = "restarted service"
+EXIT: Final = "exited service"
+#: From the first to the last failed check.
+UNHEALTHY: Final = "unhealthy service"
+UNHEALTHY_AT_END: Final = "service unhealthy at the end"
+#: The proxy, the namespaces, a simulated disk, or what finds a cluster's leader.
+FAILED_HARNESS: Final = "failed harness part"
+
+# The judge derives these.
+UNRECOVERED: Final = "unrecovered service"
+FAILED_HEAL: Final = "failed heal"
+LEADER_CHANGE: Final = "leader change"
+
+
+def in_one_line(message: str) -> str:
+    """Keep only the last line of the quoted log, which has the error of a traceback."""
+    first, *log = message.split("\n")
+    return f"{first} {log[-1].strip()}" if log else first

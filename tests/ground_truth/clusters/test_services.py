@@ -1,0 +1,127 @@
+"""Real runs with a worker that no user calls and no fault hits: the verdict against the worker's own log."""
+
+import json
+import sys
+from pathlib import Path
+from typing import NamedTuple
+
+import pytest
+
+from tests.containers import images
+from tests.ground_truth.clusters import worker
+from tests.ground_truth.clusters.worker import DEGRADES, EXITS, LOOPS, PERIODIC, RETRIES, STUCK
+from tests.ground_truth.harness import DEADLINE_S, Harness, table
+from tests.leftovers import await_nothing_left
+from tests.verdicts import code_without_lag
+
+SCENARIO = """
+from locust import HttpUser, constant, task
+
+class Client(HttpUser):
+    wait_time = constant(0.1)
+
+    @task
+    def get(self):
+        self.client.get("/")
+"""
+CODES = {"valid": 0, "invalid": 1, "unknown": 2}
+
+
+class Case(NamedTuple):
+    behaviour: str
+    verdict: str
+    #: The worker's last event, if it does not depend on the moment.
+    ends: str = ""
+    has_fault: bool = True
+    #: The load ends about 7 s after the heal.
+    recovery_s: int = 5
+    tolerate: str = ""
+    #: Of a container's health check; 0 for a command.
+    interval_s: int = 0
+
+
+COMMANDS = [
+    Case(RETRIES, "valid", "healthy"),
+    Case(STUCK, "invalid", "unhealthy"),
+    Case(STUCK, "unknown", "unhealthy", recovery_s=12),
+    Case(STUCK, "valid", "unhealthy", tolerate="unhealthy{worker}"),
+    Case(EXITS, "invalid", "exit"),
+    Case(EXITS, "valid", "exit", tolerate="exits{worker}"),
+    Case(DEGRADES, "unknown", "unhealthy", has_fault=False),
+]
+CONTAINERS = [
+    Case(RETRIES, "valid", "healthy", interval_s=1),
+    Case(STUCK, "invalid", "unhealthy", interval_s=1),
+    Case(STUCK, "invalid", "unhealthy", interval_s=15),
+    Case(EXITS, "valid", "healthy", interval_s=1, recovery_s=10),
+    Case(LOOPS, "invalid", "exit", interval_s=1),
+    Case(PERIODIC, "unknown", has_fault=False, interval_s=1),
+    Case(PERIODIC, "valid", has_fault=False, interval_s=1, tolerate="restarts{worker}"),
+]
+
+
+class WorkerRun(Harness):
+    def outcome(self, case):
+        (self._folder / "scenario.py").write_text(SCENARIO)
+        targets, host = self._containers(case) if case.interval_s else self._commands(case)
+        (self._folder / "plan.toml").write_text(
+            f"tolerate = {json.dumps([case.tolerate] if case.tolerate else [])}\n"
+            + table("[evidence]", recovery_within_s=case.recovery_s)
+            + targets
+            + table("[load]", locustfile="scenario.py", users=2, run_time=14 if case.interval_s else 11, host=host)
+            + (table("[[fault]]", kind="kill", target="db", at=2, for_=2) if case.has_fault else "")
+        )
+        code = self._start("main", "swarmproof", "run", "plan.toml").wait(DEADLINE_S)
+        await_nothing_left(self._mark)
+        lines = (self._run / "nodes/worker/log").read_text().splitlines()
+        return code, self._json("verdict.json"), [json.loads(one)["event"] for one in lines if one.startswith('{"e')]
+
+    def _commands(self, case):
+        def target(name, behaviour, *database):
+            command = [sys.executable, worker.__file__, behaviour, "127.0.0.1", "{port}", *database]
+            return table("[[target]]", kind="command", name=name, command=command, ready="http://127.0.0.1:{port}/")
+
+        return target("db", RETRIES) + target("worker", case.behaviour, "127.0.0.1", "{db.port}"), "{db.url}"
+
+    def _containers(self, case):
+        def service(words, interval_s):
+            check = {"test": "wget -qO- 127.0.0.1:8000", "interval": f"{interval_s}s", "retries": 2}
+            return {
+                "image": images.python(),
+                "volumes": [f"{Path(worker.__file__)}:/worker.py:ro"],
+                "command": f"python /worker.py {words}",
+                "healthcheck": check | {"start_period": "30s"},
+                "restart": "always",
+            }
+
+        services = {
+            "db": service(f"{RETRIES} 0.0.0.0 8000", 1),
+            "worker": service(f"{case.behaviour} 0.0.0.0 8000 db 8000", case.interval_s)
+            | {"depends_on": {"db": {"condition": "service_healthy"}}},
+        }
+        (self._folder / "compose.yaml").write_text(json.dumps({"services": services}))
+        return table("[[target]]", kind="compose"), "http://{db:8000}"
+
+
+def param(case):
+    mark = pytest.mark.extended if case in COMMANDS[:2] else pytest.mark.soak
+    name = f"{case.behaviour}-{case.verdict}-{case.interval_s}"
+    return pytest.param(case, id=name, marks=pytest.mark.containers if case.interval_s else mark)
+
+
+@pytest.mark.parametrize("case", [param(case) for case in COMMANDS + CONTAINERS])
+def test_the_verdict_agrees_with_the_workers_log(tmp_path, case):
+    with WorkerRun(tmp_path) as run:
+        code, verdict, events = run.outcome(case)
+    assert {"unhealthy", "exit"} & set(events)
+    assert case.ends in ("", events[-1])
+    assert code_without_lag(code, verdict) == CODES[case.verdict], verdict["summary"]
+    found = [one for one in verdict["observations"] if one["check"] == "services"]
+    assert {one["subject"] for one in found} <= {"worker"}
+    deciding = {one["effect"] for one in found} - {"explained"}
+    assert case.verdict in deciding if case.verdict != "valid" else not deciding
+    restarts = sum(one["count"] for one in found if one["kind"] == "restarted service")
+    if case.interval_s and case.behaviour == EXITS:
+        assert restarts == events.count("exit")
+    elif case.behaviour == PERIODIC:  # the first and the last may lie outside the test
+        assert 0 < restarts <= events.count("exit") <= restarts + 2

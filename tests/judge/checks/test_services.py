@@ -1,0 +1,110 @@
+"""Exits, restarts and failed health checks against the recovery deadline, and kills between slow writes."""
+
+import pytest
+
+from swarmproof.judge import judge
+from swarmproof.records._observations import Observation, append_observation
+from swarmproof.records._service_kinds import EXIT, FAILED_HARNESS, RESTART, UNHEALTHY, UNHEALTHY_AT_END
+from swarmproof.records.leadership import Leader, append_leader
+from tests.judge.synthetic import MS, S, fault, simulate, write_run
+
+START = 1000 * S
+
+
+def a_run(root, *, has_fault=True, load_s=30, **facts):
+    """The fault lasts from 4 s to 5 s, so its deadline is at 15 s."""
+    kill = fault(1, 4.0, START)
+    kill.healed_ns = START + 5 * S
+    history = simulate(3, start_ns=START, seconds=8.0)
+    run = write_run(root, history, faults=[kill] * has_fault, start_ns=START, facts=facts)
+    run.update_json("run.json", {"load": run.read_json("run.json").get("load", {}) | {"end_ns": START + load_s * S}})
+    return run
+
+
+def observe(run, kind, from_s, to_s=None, subject="worker"):
+    to_ns = to_s and START + to_s * S
+    append_observation(run, Observation(kind, subject, f"{subject} had trouble", START + from_s * S, to_ns))
+
+
+@pytest.mark.parametrize(
+    ("kind", "from_s", "to_s", "settings", "verdict"),
+    [
+        (RESTART, 4, 7, {}, "valid"),
+        (RESTART, 4, 18, {}, "invalid"),
+        (RESTART, 2, 3, {}, "unknown"),
+        (RESTART, 20, 21, {}, "unknown"),
+        (RESTART, 20, 21, {"tolerate": ["restarts{worker}"]}, "valid"),
+        (RESTART, 20, 21, {"tolerate": ["restarts{web}"]}, "unknown"),
+        (EXIT, 4, None, {}, "invalid"),
+        (EXIT, 4, None, {"load_s": 12}, "unknown"),
+        (EXIT, 4, None, {"has_fault": False}, "unknown"),
+        (UNHEALTHY, 5, 12, {}, "valid"),
+        (UNHEALTHY, 5, 17, {}, "invalid"),
+        (UNHEALTHY, 5, 17, {"evidence": {"recovery_within_s": 20}}, "valid"),
+        (UNHEALTHY, 5, 8, {"has_fault": False}, "unknown"),
+        (UNHEALTHY, 5, 20, {"has_fault": False}, "invalid"),
+        (UNHEALTHY, 5, 20, {"has_fault": False, "tolerate": ["overload"]}, "valid"),
+        (UNHEALTHY_AT_END, 30, 30, {}, "invalid"),
+        (UNHEALTHY_AT_END, 30, 30, {"tolerate": ["overload", "restarts"]}, "invalid"),
+        (UNHEALTHY_AT_END, 5, 12, {"load_s": 12}, "unknown"),
+    ],
+)
+def test_by_the_deadline_every_service_is_healthy(tmp_path, *, kind, from_s, to_s, settings, verdict):
+    run = a_run(tmp_path, **settings)
+    observe(run, kind, from_s, to_s)
+    check = judge(run).check("services")
+    assert check.verdict == verdict
+    assert [(one.subject, one.is_listed) for one in check.rulings] == [("worker", True)]
+
+
+def test_a_tolerance_for_a_service_covers_its_replicas(tmp_path):
+    run = a_run(tmp_path, tolerate=["restarts{web}"], targets=[{"name": "web", "members": [{"name": "web2"}]}])
+    observe(run, RESTART, 20, 21, "web2")
+    assert judge(run).check("services").verdict == "valid"
+
+
+def test_a_service_is_not_blamed_when_the_harness_failed(tmp_path):
+    run = a_run(tmp_path)
+    observe(run, UNHEALTHY_AT_END, 30, 30)
+    observe(run, FAILED_HARNESS, 6, subject="links")
+    assert judge(run).check("services").verdict == "unknown"
+
+
+def test_a_death_in_an_older_run_is_still_unknown(tmp_path):
+    run = a_run(tmp_path, unexpected_deaths=["worker died: it exited with code 1", "n2 died: SIGSEGV"])
+    observe(run, RESTART, 4, 5)
+    rulings = judge(run).check("services").rulings
+    assert [(one.subject, one.effect) for one in rulings] == [("n2", "unknown"), ("worker", "explained")]
+
+
+@pytest.mark.parametrize(("at_s", "effects"), [(5, []), (20, ["noted"])])
+def test_a_new_leader_without_a_fault_is_noted(tmp_path, at_s, effects):
+    run = a_run(tmp_path)
+    for change in ((START - S, "n1", 1), (START + at_s * S - 1, None, 1), (START + at_s * S, "n2", 2)):
+        append_leader(run, Leader(change[0], "raft", *change[1:]))
+    assert [one["effect"] for one in judge(run).to_json()["observations"] if one["check"] == "services"] == effects
+
+
+@pytest.mark.parametrize(
+    ("is_slow", "before", "facts", "verdict"),
+    [
+        (True, {}, {}, "valid"),
+        (True, {}, {"evidence": {"writes_before_kill": 1}}, "unknown"),
+        (False, {}, {}, "unknown"),  # fast users that stalled
+        (False, {"hides_commits": True}, {}, "valid"),
+    ],
+)
+def test_a_kill_may_fall_between_two_slow_writes(tmp_path, is_slow, before, facts, verdict):
+    kill = fault(1, 4.0, START)
+    kill.before |= before
+
+    def is_kept(operation):
+        if operation.op == "get" or operation.return_ns is None:
+            return True
+        since_kill = operation.return_ns - kill.requested_ns
+        return 300 * MS < since_kill % S < 400 * MS if is_slow else abs(since_kill) > 500 * MS
+
+    history = list(filter(is_kept, simulate(3, start_ns=START, seconds=8.0)))
+    check = judge(write_run(tmp_path, history, faults=[kill], start_ns=START, facts=facts)).check("faults")
+    assert check.verdict == verdict
+    assert bool(check.not_checked) == (is_slow and verdict == "valid")
