@@ -1,15 +1,49 @@
 """One check for each `@invariant` of the locustfile, from the outcomes in run.json."""
 
-from typing import Any
+import re
+from dataclasses import replace
+from typing import Any, Final
 
 from swarmproof.judge.case import Case
-from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined
-from swarmproof.records._invariants import HELD, VIOLATED
+from swarmproof.judge.history import FAILED_CAS, GET, STATUS_OK
+from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined, grouped
+from swarmproof.records._invariants import _BLIND, _UNTESTED_INVARIANTS, _WORKER_ONLY_STATE, HELD, VIOLATED
+from swarmproof.records._observations import Observation
 from swarmproof.records._run_info import InvariantOutcome
+
+#: Requests that are taken to change nothing that an invariant is about: reads, by their method or name, and logins.
+_NO_WRITE: Final = re.compile(
+    r"^(?:GET|HEAD|OPTIONS|TRACE|QUERY|PROPFIND|SELECT) |^\S+ (?:select|query|get|read)\b"
+    r"|\b(?:log[-_]?(?:in|on|out)|sign[-_]?(?:in|out)|o?auth2?|authenticate|sessions?|token|search)/?$",
+    re.IGNORECASE,
+)
 
 
 def checks(case: Case) -> list[Check]:
-    return [_check(entry) for entry in case.info.invariants]
+    found = [_check(entry) for entry in case.info.invariants]
+    return [_with_load(check, case) if check.verdict == VALID else check for check in found]
+
+
+def _with_load(check: Check, case: Case) -> Check:
+    """Qualify an invariant that held: if the load changed nothing, it merely still holds."""
+    latency, history, activity = case.latency, case.history, case.events.activity
+    outcomes = {name: latency.outcomes(name) for name in latency.operations()} if latency is not None else {}
+    writes = {name: counts for name, counts in outcomes.items() if not _NO_WRITE.search(name)}
+    # A load that only reads has been tested if a read succeeded.
+    tried = {name: counts for name, counts in (writes or outcomes).items() if any(counts[:3])}
+    failing = [name for name, (ok, *_) in tried.items() if not ok]
+    changes_keys = (history.kind != GET) & (history.kind != FAILED_CAS) & (history.status == STATUS_OK)
+    title = check.evidence["invariant"]
+    if not failing:
+        return check
+    if len(failing) < len(tried) or changes_keys.any() or (activity.changes & activity.is_ok).any():
+        return replace(check, not_checked=(f"invariants under {', '.join(failing[:3])}, which never succeeded",))
+    failed = grouped(sum(sum(counts[:3]) for counts in tried.values()))
+    text = (
+        f"the invariant {title!r} was not put to the test: no {'write' if writes else 'request'} succeeded "
+        f"({failed} failed, such as {failing[0]})"
+    )
+    return replace(check, observations=(Observation(_UNTESTED_INVARIANTS, title, text),))
 
 
 def _check(entry: InvariantOutcome) -> Check:
@@ -18,6 +52,12 @@ def _check(entry: InvariantOutcome) -> Check:
     examined = Examined(1, "final states")
     if entry.outcome == HELD:
         return Check(name, VALID, f"the invariant {title!r} held after the load", evidence, examined=examined)
+    if entry.outcome == _BLIND:
+        text = (
+            f"the invariant {title!r} runs in the master, but reads {message}, which only the workers have changed; "
+            "run without workers, or ask the application or a Ledger instead"
+        )
+        return Check(name, UNKNOWN, text, evidence, observations=(Observation(_WORKER_ONLY_STATE, title, text),))
     if entry.outcome != VIOLATED:
         return Check(name, UNKNOWN, f"the invariant {title!r} could not be checked: {message}", evidence)
     sentence = f"the invariant {title!r} is violated: {message}"

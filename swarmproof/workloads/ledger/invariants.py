@@ -11,9 +11,11 @@ import gevent
 from swarmproof.fleet import extension  # noqa: F401  (attaches itself, so plain `locust` records and judges)
 from swarmproof.fleet._final_reads.phase import READERS, FinalReader, FinalReadPhase
 from swarmproof.locust_adapter.frames import is_rerun
-from swarmproof.records._invariants import HELD, UNDECIDED, VIOLATED
+from swarmproof.records._invariants import _BLIND, HELD, UNDECIDED, VIOLATED
 from swarmproof.records._run_info import InvariantOutcome, RunInfo, update_run_info
 from swarmproof.records.durations import parse_duration_s
+from swarmproof.redaction import redact
+from swarmproof.workloads.ledger._worker_state import WorkerState
 from swarmproof.workloads.ledger.read_client import RECOVERY_S, ReadClient, describe, time_limit
 from swarmproof.workloads.ledger.reading import DRAIN_S, LedgerFinalReader
 
@@ -21,6 +23,7 @@ F = TypeVar("F", bound=Callable[..., Any])
 Login = Callable[[Any], Any]
 
 TIMEOUT_S: Final = 60.0
+_MAX_NAMED: Final = 3
 
 
 class Invariant(NamedTuple):
@@ -33,6 +36,7 @@ class Invariant(NamedTuple):
 
 
 _DECLARED: Final[dict[str, Invariant]] = {}
+_WORKER_STATE: Final = WorkerState(lambda: {name: one.function for name, one in _DECLARED.items()})
 
 
 @overload
@@ -51,7 +55,8 @@ def invariant(
             assert client.get("/stock").json()["count"] >= 0
 
     A failed assertion, or returning False, makes the verdict INVALID. Any other exception, or taking longer than
-    `timeout` (seconds, or a text such as "2m"), makes it UNKNOWN. `name` defaults to the function's name.
+    `timeout` (seconds, or a text such as "2m"), makes it UNKNOWN. So does reading a variable that only workers have
+    changed, or a load in which every write failed. `name` defaults to the function's name.
 
     `client` is a requests session for the users' host, or for `host`. `login(client)` runs first, and defaults to the
     login of the first ledger on the same host. Raises TypeError or ValueError for invalid arguments.
@@ -140,7 +145,10 @@ class InvariantFinalReader(FinalReader):
             gevent.sleep(DRAIN_S)  # the application may still be serving the last requests
         for name, one in list(_DECLARED.items()):
             self.phase.say(f"checking the invariant {name!r}")
+            before = _WORKER_STATE.take(name)
             self._outcomes[name] = evaluate(one, self.phase.environment)
+            if hidden := _WORKER_STATE.only_in_workers(name, before):
+                self._outcomes[name] = _BLIND, redact(", ".join(hidden[:_MAX_NAMED]))
             self._record()
 
     def _record(self) -> None:

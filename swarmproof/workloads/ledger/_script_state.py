@@ -1,0 +1,245 @@
+"""Finds the script's variables that a function reads, and takes fingerprints of their values.
+
+The search follows the function's bytecode through globals, closures, default arguments, attributes, constant keys and
+the script's own functions. It runs none of the script's code.
+"""
+
+import contextlib
+import dis
+import functools
+import hashlib
+import inspect
+import itertools
+import site
+import sys
+import sysconfig
+from collections import defaultdict, deque
+from collections.abc import Callable, Iterator, Mapping
+from datetime import date, timedelta
+from numbers import Number
+from pathlib import Path
+from types import CodeType, FunctionType, MethodType, ModuleType
+from typing import Any, Final
+from uuid import UUID
+
+#: A fingerprint covers so many objects, and the length of each container that it reaches.
+_MAX_OBJECTS: Final = 200_000
+_MAX_FUNCTIONS: Final = 500
+_PLAIN: Final = frozenset({str, bytes, int, float, bool, type(None)})
+_VALUES: Final = (str, bytes, bytearray, Number, date, timedelta, UUID, itertools.count)
+#: Library classes that only hold data, in their attributes.
+_HOLDERS: Final = ("queue", "collections", "argparse", "types")
+_LIBRARIES: Final = (sysconfig.get_path("stdlib"), *site.getsitepackages(), str(Path(__file__).parents[2]))
+_LOADS: Final = ("LOAD_GLOBAL", "LOAD_NAME", "LOAD_DEREF", "LOAD_FAST")
+_MISSING: Final = object()
+
+#: An attribute's name, or a key in a tuple.
+_Step = str | tuple[Any]
+
+
+def fingerprints(function: Callable[..., Any]) -> dict[str, str]:
+    """Return a digest for each variable that `function` reads. Keys are `function name:expression`."""
+    search = _Search()
+    search.follow(function)
+    return search.found
+
+
+class _Search:
+    def __init__(self) -> None:
+        self.found: dict[str, str] = {}
+        self._followed: set[tuple[int, int]] = set()
+        self._digests: dict[int, tuple[Any, str]] = {}
+
+    def follow(self, function: Any, owner: Any = _MISSING) -> None:
+        """Search a callable of the script. `owner` is its `self` or `cls`."""
+        if isinstance(function, functools.partial):
+            self._note("partial:the arguments of a partial", (function.args, function.keywords))
+            self.follow(function.func)
+        elif isinstance(function, MethodType):
+            self.follow(function.__func__, function.__self__)
+        elif isinstance(function, staticmethod | classmethod):
+            self.follow(function.__func__, owner if isinstance(function, classmethod) else _MISSING)
+        elif isinstance(function, property):
+            self.follow(function.fget, owner)
+        elif (key := (id(function), id(owner))) not in self._followed and len(self._followed) < _MAX_FUNCTIONS:
+            self._followed.add(key)
+            if isinstance(function, FunctionType) and _is_script(function.__code__.co_filename):
+                self._search(function, function.__code__, _variables(function, owner))
+            elif _is_script_class(type(function)):
+                self.follow(inspect.getattr_static(function, "__call__", None), function)
+            if (wrapped := _attributes(function).get("__wrapped__")) is not None:
+                self.follow(wrapped, owner)
+
+    def _search(self, function: FunctionType, code: CodeType, variables: dict[str, Any]) -> None:
+        variables = variables | dict(_imports(code))
+        for name, is_global, steps in _expressions(code):
+            value = (function.__globals__ if is_global else variables).get(name, _MISSING)
+            if is_global or name in variables:
+                self._resolve(f"{function.__qualname__}:{name}", value, steps)
+        for inner in code.co_consts:
+            if isinstance(inner, CodeType):
+                self._search(
+                    function, inner, {name: variables[name] for name in inner.co_freevars if name in variables}
+                )
+
+    def _resolve(self, label: str, value: Any, steps: list[_Step]) -> None:
+        for step in steps:
+            if isinstance(value, ModuleType) and not _is_script(vars(value).get("__file__")):
+                return
+            if isinstance(step, tuple):
+                if not isinstance(value, dict):
+                    self.follow(inspect.getattr_static(value, "get", None), value)
+                    break
+                label, value = f"{label}[{step[0]!r}]", _entries(value).get(step[0], _MISSING)
+                continue
+            part = inspect.getattr_static(value, step, _MISSING)
+            if inspect.ismemberdescriptor(part) and not isinstance(value, type):
+                part = getattr(value, step, _MISSING)
+            is_method = isinstance(part, FunctionType | classmethod | staticmethod | property)
+            if is_method and (isinstance(value, type) or step not in _attributes(value)):
+                self.follow(part, value)
+                if _is_script(getattr(_code_of(part), "co_filename", None)):
+                    return
+                break
+            if inspect.ismethoddescriptor(part) or inspect.isgetsetdescriptor(part):
+                break
+            label, value = f"{label}.{step}", part
+        self._note(label, value)
+
+    def _note(self, label: str, value: Any) -> None:
+        if id(value) not in self._digests:
+            self._digests[id(value)] = value, ""  # the reference keeps the id from being used again
+            digest = hashlib.sha256()
+            for text in self._contents(value):
+                digest.update(text.encode(errors="replace"))
+            self._digests[id(value)] = value, digest.hexdigest()[:16]
+        # Two closures of one function have the same labels.
+        self.found[label] = self.found.get(label, "") + self._digests[id(value)][1]
+
+    def _contents(self, root: Any) -> Iterator[str]:
+        """Describe the data that can be reached from `root`. Objects of libraries are left out."""
+        pending, seen = deque([root]), {}
+        for _ in range(_MAX_OBJECTS):
+            if not pending:
+                return
+            value = pending.popleft()
+            if isinstance(value, _VALUES) and not _is_script_class(type(value)):
+                yield repr(value)
+            elif id(value) not in seen:
+                seen[id(value)] = value
+                if callable(value) and not isinstance(value, type):
+                    self.follow(value)
+                parts = _parts(value)
+                yield f"{type(value).__name__}({len(parts)})"
+                if _PLAIN.issuperset(map(type, parts)):
+                    yield repr(parts)
+                else:
+                    pending.extend(parts[: _MAX_OBJECTS - len(pending)])
+
+
+def _parts(value: Any) -> list[Any]:
+    kind = type(value)
+    if isinstance(value, dict):
+        entries = _entries(value)
+        return [*entries.keys(), *entries.values()]
+    if isinstance(value, list | tuple | set | frozenset | deque):
+        return list(value)
+    if kind.__module__ in ("numpy", "array") and hasattr(value, "tobytes"):
+        return [value.tobytes()]
+    if "queue" in kind.__module__ and hasattr(value, "queue"):
+        return list(value.queue)
+    if isinstance(value, ModuleType):
+        is_data = _is_script(vars(value).get("__file__"))
+    else:
+        is_data = _is_script_class(value if isinstance(value, type) else kind) or kind.__module__ in _HOLDERS
+    if not is_data:
+        return []
+    slots = [name for base in kind.__mro__ for name, one in vars(base).items() if inspect.ismemberdescriptor(one)]
+    fields = {name: getattr(value, name, None) for name in slots if not name.startswith("__")} | dict(
+        _attributes(value)
+    )
+    own = [part for name, one in fields.items() if not name.startswith("__") for part in (name, one)]
+    return [*own, *(base for base in (value if isinstance(value, type) else kind).__mro__ if _is_script_class(base))]
+
+
+def _entries(table: dict[Any, Any]) -> Mapping[Any, Any]:
+    """Leave out the empty entries of a defaultdict, which are added by reading it."""
+    if not isinstance(table, defaultdict):
+        return table
+    return {key: one for key, one in table.items() if not isinstance(one, Number | str | list | set | dict) or one}
+
+
+def _attributes(value: Any) -> Mapping[str, Any]:
+    try:
+        return vars(value)
+    except TypeError:
+        return {}
+
+
+def _code_of(method: Any) -> CodeType | None:
+    function = method.fget if isinstance(method, property) else getattr(method, "__func__", method)
+    return getattr(function, "__code__", None)
+
+
+def _is_script(file: object) -> bool:
+    return isinstance(file, str) and not file.startswith((*_LIBRARIES, "<frozen"))
+
+
+@functools.lru_cache(maxsize=1000)
+def _is_script_class(kind: type) -> bool:
+    module = sys.modules.get(kind.__module__)
+    return module is None or _is_script(vars(module).get("__file__"))
+
+
+def _variables(function: FunctionType, owner: Any) -> dict[str, Any]:
+    """Return the local variables whose values are known before the call."""
+    code, defaults = function.__code__, function.__defaults__ or ()
+    arguments = code.co_varnames[: code.co_argcount]
+    known = dict(zip(reversed(arguments), reversed(defaults), strict=False)) | (function.__kwdefaults__ or {})
+    if arguments and owner is not _MISSING:
+        known[arguments[0]] = owner
+    for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
+        known[name] = _MISSING
+        with contextlib.suppress(ValueError):  # it has no value yet
+            known[name] = cell.cell_contents
+    return known
+
+
+def _imports(code: CodeType) -> Iterator[tuple[str, Any]]:
+    """Yield the local names that `import` statements bind, with their values. Nothing is imported."""
+    module = value = _MISSING
+    for one in dis.get_instructions(code):
+        if one.opname == "IMPORT_NAME":
+            module, value = (sys.modules.get(name, _MISSING) for name in (one.argval, one.argval.partition(".")[0]))
+        elif one.opname == "IMPORT_FROM":
+            is_ours = _is_script(_attributes(module).get("__file__"))
+            value = _attributes(module).get(one.argval, _MISSING) if is_ours else _MISSING
+        elif one.opname in ("STORE_FAST", "STORE_DEREF") and value is not _MISSING:
+            yield one.argval, value
+            value = _MISSING
+
+
+def _expressions(code: CodeType) -> Iterator[tuple[str, bool, list[_Step]]]:
+    """Yield each variable that is loaded, whether it is global, and the attributes and keys that follow it."""
+    listed = [one for one in dis.get_instructions(code) if one.opname not in ("EXTENDED_ARG", "PRECALL")]
+    for place, one in enumerate(listed):
+        if one.opname.startswith(_LOADS) or one.opname == "STORE_FAST_LOAD_FAST":
+            *others, name = one.argval if isinstance(one.argval, tuple) else [one.argval]
+            yield from ((other, False, []) for other in others)
+            yield name, one.opname in _LOADS[:2], list(_steps(listed, place + 1))
+
+
+def _steps(listed: list[dis.Instruction], place: int) -> Iterator[_Step]:
+    while place + 2 < len(listed):
+        one, second, third = listed[place : place + 3]
+        is_attribute = one.opname in ("LOAD_ATTR", "LOAD_METHOD")
+        if is_attribute and one.argval == "get" and second.opname == "LOAD_CONST" and third.opname == "CALL":
+            yield (second.argval,) if third.argval == 1 else one.argval
+            return
+        if is_attribute:
+            yield one.argval
+        elif one.opname == "LOAD_CONST" and (second.opname == "BINARY_SUBSCR" or second.argrepr == "[]"):
+            yield (one.argval,)
+        else:
+            return
+        place += 1 if is_attribute else 2
