@@ -9,6 +9,8 @@ from typing import Final, NamedTuple
 
 from swarmproof.judge.verdict import INVALID, UNKNOWN
 from swarmproof.records import _service_kinds as services
+from swarmproof.records import ledgers
+from swarmproof.records._invariants import _UNTESTED_INVARIANTS, _WORKER_ONLY_STATE
 from swarmproof.records._observations import DAMAGED_RECORDS
 
 #: The effect of an observation that leaves the verdict alone, and is printed beside it.
@@ -98,6 +100,25 @@ RULES: Final[dict[str, Rule]] = {
     services.FAILED_HARNESS: Rule("swarmproof's proxy, network, simulated disk or health probe failed", UNKNOWN),
     # The locustfile.
     # Final reads.
+    ledgers._VANISHED_WRITES: Rule(
+        "A final read lacked a required write that an earlier one had shown", INVALID, tolerances=("stale",)
+    ),
+    ledgers._DISAGREEING_READS: Rule(
+        "A duplicate or an unacknowledged write was in some final reads only", UNKNOWN, tolerances=("stale",)
+    ),
+    ledgers._ORPHAN_ENTRIES: Rule(
+        "A ledger has an entry that the ledger it `follows` lacks", INVALID, tolerances=("orphans",)
+    ),
+    ledgers._REFUSED_ENTRIES: Rule("A refused write exists", INVALID),
+    ledgers._UNWRITTEN_ENTRIES: Rule("A list has a ref of this test's series that no write used", UNKNOWN),
+    ledgers._ALTERED_ENTRIES: Rule(
+        "A list has a value that resembles this test's refs, such as a shortened one", NOTED, tolerances=("altered",)
+    ),
+    ledgers._UNDECIDED_WRITES: Rule(
+        "A write is missing, and its block had an unobserved client or ambiguous steps", UNKNOWN
+    ),
+    _UNTESTED_INVARIANTS: Rule("An invariant held, but every write failed", UNKNOWN, tolerances=("refusals",)),
+    _WORKER_ONLY_STATE: Rule("An invariant reads a variable that only workers have changed", UNKNOWN),
     DIVERGED_NODES: Rule("The nodes of a store disagree in the final reads, in a way that the claim allows", NOTED),
     INCOMPLETE_FINAL_STATE: Rule("A node was late for the final reads or missed some that the claim can spare", NOTED),
     # Records.

@@ -3,7 +3,7 @@
     declare  {"format": 1, "within_s": 30.0, "follows": "orders"}; any process may repeat it
     write    the ref, or [ref, id, attempts] once acknowledged; `error` describes the request and its response
     detail   [ref, id, attempts] of a write that was not acknowledged, or whose id was assigned later;
-             a fourth item, `PARTIAL` or `STOPPED`, says why it is indeterminate
+             a fourth item, such as `PARTIAL` or `STOPPED`, says why it is indeterminate
     proof    the ref that the reader found; if it failed, `error` is the cause
     found    [number of the read, a chunk of its result]
     read     how that result was obtained (`Reading`); if it failed, `error` is the cause
@@ -11,7 +11,7 @@
 Refs and ids are recorded as text (`as_text`).
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from itertools import islice
 from typing import Any, Final, NamedTuple
 
@@ -33,6 +33,19 @@ NOT_WRITES: Final = (DECLARE, DETAIL, PROOF, FOUND, READ)
 PARTIAL: Final = "partial"
 #: Its user was stopped in the block, usually by the end of the load.
 STOPPED: Final = "stopped"
+#: Its block used an HTTP client whose response could not be seen. It can be noted after an acknowledgement.
+_UNOBSERVED: Final = "unobserved"
+#: Of different requests to one path, some succeeded and some failed: they may be retries or separate operations.
+_AMBIGUOUS: Final = "ambiguous"
+
+#: The kinds of observation that the checks of ledgers report.
+_VANISHED_WRITES: Final = "vanished writes"
+_DISAGREEING_READS: Final = "disagreeing reads"
+_ORPHAN_ENTRIES: Final = "orphan entries"
+_REFUSED_ENTRIES: Final = "refused entries"
+_UNWRITTEN_ENTRIES: Final = "unwritten entries"
+_ALTERED_ENTRIES: Final = "altered entries"
+_UNDECIDED_WRITES: Final = "undecided writes"
 
 MAX_REQUEST_LENGTH: Final = 300
 _CHUNK: Final = 5000
@@ -49,6 +62,18 @@ class Reading(NamedTuple):
     watched_s: float = 0.0
     #: Why absence from the result proves nothing, such as a reader that returns one page only.
     doubt: str = ""
+    #: The number of successful reads and, if they disagreed, how many of this test's values some of them showed.
+    reads: int = 0
+    sizes: Sequence[int] = ()
+    #: Each of these is a count followed by examples, or empty. Required writes that a read lacked after an earlier one
+    #: had shown them, and other values about which the reads disagreed.
+    vanished: Sequence[Any] = ()
+    unsteady: Sequence[Any] = ()
+    #: Values that have the form of this ledger's refs but belong to no write, and values that contain such a ref.
+    unwritten: Sequence[Any] = ()
+    altered: Sequence[Any] = ()
+    #: By how many rows of others the list has grown since before the load.
+    foreign: int = 0
 
 
 def as_text(value: object) -> str:
@@ -100,6 +125,10 @@ class LedgerLog(NamedTuple):
         """For an id that becomes known after `end_write`."""
         self._note(DETAIL, [ref, server_id, 1])
 
+    def _retract(self, ref: str) -> None:
+        """Make an acknowledged write indeterminate: its request was sent after its block had ended."""
+        self._note(DETAIL, [ref, None, 1, _UNOBSERVED])
+
     def proof(self, ref: str | None, *, error: str = "") -> None:
         """The reader found this write or, with `error`, did not. One success proves it."""
         self._note(PROOF, ref, error=error)
@@ -113,7 +142,7 @@ class LedgerLog(NamedTuple):
     ) -> None:
         """`found`: the refs or ids that exist, with repetitions. `stored`: by id, the ref that a lookup returned.
 
-        Only a ledger's last read is judged.
+        Only a ledger's last record is judged; `how` has what the earlier reads showed.
         """
         total = 0
         for values in (iter(found), iter((stored or {}).items())):

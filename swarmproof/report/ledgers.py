@@ -8,6 +8,7 @@ from swarmproof.report.json_values import is_number, mapping, objects
 from swarmproof.report.numbers import count
 
 _KINDS: Final = {"lost": "lost", "duplicated": "duplicated", "refused_present": "refused but present"}
+_OBSERVED: Final = {"vanished": "missing from some reads", "orphans": "without a write to follow"}
 _COUNTS: Final = ("acknowledged", "indeterminate", "refused", "retries", "found", *_KINDS)
 _FOUND: Final = {
     "acknowledged": "acknowledged_found",
@@ -41,6 +42,7 @@ def ledger_lines(verdict: Mapping[str, Any]) -> list[str]:
     for name, ledger in ledgers_of(verdict).items():
         parts = [_outcomes(ledger)]
         read = [f"{_count(ledger[one])} {one}" for one in ("lost", "duplicated") if is_number(ledger.get(one))]
+        read += [f"{_count(ledger[one])} {label}" for one, label in _OBSERVED.items() if ledger.get(one)]
         parts.append(", ".join(read) or "not verified")
         if risks := objects(ledger.get("at_risk")):
             in_flight = sum(risk[one] for risk in risks for one in _AT_RISK[1:] if is_number(risk.get(one)))

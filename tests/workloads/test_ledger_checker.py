@@ -88,7 +88,8 @@ def test_counts_equal_those_of_a_naive_model(tmp_path_factory, rows, data):
         required, got = sum(row[0] for row in model), results[name]
         assert (got.lost_refs, got.duplicated_refs, got.refused_present_refs) == (lost, twice, present)
         assert (got.acknowledged, got.lost, got.duplicated) == (required, len(lost), len(twice))
-        assert got.verdict == ("invalid" if lost or twice or present else "valid" if required else "unknown")
+        orphans = name == "jobs" and any(status == INFO and jobs and not orders for status, orders, jobs in rows)
+        assert got.verdict == ("invalid" if lost or twice or present or orphans else "valid" if required else "unknown")
 
 
 @pytest.mark.parametrize(

@@ -2,15 +2,24 @@
 
 import re
 from collections.abc import Collection, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import groupby
 from typing import Final, NamedTuple
+from urllib.parse import unquote, urljoin, urlsplit
 
 from swarmproof.records.operations import FAIL, INFO, OK
 from swarmproof.redaction import redact
+from swarmproof.workloads.ledger import _graphql
 
 _READING: Final = frozenset({"GET", "HEAD", "OPTIONS", "TRACE", "QUERY", "PROPFIND", "SELECT"})
 _SUCCESS: Final = re.compile(r"(?:->|,) 2\d\d(?:[,;]|$)")
+#: These statuses ask for the same request at another address (RFC 9110, 15.4.8 and 15.4.9).
+_REPEATING: Final = (307, 308)
+_LOGIN: Final = re.compile(r"log[-_]?[io]n|sign[-_]?in|\b(?:sso|o?auth2?|authorize|sessions?|token)\b", re.IGNORECASE)
+#: What may differ between the attempts of one operation: times, counters and random ids.
+_VARYING: Final = re.compile(rb"(?<![\w-])(?:[A-Za-z_-]*+\d[\w-]*+|[a-f]{8,}\b)")
+#: So much of a body is kept until its block ends.
+_MAX_BODY_BYTES: Final = 1 << 14
 _MAX_SHOWN_PATH: Final = 80
 _MAX_SHOWN_ATTEMPTS: Final = 6
 
@@ -36,9 +45,33 @@ class Attempt:
     #: The socket address of the server, if it is known.
     peer: tuple[str, int] | None = None
 
+    #: These tell operations on one path apart. They may hold credentials, and are never recorded.
+    query: str = field(default="", repr=False)
+    body: bytes = field(default=b"", repr=False)
+    location: str = field(default="", repr=False)
+    #: The attempt whose 307 or 308 led to this one.
+    previous_hop: "Attempt | None" = None
+    #: It stands for whatever the client named by `path` has done.
+    is_unobserved: bool = False
+
     @property
     def writes(self) -> bool:
-        return self.method not in _READING
+        is_query = 0 < len(self.body) < _MAX_BODY_BYTES and _graphql.only_reads(self.path, self.body)
+        return self.method not in _READING and not is_query
+
+    @property
+    def _operation(self) -> bytes:
+        return _VARYING.sub(b"", self.query.encode(errors="replace") + b" " + self.body)
+
+    def _is_continued_by(self, method: str, path: str) -> bool:
+        """Return whether a request repeats this one, as its response demanded."""
+        if self.status not in _REPEATING or not self.location or method != self.method:
+            return False
+        try:
+            target = urlsplit(urljoin(self.path, self.location.strip())).path
+        except ValueError:
+            return False
+        return unquote(target, "latin-1").rstrip("/") == unquote(path, "latin-1").rstrip("/")
 
     @property
     def is_2xx(self) -> bool:
@@ -49,6 +82,11 @@ class Attempt:
         return self.status is not None and 300 <= self.status < 400
 
     def result(self) -> str:
+        return f"{self.previous_hop.result()} -> {self._last_result()}" if self.previous_hop else self._last_result()
+
+    def _last_result(self) -> str:
+        if self.is_unobserved:
+            return "not observed"
         if self.unsent:
             return "not sent"
         if self.status is not None:
@@ -76,6 +114,22 @@ class Statuses(NamedTuple):
         return attempt.unsent or attempt.status in self.refused
 
 
+def _join_hops(attempts: Sequence[Attempt]) -> list[Attempt]:
+    """Make each chain of 307 and 308 one attempt, with the path of its first hop and the result of its last."""
+    continued = {one.previous_hop for one in attempts}
+    joined = []
+    for last in (one for one in attempts if one not in continued):
+        first = last
+        while first.previous_hop:
+            first = first.previous_hop
+        if first is last:
+            joined.append(last)
+        else:  # some frameworks send a 307 to their login page, whose 200 stores nothing
+            failed = last.failed or bool(_LOGIN.search(last.path) and not _LOGIN.search(first.path))
+            joined.append(replace(last, path=first.path, query=first.query, refs=first.refs | last.refs, failed=failed))
+    return joined
+
+
 def writing_attempts(attempts: Sequence[Attempt], ref: str) -> list[Attempt]:
     """Leaves out reads, the requests for other refs, and what precedes the first use of `ref`, such as a login."""
     writing = [one for one in attempts if one.writes and (ref in one.refs or not one.refs)]
@@ -97,6 +151,19 @@ def outcome(writing: Sequence[Attempt], statuses: Statuses) -> str:
         # Without a ref, two requests to one path may be different operations (GraphQL), so the last one decides.
         steps[step] = statuses.acknowledges(attempt) or (bool(attempt.refs) and steps.get(step, False))
     return OK if all(steps.values()) else INFO
+
+
+def _is_ambiguous(writing: Sequence[Attempt], statuses: Statuses) -> bool:
+    """Return whether a step failed in one form and succeeded in another, so that its requests may be no retries."""
+    if all(map(statuses.acknowledges, writing)):
+        return False
+    succeeded = {(one.method, one.path.rstrip("/"), one._operation) for one in writing if statuses.acknowledges(one)}
+    for failed in (one for one in writing if not statuses.acknowledges(one) and not one.unsent):
+        step = failed.method, failed.path.rstrip("/")
+        # Only a prefix is compared, because the body of a request that was cut off is incomplete.
+        if not any(other[:2] == step and other[2].startswith(failed._operation) for other in succeeded):
+            return True
+    return False
 
 
 def times_sent(writing: Sequence[Attempt]) -> int:

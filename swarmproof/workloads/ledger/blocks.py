@@ -10,11 +10,13 @@ from urllib.parse import quote, quote_plus
 
 from gevent import Greenlet, GreenletExit, getcurrent
 
-from swarmproof.workloads.ledger.attempts import Attempt
+from swarmproof.workloads.ledger.attempts import _MAX_BODY_BYTES, Attempt
 
 #: A shorter ref could occur in an unrelated request by chance.
 MIN_SEARCHED_LENGTH: Final = 6
-_PATH: Final = re.compile(r"(?:\w+://[^/?#]*)?([^?#;]*)")
+_PATH: Final = re.compile(r"(?:\w+://[^/?#]*)?([^?#;]*)([^#]*)")
+#: A redirect is looked for among so many of the latest attempts, as an event loop interleaves requests.
+_HOPS_SEARCHED: Final = 8
 
 
 class Scope:
@@ -25,16 +27,54 @@ class Scope:
         self.attempts: list[Attempt] = []
         #: A `catch_response` block is firing its event.
         self.is_reporting = False
+        #: An observer of a library is at work, so its traffic is accounted for.
+        self.is_covered = False
+        #: By the id of its socket, each attempt that `_wire` follows, and its response so far.
+        self.on_wire: dict[int, tuple[Attempt, bytes]] = {}
+        #: Unobserved clients whose results the script reports through the `request` event.
+        self._reported: set[str] = set()
 
     def begin(self, method: str, url: str, *content: object) -> Attempt:
-        """Add an attempt. Only the path of `url` is kept: the rest may hold credentials."""
-        path = _PATH.match(url)
-        attempt = Attempt(method.upper(), path[1] if path else "", len(self.blocks))
+        """Add an attempt. Only the path of `url` is recorded: the rest may hold credentials."""
+        path, query = match.groups() if (match := _PATH.match(url)) else ("", "")
+        attempt = Attempt(method.upper(), path, len(self.blocks), query=query)
+        latest = self.attempts[-_HOPS_SEARCHED:]
+        for earlier in reversed(latest):
+            if earlier._is_continued_by(attempt.method, path) and all(
+                one.previous_hop is not earlier for one in latest
+            ):
+                attempt.previous_hop = earlier
+                break
         self.search(attempt, url, *content)
         self.attempts.append(attempt)
         for block in self.blocks:
             block.attempts.append(attempt)
         return attempt
+
+    def add_body(self, attempt: Attempt, data: object) -> None:
+        """Note a part of a request's body. Streams are left unread."""
+        data = data.encode(errors="replace") if isinstance(data, str) else data
+        if isinstance(data, bytes | bytearray):
+            self.search(attempt, data)
+            attempt.body += data[: _MAX_BODY_BYTES - len(attempt.body)]
+
+    def note_unobserved(self, client: str, *, is_related: bool = True) -> None:
+        """Add an attempt for a client whose requests cannot be seen. Unless `is_related`, it may only prepare one."""
+        last = self.attempts[-1] if self.attempts else None
+        if client in self._reported or (last and last.is_unobserved and last.path == client and last.refs):
+            return
+        attempt = self.begin("", "")
+        attempt.path, attempt.is_unobserved = client, True
+        attempt.refs.update(block.ref for block in self.blocks if is_related)
+
+    def drop_unobserved(self) -> None:
+        """Remove the latest attempts of unobserved clients, whose result a `request` event now gives."""
+        while self.attempts and self.attempts[-1].is_unobserved:
+            attempt = self.attempts.pop()
+            if not attempt.path.startswith("the process"):  # a library's later calls read or close the response
+                self._reported.add(attempt.path)
+            for block in self.blocks:
+                block.attempts[:] = [one for one in block.attempts if one is not attempt]
 
     def search(self, attempt: Attempt, *content: object) -> None:
         """Note the refs that occur in parts of a request. Streams are left unread."""
@@ -47,6 +87,12 @@ class Scope:
 #: By greenlet. One lookup here is all that a request outside a block costs.
 SCOPES: Final[dict[Any, Scope]] = {}
 
+#: The blocks whose refs are looked for in the requests of other greenlets, oldest first. A block without any request
+#: stays here after its end, as it may have queued one.
+_WATCHED: Final[dict["Block", None]] = {}
+_MAX_WATCHED: Final = 200
+_OTHER_THREAD: Final = "another thread"
+
 
 class Block:
     """Collects the attempts of one write, from its creation until `close`."""
@@ -58,12 +104,34 @@ class Block:
         self.attempts: list[Attempt] = []
         self.greenlets: list[Any] = []
         self.jobs: list[Future[Any]] = []
+        #: Whether a client without an observer opened a connection, and whether one sent anything.
+        self.has_connected = self.has_sent = False
+        #: An HTTP package that was called in the block.
+        self.http_package = ""
+        #: Called if another greenlet sends the ref after the block has ended.
+        self.on_late_request: Callable[[], None] | None = None
         self._owner = getcurrent()
         blocks = SCOPES.setdefault(self._owner, Scope([])).blocks
         blocks.append(self)
         self.depth = len(blocks)
 
+    def watch(self) -> None:
+        """Have `note_stray` called if a greenlet that does not work for this block sends its ref."""
+        _WATCHED[self] = None
+        if len(_WATCHED) > _MAX_WATCHED:
+            _WATCHED.pop(next(iter(_WATCHED)), None)
+
+    def note_stray(self) -> None:
+        """Note that the current greenlet is sending the ref in a writing request."""
+        if self.on_late_request is None:
+            if not any(self.ref in one.refs for one in self.attempts):
+                self.attempts.append(Attempt("", _OTHER_THREAD, self.depth, {self.ref}, is_unobserved=True))
+        elif getcurrent() is not self._owner:  # the user's own next step is no part of the write
+            self.on_late_request()
+        _WATCHED.pop(self, None)
+
     def close(self) -> None:
+        _WATCHED.pop(self, None)
         for greenlet in (self._owner, *self.greenlets):
             scope = SCOPES.get(greenlet)
             if scope and self in scope.blocks:

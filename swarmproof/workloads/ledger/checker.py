@@ -1,9 +1,9 @@
 """One check for each ledger: an acknowledged write exists once, a refused one never, any other at most once."""
 
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import Any
+from typing import Any, Final
 
 import numpy as np
 
@@ -13,11 +13,44 @@ from swarmproof.judge.loss_counts import Losses
 from swarmproof.judge.run_events import RunEvents
 from swarmproof.judge.transactions.columns import without_gc
 from swarmproof.judge.verdict import INVALID, UNKNOWN, Check, grouped, plural, share
-from swarmproof.records.ledgers import DECLARE, LEDGER, PARTIAL, PROOF, STOPPED, Reading
+from swarmproof.records._observations import Observation
+from swarmproof.records.ledgers import (
+    _ALTERED_ENTRIES,
+    _AMBIGUOUS,
+    _DISAGREEING_READS,
+    _ORPHAN_ENTRIES,
+    _REFUSED_ENTRIES,
+    _UNDECIDED_WRITES,
+    _UNOBSERVED,
+    _UNWRITTEN_ENTRIES,
+    _VANISHED_WRITES,
+    DECLARE,
+    LEDGER,
+    PARTIAL,
+    PROOF,
+    STOPPED,
+    Reading,
+)
 from swarmproof.workloads.ledger.attempts import had_success
-from swarmproof.workloads.ledger.evidence import OUTCOME_NAMES, at_risk, violations
+from swarmproof.workloads.ledger.evidence import MAX_REFS, OUTCOME_NAMES, at_risk, violations
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, LedgerHistory, Writes, ledgers_in
 from swarmproof.workloads.ledger.tally import Tally, tally
+
+#: By cause, why only the script can know whether a write was acknowledged, and what it should do.
+_UNDECIDED: Final = {
+    PARTIAL: (
+        "the request with the ref succeeded and another failed",
+        "call ref.acknowledge() or ref.unknown() in that case",
+    ),
+    _AMBIGUOUS: (
+        "different requests to one path had different results, and may be retries or separate operations",
+        "call ref.acknowledge() when the one that writes succeeds, and otherwise ref.unknown()",
+    ),
+    _UNOBSERVED: (
+        "the block used a client whose response swarmproof cannot see",
+        "check the response in the block, and call ref.acknowledge() or ref.unknown()",
+    ),
+}
 
 
 class LedgerChecker(Checker):
@@ -59,6 +92,9 @@ class _Audit:
         self.outcomes = np.array(ledger.writes.outcomes, np.int64)
         self.tally: Tally | None = None
         self.gap: str = ledger.problem
+        #: The rows of the writes that a follower has, although the other ledger neither has nor requires them.
+        self.orphans: list[int] = []
+        self._undecided = ""
         if leader and leader.tally:
             self.outcomes = leader.tally.outcomes_of_follower()
         elif ledger.follows:
@@ -76,23 +112,48 @@ class _Audit:
             self.gap = f"the reader uses ids, but none was assigned to {plural(without_id, 'write')} that must exist"
         if leader:
             self.gap = self.gap or leader.gap
+            absent = leader.tally.absent_indeterminate if leader.tally else np.zeros(0, np.int64)
+            self.orphans = absent[counted.copies[absent] > 0].tolist()
         elif (late := counted.lost & (np.asarray(self.writes.return_ns) >= ledger.read.call_ns)).any():
             counted.visible &= ~late
             self.gap = f"the final read began before the acknowledgement of {plural(int(late.sum()), 'missing write')}"
         if asked.lost_workers:
             self.gap = f"{plural(len(asked.lost_workers), 'worker')} died with unrecorded writes"
-        self.gap = self.gap or self._partial_writes(counted)
+        count, why = self._undecided_among(counted.absent_indeterminate.tolist())
+        self._undecided = f"{plural(count, 'missing write')} may be lost: {why}" if count else ""
+        self.gap = self.gap or self._undecided
 
-    def _partial_writes(self, counted: Tally) -> str:
-        """Only the script knows whether the request with the ref stores the write, or the failed one after it."""
+    def _undecided_among(self, rows: Iterable[int]) -> tuple[int, str]:
+        """Count the writes whose outcome only the script could know, and give the cause and remedy of the first."""
         causes, refs = self.ledger.writes.causes, self.writes.refs
-        rows = [row for row in counted.absent_indeterminate.tolist() if causes.get(refs[row]) == PARTIAL]
-        if not rows:
-            return ""
-        return (
-            f"{plural(len(rows), 'missing write')} may be lost: the request with the ref succeeded and another failed "
-            f"({self.writes.requests[rows[0]]}); call ref.acknowledge() or ref.unknown() in that case"
-        )
+        undecided = [row for row in rows if causes.get(refs[row]) in _UNDECIDED]
+        if not undecided:
+            return 0, ""
+        cause, remedy = _UNDECIDED[causes[refs[undecided[0]]]]
+        request = self.writes.requests[undecided[0]] or "its request was sent after the block had ended"
+        return len(undecided), f"{cause} ({request}); {remedy}"
+
+    def _observations(self, facts: Mapping[str, Any]) -> Iterator[Observation]:
+        if self.tally is None:
+            return
+        name, how = self.name, self.how
+        sizes = f"successive final reads showed {', '.join(map(str, how.sizes))} entries of this test"
+        orphans = [len(self.orphans), self.writes.refs[self.orphans[0]]] if self.orphans else []
+        refused = [facts["refused_present"], *facts["refused_present_refs"]] if facts["refused_present"] else []
+        for kind, counted, what in (
+            (_VANISHED_WRITES, how.vanished, f"found and later missing; {sizes}"),
+            (_DISAGREEING_READS, how.unsteady, f"not the same in every read; {sizes}"),
+            (_ORPHAN_ENTRIES, orphans, f"present here but not in {self.ledger.follows}"),
+            (_REFUSED_ENTRIES, refused, "present although refused"),
+            (_UNWRITTEN_ENTRIES, how.unwritten, "named like this test's refs, but by no recorded write"),
+            (_ALTERED_ENTRIES, how.altered, "similar to this test's refs, but not equal to any"),
+        ):
+            if counted:
+                count, example, *_ = counted
+                entries = f"{grouped(count)} entries, such as {example}, were" if count > 1 else f"{example} was"
+                yield Observation(kind, name, f"{name}: {entries} {what}")
+        if self._undecided:
+            yield Observation(_UNDECIDED_WRITES, name, f"{name}: {self._undecided}")
 
     def as_check(self) -> Check:
         facts = self._evidence()
@@ -116,6 +177,7 @@ class _Audit:
             reason=f"{self.name}: {reason}",
             examined=examined_of(facts["acknowledged"], what, (), period, self.asked),
             not_checked=tuple(self._not_checked(facts)),
+            observations=tuple(self._observations(facts)),
         )
 
     def _evidence(self) -> dict[str, Any]:
@@ -139,6 +201,11 @@ class _Audit:
         for outcome in (ACKNOWLEDGED, INDETERMINATE):
             facts[f"{OUTCOME_NAMES[outcome]}_found"] = int(np.count_nonzero(counted.copies[self.outcomes == outcome]))
         facts["shows_duplicates"] = bool(self.how.counts and (ledger.follows or not counted.by_id))
+        if ledger.follows:
+            facts["orphans"] = len(self.orphans)
+            facts["orphan_refs"] = [self.writes.refs[row] for row in self.orphans[:MAX_REFS]]
+        if self.how.reads:
+            facts |= {"reads": self.how.reads, "vanished": next(iter(self.how.vanished), 0)}
         return facts | {"found": counted.found} | violations(self.writes, counted.copies, rows, self.asked)
 
     @property
@@ -163,6 +230,8 @@ class _Audit:
         if not self.writes.refs:
             return "no write was recorded; wrap the requests in the ledger's write()"
         counts = f"{grouped(facts['indeterminate'])} indeterminate, {grouped(facts['refused'])} refused"
+        if why := self._undecided_among(range(len(self.writes.refs)))[1]:
+            return f"no write was acknowledged ({counts}): {why}"
         example = next(filter(None, self.writes.requests), "")
         return f"no write was acknowledged ({counts}){f', for example {example}' if example else ''}"
 
@@ -208,6 +277,8 @@ class _Audit:
         requests = () if self.ledger.follows else (self.writes.requests[row] or "" for row in absent)
         if partial := list(filter(had_success, requests)):
             yield f"{plural(len(partial), 'missing write')} of {name}, indeterminate despite a 2xx: {partial[0]}"
+        if self.how.foreign and not counted.by_id:
+            yield f"{plural(self.how.foreign, 'new row')} in {name} that no write of this test accounts for"
         if facts["at_risk"] and not facts["retries"] and not facts["duplicated"]:
             yield f"duplicates in {name} from client retries: no write was retried"
         idle = [

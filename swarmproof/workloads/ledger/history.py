@@ -11,7 +11,7 @@ import numpy as np
 from swarmproof.judge.foreign.events import LARGEST, Event
 from swarmproof.judge.run_events import Ints
 from swarmproof.records._formats import LEDGER_FORMAT
-from swarmproof.records.ledgers import DECLARE, DETAIL, FOUND, PROOF, READ, WRITE, Reading, as_text
+from swarmproof.records.ledgers import _UNOBSERVED, DECLARE, DETAIL, FOUND, PROOF, READ, WRITE, Reading, as_text
 from swarmproof.records.operations import FAIL, INFO, OK, HistoryError
 
 ACKNOWLEDGED: Final = 0
@@ -35,7 +35,7 @@ class Writes:
     attempts: dict[str, int] = field(default_factory=dict)
     #: By ref, until when the client waited for an indeterminate write.
     waited_until_ns: dict[str, int] = field(default_factory=dict)
-    #: By ref, `PARTIAL` or `STOPPED`.
+    #: By ref, why a write is indeterminate, such as `PARTIAL` or `STOPPED`.
     causes: dict[str, str] = field(default_factory=dict)
 
     def ends(self) -> Ints:
@@ -142,6 +142,9 @@ def _add_details(writes: Writes, details: list[Event]) -> None:
             ids[ref].append(as_text(server_id))
         if attempts > 1:
             writes.attempts[ref] = attempts
+    for row, ref in enumerate(writes.refs if _UNOBSERVED in writes.causes.values() else ()):
+        if writes.causes.get(ref) == _UNOBSERVED:
+            writes.outcomes[row], writes.return_ns[row] = INDETERMINATE, LARGEST
     for row, ref in enumerate(writes.refs if ids else ()):
         if ref in ids:
             first, *further = dict.fromkeys(one for one in (writes.ids[row], *ids[ref]) if one is not None)

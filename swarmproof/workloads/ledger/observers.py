@@ -2,19 +2,23 @@
 
 HTTP is observed below each library's redirects and retries: the response that a script gets hides earlier requests,
 and a final "connection refused" may follow one that was applied. Nothing is wrapped before the first write.
+Other HTTP clients are left to `_wire` and `_opaque_clients`.
 """
 
+import contextlib
 import functools
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from itertools import takewhile
 from typing import Any, Final
 
 from gevent import getcurrent
 from locust import events
+from locust.contrib.fasthttp import FastHttpSession
 
 from swarmproof.locust_adapter.caught_responses import STOCK_CLASSES, script_result
 from swarmproof.locust_adapter.frames import caught_by_locust
+from swarmproof.workloads.ledger import _graphql
 from swarmproof.workloads.ledger.attempts import Attempt
 from swarmproof.workloads.ledger.blocks import SCOPES, Scope
 
@@ -41,6 +45,34 @@ def _around(owner: Any, name: str) -> Callable[[Observer], None]:
     return install
 
 
+@contextlib.contextmanager
+def _covering(scope: Scope) -> Iterator[None]:
+    """Keep `_wire` and `_opaque_clients` from counting a request a second time."""
+    before, scope.is_covered = scope.is_covered, True
+    try:
+        yield
+    finally:
+        scope.is_covered = before
+
+
+def _note_graphql_errors(scope: Scope, content: Callable[[], object]) -> None:
+    """Fail the latest attempt if it is GraphQL, whose servers answer 200 to a mutation that they reject."""
+    last = scope.attempts[-1] if scope.attempts else None
+    if last and last.is_2xx and _graphql.is_graphql(last.path, last.body):
+        last.failed |= _graphql.has_errors(content())
+
+
+def _whole_responses(owner: Any, method: str = "send") -> None:
+    """Observe the method of a session that returns a response with its content."""
+
+    @_around(owner, method)
+    def send(scope: Scope, call: Any, *_: Any, stream: bool = False, **__: Any) -> Any:
+        response = call()
+        if not stream:
+            _note_graphql_errors(scope, lambda: response.content)
+        return response
+
+
 def _peer_of(sock: Any) -> tuple[str, int] | None:
     try:
         peer = sock.getpeername()
@@ -62,7 +94,8 @@ def _http_client(module: Any) -> None:
         attempt = getattr(connection, _ATTEMPT, None)
         if attempt and connection.sock is None and connection.auto_open:
             try:
-                connection.connect()  # as `send` would, where its errors look like those of sending
+                with _covering(scope):
+                    connection.connect()  # as `send` would, where its errors look like those of sending
             except BaseException:
                 attempt.unsent = True
                 scope.search(attempt, message_body)
@@ -72,8 +105,10 @@ def _http_client(module: Any) -> None:
     @_around(module.HTTPConnection, "send")
     def send(scope: Scope, call: Any, connection: Any, data: Any) -> Any:
         if attempt := getattr(connection, _ATTEMPT, None):
-            scope.search(attempt, data)
-        return call()
+            is_head = isinstance(data, bytes) and data.startswith((f"{attempt.method} ".encode(), b"CONNECT "))
+            (scope.search if is_head else scope.add_body)(attempt, data)
+        with _covering(scope):
+            return call()
 
     @_around(module.HTTPConnection, "getresponse")
     def getresponse(_: Scope, call: Any, connection: Any) -> Any:
@@ -82,6 +117,7 @@ def _http_client(module: Any) -> None:
         response = call()
         if attempt:
             attempt.status, attempt.peer = response.status, peer
+            attempt.location = response.getheader("Location", "")
         return response
 
 
@@ -105,15 +141,19 @@ def _geventhttpclient(module: Any) -> None:
 
     @_around(module.HTTPClient, "request")
     def request(scope: Scope, call: Any, _client: Any, method: str, request_uri: str, *rest: Any, **named: Any) -> Any:
-        content = *rest, named.get("body"), *(named.get("headers") or {}).values()
-        begin = functools.partial(scope.begin, method, request_uri, *content)
+        def begin() -> Attempt:
+            attempt = scope.begin(method, request_uri, *(named.get("headers") or {}).values())
+            scope.add_body(attempt, rest[0] if rest else named.get("body"))
+            return attempt
+
         first = [begin()]
         sending[scope] = lambda: first.pop() if first else begin()
         try:
-            response = call()
+            with _covering(scope):
+                response = call()
         finally:
             del sending[scope]
-        scope.attempts[-1].status = response.status_code
+        scope.attempts[-1].status, scope.attempts[-1].location = response.status_code, response.get("location") or ""
         return response
 
     @_around(module.ConnectionPool, "get_socket")
@@ -134,16 +174,20 @@ def _httpx(module: Any) -> None:
     @_around(module.HTTPTransport, "handle_request")
     def handle_request(scope: Scope, call: Any, _transport: Any, request: Any) -> Any:
         body = request.read() if isinstance(request.stream, module.ByteStream) else None
-        attempt = scope.begin(request.method, str(request.url), body, *request.headers.values())
+        attempt = scope.begin(request.method, str(request.url), *request.headers.values())
+        scope.add_body(attempt, body)
         try:
-            response = call()
+            with _covering(scope):
+                response = call()
         except (module.ConnectError, module.ConnectTimeout, module.PoolTimeout):
             attempt.unsent = True
             raise
-        attempt.status = response.status_code
+        attempt.status, attempt.location = response.status_code, response.headers.get("location", "")
         if stream := response.extensions.get("network_stream"):
             attempt.peer = _peer_of(stream.get_extra_info("socket"))
         return response
+
+    _whole_responses(module.Client)
 
 
 def _own_http(_: Any) -> None:
@@ -159,10 +203,14 @@ def _own_http(_: Any) -> None:
         if not SCOPES or (scope := SCOPES.get(getcurrent())) is None:
             return original(self, request_id, data, call)
         method, url, _ = data[: data.index(b"\r\n")].decode("latin-1").split(" ", 2)
-        attempt = scope.begin(method, url, data)
+        head, _, body = data.partition(b"\r\n\r\n")
+        attempt = scope.begin(method, url, head)
+        scope.add_body(attempt, body)
         attempt.peer = _peer_of(self._sock)
-        answer = original(self, request_id, data, call)
-        attempt.status = answer.head.status
+        with _covering(scope):
+            answer = original(self, request_id, data, call)
+        attempt.status, attempt.location = answer.head.status, answer.head.location
+        _note_graphql_errors(scope, lambda: answer.body)
         return answer
 
     HttpConnection.exchange = exchange  # type: ignore[method-assign]
@@ -232,11 +280,13 @@ def _note_event(attempt: Attempt, has_failed: bool) -> None:
 def _locust(_: Any) -> None:
     for owner in STOCK_CLASSES:
         _caught_responses(owner)
+    _whole_responses(FastHttpSession, "request")
 
 
 def _on_request(request_type: Any = "", name: Any = "", exception: Any = None, response: Any = None, **_: Any) -> None:
     if not SCOPES or (scope := SCOPES.get(getcurrent())) is None or scope.is_reporting:
         return
+    scope.drop_unobserved()
     status = getattr(response, "status_code", None)
     last = scope.attempts[-1] if scope.attempts else None
     if last and not last.reported and (last.writes or status is not None or last.method == str(request_type).upper()):
@@ -263,6 +313,7 @@ _unobserved: Final[dict[str, Callable[[Any], None]]] = {
     "urllib3": _urllib3,
     "geventhttpclient.client": _geventhttpclient,
     "httpx": _httpx,
+    "requests": lambda module: _whole_responses(module.Session),
     "locust": _locust,
     "swarmproof.load.recording.requests": _circuit_breaker,
     "swarmproof.users.http": _own_http,

@@ -11,8 +11,13 @@ MAX_SAMPLED_ROWS: Final = 1000
 
 _PAGE_SIZES: Final = (10, 15, 20, 25, 30, 40, 50, 250)
 _NEXT_FIELDS: Final = {"next", "nextpage", "nextpagetoken", "nextpageurl", "nextcursor", "hasmore", "hasnextpage"}
+_TOTAL_FIELDS: Final = {"total", "totalcount", "totalitems", "totalelements", "totalresults"}
+#: Many APIs end a list at this length or a larger one, however it is paged.
+_SMALLEST_CAP: Final = 1000
 _MAX_PAGE_BYTES: Final = 4 << 20
 _NEAR_FAULT_NS: Final = 1_000_000_000
+#: A reply can be in transit for this long when a fault takes effect.
+_AT_FAULT_NS: Final = 100_000_000
 _ADVICE: Final = "make read= return every page, or use lookup="
 
 
@@ -30,21 +35,35 @@ def next_page_hint(response: Any) -> str:
         return ""
     if "next" in response.links:
         return 'a Link header with rel="next"'
+    fields = _paging_fields(response)
+    hints = [fields[name] for name in sorted(_NEXT_FIELDS & fields.keys())]
+    return f"the field {hints[0][0]!r}" if hints and all(value for _, value in hints) else ""
+
+
+def _announces_end(response: Any, rows: int) -> bool:
+    """Return whether the last response of a list of `rows` values says that there are no more."""
+    if response is None:
+        return False
+    fields = _paging_fields(response)
+    totals = [response.headers.get("X-Total-Count"), *(fields[name][1] for name in _TOTAL_FIELDS & fields.keys())]
+    return str(rows) in map(str, totals) or any(not fields[name][1] for name in _NEXT_FIELDS & fields.keys())
+
+
+def _paging_fields(response: Any) -> dict[str, tuple[str, Any]]:
+    """Return the name and value of each field beside the rows of a JSON page, by its normalized name."""
     try:
         body = response.json() if len(response.content) <= _MAX_PAGE_BYTES else None
     except (ValueError, RuntimeError, OSError):  # not JSON, or streamed
-        return ""
+        return {}
     # Some APIs give a cursor even with the empty page that ends the list.
     if not isinstance(body, dict) or not any(isinstance(part, list) and part for part in body.values()):
-        return ""
-    fields = {
+        return {}
+    return {
         name.replace("_", "").lower(): (name, value)
         for part in (body, *body.values())
         if isinstance(part, dict)
         for name, value in part.items()
     }
-    hints = [fields[name] for name in sorted(_NEXT_FIELDS & fields.keys())]
-    return f"the field {hints[0][0]!r}" if hints and all(value for _, value in hints) else ""
 
 
 def why_truncated(
@@ -57,10 +76,17 @@ def why_truncated(
     next_page: str = "",
     within_ns: int = 0,
     old_rows: int = 0,
+    most_rows: int = 0,
+    is_whole: bool = False,
 ) -> str:
-    """Why the writes missing from a list of `rows` values may exist nevertheless; "" if nothing suggests that."""
+    """Why the writes missing from a list of `rows` values may exist nevertheless; "" if nothing suggests that.
+
+    `most_rows` is the length of the longest list that the reader has returned. `is_whole`: it reached the last page.
+    """
     missing = [write for write in expected if not write.is_in(found)]
-    if not missing or not rows or any(sample.rows > rows for sample in samples):
+    if not missing or not rows or max([most_rows, *(sample.rows for sample in samples)]) > rows:
+        return ""
+    if is_whole and rows < _SMALLEST_CAP:
         return ""
     for sample in samples:  # a shorter list was not cut off, so what it lacked is really missing
         due_ns = sample.at_ns - within_ns - _NEAR_FAULT_NS
@@ -76,6 +102,8 @@ def why_truncated(
         return f"the reader stopped after {rows} values at a response with {next_page}; {_ADVICE}"
     if not any(present) and (rows == old_rows or not is_round):
         return ""  # the application is back at an earlier state
+    if (is_oldest or is_newest) and _is_cut_at_fault(by_time, sum(present) if is_oldest else len(missing), faults_ns):
+        return ""  # the fault explains the length, however round it is
     if is_slice and is_round:
         return f"the reader returned exactly {rows} consecutive values, which looks like one page; {_ADVICE}"
     first_missing_ns = min(write.at_ns for write in missing)
@@ -85,6 +113,13 @@ def why_truncated(
     if full >= (1 if is_slice or is_round else 2):
         return f"the list stayed at {rows} values while writes were acknowledged, which looks like one page; {_ADVICE}"
     return ""
+
+
+def _is_cut_at_fault(by_time: Sequence[Write], cut: int, faults_ns: Sequence[int]) -> bool:
+    """Return whether a fault took effect between the first `cut` writes and the others."""
+    if not 0 < cut < len(by_time):
+        return False
+    return any(by_time[cut - 1].at_ns - _AT_FAULT_NS <= at_ns <= by_time[cut].at_ns for at_ns in faults_ns)
 
 
 def _is_prefix(present: Sequence[bool]) -> bool:

@@ -1,5 +1,6 @@
 """Signs, in the responses of one read, that an apparent loss or duplicate comes from the reader."""
 
+import re
 from collections.abc import Sequence, Set
 from dataclasses import dataclass, field
 from typing import Any
@@ -14,12 +15,17 @@ class Trace:
     redirects: set[str] = field(default_factory=set)
     #: The positions in the list whose value equals the one before.
     repeats: list[int] = field(default_factory=list)
+    #: Whether the last two requests differ only in their query or page number.
+    has_turned_page: bool = False
+    _url: str = ""
     _body: bytes = b""
     _repeated_body: bytes = b""
 
     def add(self, response: Any, *, is_streamed: bool) -> None:
         self.responses += 1
         self.last_status = response.status_code
+        self.has_turned_page = response.url != self._url and _resource(response.url) == _resource(self._url)
+        self._url = response.url
         if response.history:
             asked, reached = (urlsplit(one.url).path.rstrip("/") for one in (response.history[0], response))
             if asked.rpartition("/")[2] not in reached:  # not merely the canonical address
@@ -44,3 +50,7 @@ class Trace:
         if duplicates and size > 2 and is_regular and max(2, self.responses - 2) <= len(self.repeats) < self.responses:
             return "each page began with the last value of the page before; the reader must skip it"
         return ""
+
+
+def _resource(url: str) -> str:
+    return re.sub(r"/pages?/\d+", "", urlsplit(url).path)

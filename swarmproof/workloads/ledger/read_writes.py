@@ -1,18 +1,23 @@
 """The recorded writes that a reader has to look for."""
 
-from collections.abc import Collection, Iterable, Iterator, Set
+import re
+from collections import Counter
+from collections.abc import Collection, Iterable, Iterator, Mapping, Set
 from typing import Final, NamedTuple, TypeVar
 
 import gevent
 
 from swarmproof.records.events import read_events
-from swarmproof.records.ledgers import DETAIL, LEDGER, WRITE, ref_and_id
+from swarmproof.records.ledgers import _UNOBSERVED, DETAIL, LEDGER, WRITE, ref_and_id
 from swarmproof.records.operations import INFO, OK
 from swarmproof.records.run_directory import RunDirectory
 
 T = TypeVar("T")
 
 _ITEMS_PER_TURN: Final = 200
+#: A generated ref, and its part that is the same for all writes of one ledger in one process.
+_REF_PREFIX: Final = re.compile(r"r[0-9a-f]{12}")
+_GENERATED_REF: Final = re.compile(rf"({_REF_PREFIX.pattern})[0-9a-f]{{7}}")
 
 
 class Write(NamedTuple):
@@ -42,6 +47,7 @@ def writes_of(run: RunDirectory, ledgers: Set[str], *, max_acknowledged: int | N
     """By ledger. Errors: HistoryError."""
     writes: dict[str, list[Write]] = {name: [] for name in ledgers}
     ids: dict[str, dict[str, list[str]]] = {name: {} for name in ledgers}
+    retracted: set[str] = set()
     acknowledged = dict.fromkeys(ledgers, 0)  # of the ledgers that need more
     for event in cooperatively(read_events(run)):
         if not acknowledged:
@@ -52,12 +58,26 @@ def writes_of(run: RunDirectory, ledgers: Set[str], *, max_acknowledged: int | N
             ref, server_id = ref_and_id(event)
             if server_id is not None:
                 ids[name].setdefault(ref, []).append(server_id)
+            if _UNOBSERVED in event.value[3:]:
+                retracted.add(ref)
         elif event.what == WRITE and name in acknowledged:
             writes[name].append(Write(*ref_and_id(event), event.status, event.return_ns or event.call_ns))
             acknowledged[name] += event.status == OK
             if acknowledged[name] == max_acknowledged:
                 del acknowledged[name]
+    for some in writes.values() if retracted else ():
+        some[:] = [write._replace(status=INFO) if write.ref in retracted else write for write in some]
     return {name: list(_with_ids(some, ids[name])) for name, some in writes.items()}
+
+
+def _own_prefixes(writes: Mapping[str, list[Write]]) -> dict[str, set[str]]:
+    """Return, by ledger, the prefixes of its generated refs. A script may pass refs on to another ledger's `write`."""
+    used = {
+        name: {match[1] for write in cooperatively(some) if (match := _GENERATED_REF.fullmatch(write.ref))}
+        for name, some in writes.items()
+    }
+    users = Counter(prefix for prefixes in used.values() for prefix in prefixes)
+    return {name: {prefix for prefix in prefixes if users[prefix] == 1} for name, prefixes in used.items()}
 
 
 def _with_ids(writes: list[Write], ids: dict[str, list[str]]) -> Iterator[Write]:

@@ -16,9 +16,9 @@ import gevent
 from swarmproof.records.ledgers import as_text
 from swarmproof.redaction import redact
 from swarmproof.workloads.ledger.read_client import STALL_S, BrokenReader, ReadClient, ReadError, describe, time_limit
-from swarmproof.workloads.ledger.read_pages import MAX_SAMPLED_ROWS, Sample, next_page_hint
+from swarmproof.workloads.ledger.read_pages import MAX_SAMPLED_ROWS, Sample, _announces_end, next_page_hint
 from swarmproof.workloads.ledger.read_trace import Trace
-from swarmproof.workloads.ledger.read_writes import Write, cooperatively
+from swarmproof.workloads.ledger.read_writes import _REF_PREFIX, Write, cooperatively
 
 if TYPE_CHECKING:
     from swarmproof.workloads.ledger.ledger import Ledger
@@ -32,6 +32,7 @@ PER_LOOKUP_S: Final = 0.05
 MAX_FOREIGN_ROWS: Final = 20_000_000
 MAX_REPETITIONS: Final = 1000
 MAX_BASELINE_ROWS: Final = 200_000
+_MAX_LOOKALIKES: Final = 1000
 
 _EXAMPLE: Final = 'return the refs or ids, such as [row["ref"] for row in client.get("/orders").json()]'
 
@@ -48,6 +49,11 @@ class Snapshot:
     rows: int = field(default=0, compare=False)
     first_rows: list[str] = field(default_factory=list, compare=False)
     next_page: str = field(default="", compare=False)
+    #: The rows that belong to no write, and the first of them that contain the beginning of this test's refs.
+    foreign_rows: int = field(default=0, compare=False)
+    lookalikes: set[str] = field(default_factory=set, compare=False)
+    #: Whether the application's responses show that the list has no further page.
+    is_whole: bool = field(default=False, compare=False)
 
     def has(self, write: Write) -> bool:
         return write.is_in(self.found) or self.stored.get(write.key) == write.ref
@@ -65,6 +71,10 @@ class Reader:
         self.is_proved = False
         #: Values that were listed before the users started.
         self.baseline: set[str] = set()
+        #: How many rows that were, if the whole list was read in time.
+        self.baseline_rows: int | None = None
+        #: The beginnings of the refs that were generated for this ledger and no other.
+        self.prefixes: Set[str] = frozenset()
         self.samples: list[Sample] = []
         #: By key, the results of lookups. They outlast a failed read, so that the next one continues from there.
         self.answers: dict[str, Answer] = {}
@@ -83,10 +93,12 @@ class Reader:
     def read_baseline(self, deadline: float) -> None:
         """Collect what the list shows until `deadline`, when the users start."""
         with self._session(READ_S) as client:
-            for number, value in enumerate(self._values(client, Snapshot())):
-                if time.monotonic() >= deadline or number >= MAX_BASELINE_ROWS:
-                    break
+            snapshot = Snapshot()
+            for value in self._values(client, snapshot):
+                if time.monotonic() >= deadline or snapshot.rows > MAX_BASELINE_ROWS:
+                    return
                 self.baseline.add(value)
+        self.baseline_rows = snapshot.rows
 
     def read(self, writes: Sequence[Write], *, until_found: bool = False) -> Snapshot:
         """`until_found`: abandon a long list once it has shown one of the writes."""
@@ -102,6 +114,8 @@ class Reader:
                 previous = value
                 if value in wanted:
                     snapshot.found[value] += 1
+                else:
+                    self._count_foreign(value, snapshot)
                 if snapshot.found.get(value, 0) > MAX_REPETITIONS or snapshot.rows > MAX_FOREIGN_ROWS + len(wanted):
                     raise BrokenReader(f"read= had not ended after {snapshot.rows} values; does its paging advance?")
                 if snapshot.rows <= MAX_SAMPLED_ROWS:
@@ -110,7 +124,15 @@ class Reader:
                     return snapshot
             if not until_found:
                 snapshot.next_page = next_page_hint(client.last_response)
+                has_ended = self.trace.has_turned_page or _announces_end(client.last_response, snapshot.rows)
+                snapshot.is_whole = has_ended and not snapshot.next_page
         return snapshot
+
+    def _count_foreign(self, value: str, snapshot: Snapshot) -> None:
+        snapshot.foreign_rows += 1
+        is_collecting = self.prefixes and len(snapshot.lookalikes) < _MAX_LOOKALIKES
+        if is_collecting and not self.prefixes.isdisjoint(_REF_PREFIX.findall(value.lower())):
+            snapshot.lookalikes.add(value)
 
     @contextlib.contextmanager
     def _session(self, limit_s: float) -> Iterator[ReadClient]:

@@ -1,7 +1,7 @@
-"""The final read of the ledgers: each is polled until its result is settled, and that result is recorded."""
+"""The final read of the ledgers: each is polled until its result is settled, and what the reads showed is recorded."""
 
 import time
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import TYPE_CHECKING, ClassVar, Final
 
 import gevent
@@ -12,10 +12,11 @@ from swarmproof.records.faults import read_faults
 from swarmproof.records.ledgers import LedgerLog, Reading
 from swarmproof.records.operations import OK
 from swarmproof.redaction import redact
+from swarmproof.workloads.ledger._read_series import ReadSeries
 from swarmproof.workloads.ledger.proof import Proof, why_unproved
 from swarmproof.workloads.ledger.read_client import RECOVERY_S, BrokenReader, describe
 from swarmproof.workloads.ledger.read_pages import why_truncated
-from swarmproof.workloads.ledger.read_writes import Write, writes_of
+from swarmproof.workloads.ledger.read_writes import _GENERATED_REF, Write, _own_prefixes, writes_of
 from swarmproof.workloads.ledger.reader import Reader, Snapshot
 
 if TYPE_CHECKING:
@@ -24,15 +25,22 @@ if TYPE_CHECKING:
 PROCESS: Final = "ledger-reads"
 POLL_S: Final = 0.5
 PROGRESS_EVERY_S: Final = 5.0
-#: For how long a result must not change: when writes are missing, and when requests may still be queued.
+#: For how long a result must not change: when writes are missing, when requests may still be queued, and otherwise.
 CONFIRM_S: Final = 3.0
 DRAIN_S: Final = 1.5
+_QUIET_S: Final = 0.4
 #: For how long a result may keep changing without `within`.
 SETTLE_S: Final = 30.0
 #: The time for retries if the reader has never worked.
 UNPROVED_S: Final = 3.0
-#: With more writes than this, a lookup that found its write is repeated only when `within` ends.
+#: With more writes than this, only so many of the lookups that found their write are repeated until `within` ends.
 MAX_REPEATED_LOOKUPS: Final = 200
+#: A complete result is read this often in a row, so that a load balancer shows each instance. All ledgers together
+#: use the pause between two polls for that. A slow list may take longer, for a few reads.
+_REPEATS: Final = 12
+_FEW_REPEATS: Final = 3
+_SLOW_REPEATS_S: Final = 1.5
+_EXAMPLES: Final = 3
 
 
 class FinalRead:
@@ -49,6 +57,12 @@ class FinalRead:
         self._within_s = reader.ledger.within_s or 0.0
         self._expected: list[Write] = []
         self._missing = 0
+        self._series = ReadSeries()
+        self._most_rows = reader.baseline_rows or 0
+        #: The keys that some read lacked, and how many reads in a row have had the present result.
+        self._lacked: set[str] = set()
+        self._agreeing = 0
+        self._may_repeat = True
         self._first_at = self._last_at = self._changed_at = self._failing_since = self._deadline = 0.0
         self._may_be_queued = bool(faults_ns) or any(write.status != OK for write in writes)
         reader.answers.clear()
@@ -67,36 +81,77 @@ class FinalRead:
             elif not self.error:
                 self._failing_since = began
             self.error = describe(error)
+            self._may_repeat &= not self._agreeing  # the repetitions may have met a rate limit
             patience_s = max(RECOVERY_S, self._within_s) if self.reader.is_proved else UNPROVED_S
             is_hopeless = isinstance(error, BrokenReader) or time.monotonic() - self._failing_since > patience_s
             self.is_settled = self.is_closed = is_hopeless
         else:
             self._accept(snapshot, began)
 
+    def _poll_repeatedly(self, budget_s: float) -> None:
+        """Poll, and repeat that at once if nothing is missing: another instance may give another answer."""
+        began = time.monotonic()
+        self.poll()
+        for _ in range(_REPEATS):
+            if self.error or self._missing or not (self._expected and self._may_repeat) or self._agreeing >= _REPEATS:
+                return
+            is_short = self._agreeing <= _FEW_REPEATS and self.reader.ledger.read is not None
+            if time.monotonic() - began > (_SLOW_REPEATS_S if is_short else budget_s):
+                return
+            self.poll()
+
     def _forget_answers(self, now: float) -> None:
-        is_last = bool(self._within_s) and now >= self._deadline and self.snapshot.shows_duplicates
-        repeat_all = is_last or len(self._writes) <= MAX_REPEATED_LOOKUPS
-        for write in self._writes if self.reader.answers else ():
-            if repeat_all or write.status != OK or not self.snapshot.has(write):
-                self.reader.answers.pop(write.key, None)
+        answers = self.reader.answers
+        is_last = bool(self._within_s) and self._last_at < self._deadline <= now and self.snapshot.shows_duplicates
+        if is_last or len(self._writes) <= MAX_REPEATED_LOOKUPS:
+            answers.clear()
+        if not answers:
+            return
+        found = [write.key for write in self._writes if write.status == OK and self.snapshot.has(write)]
+        # A stale instance is most likely to lack the newest writes, and those that some read has lacked.
+        suspects = [key for key in found if key in self._lacked] or found
+        half = MAX_REPEATED_LOOKUPS // 2
+        for key in answers.keys() - set(found).difference(suspects[-half:], found[:: len(found) // half + 1]):
+            del answers[key]
 
     def _accept(self, snapshot: Snapshot, began: float) -> None:
-        parent = self._parent
+        parent, reader = self._parent, self.reader
+        is_list = reader.ledger.read is not None
+        self._most_rows = max(self._most_rows, snapshot.rows)
+        if not is_list:
+            self._lacked.update(write.key for write in self._writes if not snapshot.has(write))
+        if not reader.trace.why_incomplete(reader.usual_redirects, is_list=is_list):
+            snapshot = self._series.add(snapshot, is_paged=is_list and reader.trace.responses > 1)
         expected = [one for one in self._writes if (parent.snapshot.has(one) if parent else one.status == OK)]
         if not self._first_at or len(expected) > len(self._expected):
             self._deadline = began + (self._within_s or SETTLE_S)
         is_first, self._first_at = not self._first_at, self._first_at or began
         if is_first or snapshot != self.snapshot or expected != self._expected:
-            self._changed_at = began
+            self._changed_at, self._agreeing = began, 0
+        self._agreeing += 1
         self.snapshot, self.error, self._expected, self._last_at = snapshot, "", expected, began
         self._missing = sum(not snapshot.has(write) for write in expected)
-        if began >= self._deadline:
+        has_orphans = self._has_orphans()
+        if has_orphans and parent and began < parent._deadline and parent._within_s:
+            self.is_settled = False  # their entries in the other ledger may still arrive
+        elif began >= self._deadline:
             self.is_settled, self.is_closed = True, bool(self._missing)
-        elif self._within_s and (self._missing or (expected and self._faults_ns and snapshot.shows_duplicates)):
+        elif self._within_s and (
+            self._missing or has_orphans or (expected and self._faults_ns and snapshot.shows_duplicates)
+        ):
             self.is_settled = False  # after a fault, a job may be delivered again long after all are done
         else:
-            quiet_s = CONFIRM_S if self._missing else DRAIN_S if self._may_be_queued else 0.0
+            quiet_s = CONFIRM_S if self._missing or has_orphans else DRAIN_S if self._may_be_queued else _QUIET_S
             self.is_settled = began - self._changed_at > quiet_s
+
+    def _has_orphans(self) -> bool:
+        """Return whether a follower has an entry whose write the other ledger lacks, and could show."""
+        if self._parent is None:
+            return False
+        leader = self._parent.snapshot
+        uses_ids = any(one.server_id in leader.found or one.server_id in leader.stored for one in self._writes)
+        visible = (one for one in self._writes if one.server_id is not None or not uses_ids)
+        return any(self.snapshot.has(one) and not leader.has(one) for one in visible)
 
     def progress(self) -> str:
         if self.error:
@@ -126,7 +181,26 @@ class FinalRead:
             return
         is_lookup = self.reader.ledger.lookup is not None
         how = Reading(is_lookup, snapshot.shows_duplicates, self._last_at - self._first_at, self._doubt())
-        log.end_read(number, snapshot.found.elements(), how, stored=snapshot.stored)
+        log.end_read(number, snapshot.found.elements(), self._with_findings(how), stored=snapshot.stored)
+
+    def _with_findings(self, how: Reading) -> Reading:
+        """Add what only the reader knows: how the reads differed, and the rows that belong to no write."""
+        series, snapshot, old_rows = self._series, self.snapshot, self.reader.baseline_rows
+        required = series.vanished & {value for write in self._expected for value in (write.ref, write.key)}
+        others = series.vanished - required
+        if self._parent and self._within_s:  # undoing half-done work, such as by a refund, is work too
+            others &= series.returned
+        unsteady = (others | series.unsteady) - required
+        unwritten = set(filter(_GENERATED_REF.fullmatch, snapshot.lookalikes))
+        return how._replace(
+            reads=series.reads,
+            sizes=list(series.sizes) if required or unsteady else (),
+            vanished=_counted(required),
+            unsteady=_counted(unsteady),
+            unwritten=_counted(unwritten),
+            altered=_counted(snapshot.lookalikes - unwritten),
+            foreign=0 if old_rows is None else max(0, snapshot.foreign_rows - len(snapshot.lookalikes) - old_rows),
+        )
 
     def _doubt(self) -> str:
         reader = self.reader
@@ -152,7 +226,13 @@ class FinalRead:
             next_page=self.snapshot.next_page,
             old_rows=sum(value in reader.baseline for value in self.snapshot.first_rows),
             within_ns=int(self._within_s * 1e9),
+            most_rows=self._most_rows,
+            is_whole=self.snapshot.is_whole,
         )
+
+
+def _counted(values: Collection[str]) -> list[int | str]:
+    return [len(values), *(redact(value)[:60] for value in sorted(values)[:_EXAMPLES])] if values else []
 
 
 class LedgerFinalReader(FinalReader):
@@ -188,7 +268,9 @@ class LedgerFinalReader(FinalReader):
         faults_ns = [fault.effect_ns for fault in read_faults(run) if fault.effect_ns is not None]
         writes = writes_of(run, {reader.origin for reader in self._readers.values()})
         reads: dict[str, FinalRead] = {}
+        prefixes = _own_prefixes(writes)
         for name, reader in self._readers.items():
+            reader.prefixes = prefixes[reader.origin]
             parent = reads[reader.ledger.follows.name] if reader.ledger.follows else None
             reads[name] = FinalRead(reader, writes[reader.origin], parent, faults_ns)
         return reads
@@ -200,9 +282,12 @@ class LedgerFinalReader(FinalReader):
         began = time.monotonic()
         report_at = began + CONFIRM_S
         while reads:
+            repeats_s = 0.0
             for read in reads.values():
                 if not read.is_closed:
-                    read.poll()
+                    polled_at = time.monotonic()
+                    read._poll_repeatedly(POLL_S / len(reads))
+                    repeats_s += max(0.0, read._last_at - polled_at)
             unsettled = {read.reader.origin for read in reads.values() if not read.is_settled}
             if is_due := time.monotonic() >= report_at:
                 report_at = time.monotonic() + PROGRESS_EVERY_S
@@ -212,7 +297,7 @@ class LedgerFinalReader(FinalReader):
                 if name not in reads or (is_due and not read.is_settled):
                     self.phase.say(f"ledger {name}: {read.progress()}")
             if reads:
-                gevent.sleep(max(POLL_S, (time.monotonic() - began) / 50))
+                gevent.sleep(max(POLL_S - repeats_s, (time.monotonic() - began) / 50))
 
 
 def register(ledger: "Ledger") -> None:

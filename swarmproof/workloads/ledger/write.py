@@ -11,16 +11,30 @@ from typing import Any, Final
 from gevent import GreenletExit, getcurrent
 
 from swarmproof.records._traffic import address_of
-from swarmproof.records.ledgers import PARTIAL, STOPPED, LedgerLog, as_text
+from swarmproof.records.ledgers import _AMBIGUOUS, _UNOBSERVED, PARTIAL, STOPPED, LedgerLog, as_text
 from swarmproof.records.operations import FAIL, INFO, OK
 from swarmproof.records.recorder import recorder
-from swarmproof.workloads.ledger.attempts import Attempt, Statuses, describe, outcome, times_sent, writing_attempts
-from swarmproof.workloads.ledger.blocks import MIN_SEARCHED_LENGTH, Block, follow_spawned_work
+from swarmproof.workloads.ledger._opaque_clients import CALLS, imported_packages, note_use, notice_opaque_clients
+from swarmproof.workloads.ledger._wire import observe_sockets
+from swarmproof.workloads.ledger.attempts import (
+    _REPEATING,
+    Attempt,
+    Statuses,
+    _is_ambiguous,
+    _join_hops,
+    describe,
+    outcome,
+    times_sent,
+    writing_attempts,
+)
+from swarmproof.workloads.ledger.blocks import _OTHER_THREAD, MIN_SEARCHED_LENGTH, SCOPES, Block, follow_spawned_work
 from swarmproof.workloads.ledger.observers import observe_imported_clients
 
 logger = logging.getLogger(__name__)
 
 MAX_KEY_LENGTH: Final = 512
+#: The search for unobserved clients is costly, so it ends at a place when so many blocks have had none.
+_WATCHED_BLOCKS: Final = 20
 
 
 @dataclass(slots=True)
@@ -33,6 +47,12 @@ class Usual:
     steps: int = 0
     #: The script sets outcomes itself, so an interrupted block may not have got to that.
     overrides: bool = False
+    blocks: int = 0
+    has_acknowledged: bool = False
+    #: A block has used a client that raises on failure.
+    has_sent: bool = False
+    #: The latest unobserved client.
+    unobserved: str = ""
 
 
 class Writer:
@@ -49,6 +69,8 @@ class Writer:
         self._warnings: set[str] = set()
         self.usual: defaultdict[Hashable, Usual] = defaultdict(Usual)
         follow_spawned_work()
+        observe_sockets()
+        notice_opaque_clients()
         if log := self.log:
             log.declare(within_s=within_s)
         else:
@@ -136,6 +158,12 @@ class Write:
         log = self._writer.log
         self._number = log.begin_write(getattr(getcurrent(), "minimal_ident", 0), self._ref) if log else 0
         self._block = Block(self._ref)
+        self._packages = imported_packages()
+        usual = self._usual
+        self._is_watched = bool(usual.unobserved) or usual.blocks < _WATCHED_BLOCKS
+        if self._is_watched:
+            self._block.watch()
+            CALLS.add(self._block, only_native=usual.has_acknowledged and not usual.unobserved)
         ref = Ref(self._ref)
         ref._write = self
         return ref
@@ -144,9 +172,18 @@ class Write:
         block, self._block = self._block, None
         assert block is not None
         assert self._number is not None
+        CALLS.discard(block)
+        self._note_unobserved(block, kind)
         block.close()
+        block.attempts = _join_hops(block.attempts)
         writing = self._writing(block)
         status = self._override or self._outcome(block, writing, kind)
+        self._usual.blocks += 1
+        self._usual.has_sent |= block.has_sent
+        self._usual.has_acknowledged |= status == OK
+        if status == OK and self._is_watched and not (block.attempts or self._usual.has_sent or self._override):
+            block.on_late_request = self._retract
+            block.watch()
         parts = [describe(writing or block.attempts), f"ended by {kind.__name__}" if kind else ""]
         request = as_text("; ".join(filter(None, parts)))
         if log := self._writer.log:
@@ -171,12 +208,35 @@ class Write:
         self._override = status
         self._usual.overrides = True
 
+    def _note_unobserved(self, block: Block, raised: type[BaseException] | None) -> None:
+        """Add an attempt for each client that has left only indirect signs."""
+        if (scope := SCOPES.get(getcurrent())) is None:
+            return
+        if not any(self._ref in one.refs for one in block.attempts):
+            for package in imported_packages() - self._packages:  # first imported in this block, so it was not watched
+                note_use(scope, package)
+        usual = self._usual
+        if block.attempts or raised or usual.evidence:  # a block that does less than usual is indeterminate anyway
+            return
+        if block.http_package:
+            scope.note_unobserved(block.http_package)
+        elif block.has_connected and not block.has_sent and not usual.has_acknowledged:
+            scope.note_unobserved("a connection without a request")
+        elif usual.unobserved == _OTHER_THREAD:  # its request may still be waiting in a queue
+            scope.note_unobserved(_OTHER_THREAD)
+
+    def _retract(self) -> None:
+        self._usual.unobserved = _OTHER_THREAD
+        if log := self._writer.log:
+            log._retract(self._ref)
+
     def _note_servers(self, writing: list[Attempt]) -> None:
         """Where the write was acknowledged, if that is known for every step that may have stored it."""
         steps = [one for one in writing if self._writer.statuses.acknowledges(one)]
         if steps and all(one.peer for one in steps):
             servers = {address_of(*one.peer) for one in steps if one.peer}
-            recorder.evidence.count_acknowledgement(servers, was_redirected=any(one.is_redirect for one in writing))
+            was_redirected = any(one.is_redirect or one.previous_hop for one in writing)
+            recorder.evidence.count_acknowledgement(servers, was_redirected=was_redirected)
 
     def _writing(self, block: Block) -> list[Attempt]:
         """A write that was acknowledged on its own does not depend on the writes nested in its block."""
@@ -188,10 +248,14 @@ class Write:
 
     def _cause(self, writing: list[Attempt], raised: type[BaseException] | None) -> str:
         is_stopped, statuses = raised is GreenletExit, self._writer.statuses
+        if raised is None and any(one.is_unobserved for one in writing):
+            return _UNOBSERVED
         if is_stopped and writing and writing[-1].status is None:  # it was interrupted, and has not failed
             writing = writing[:-1]
         if outcome([one for one in writing if one.refs], statuses) == OK and outcome(writing, statuses) != OK:
             return PARTIAL
+        if outcome(writing, statuses) == OK and _is_ambiguous(writing, statuses):
+            return _AMBIGUOUS
         return STOPPED if is_stopped else ""
 
     def _identifies(self, writing: list[Attempt]) -> bool:
@@ -199,9 +263,10 @@ class Write:
 
     def _evidence(self, writing: list[Attempt]) -> int:
         """0: no request; 1: a request; 2: a request with the ref, or an id."""
-        if self._identifies(writing):
+        observed = [one for one in writing if not one.is_unobserved]
+        if self._identifies(observed):
             return 2
-        return int(any(one.is_http or not one.failed for one in writing))
+        return int(any(one.is_http or not one.failed for one in observed))
 
     def _outcome(self, block: Block, writing: list[Attempt], raised: type[BaseException] | None) -> str:
         self._usual.evidence = max(self._usual.evidence, self._evidence(writing))
@@ -211,7 +276,8 @@ class Write:
         if status == FAIL:
             return INFO if block.has_running_work() else FAIL
         if status == OK:
-            return OK if self._is_complete(block, writing, raised) else INFO
+            is_certain = not _is_ambiguous(writing, self._writer.statuses)
+            return OK if is_certain and self._is_complete(block, writing, raised) else INFO
         if raised is None:
             self._advise(block, writing)
         return INFO
@@ -243,7 +309,15 @@ class Write:
         for attempt in writing:
             if attempt.failed or writer.statuses.acknowledges(attempt) or writer.statuses.refuses(attempt):
                 continue
-            if attempt.status == 202:
+            if attempt.is_unobserved:
+                self._usual.unobserved = attempt.path
+                writer.warn(
+                    f"a block used {attempt.path}, whose response swarmproof cannot see, so it is indeterminate; "
+                    "check the response in the block, and call ref.acknowledge() or ref.unknown()"
+                )
+            elif attempt.status in _REPEATING:
+                writer.warn(f"status {attempt.status} was not followed, so the write is indeterminate")
+            elif attempt.status == 202:
                 writer.warn('status 202 is indeterminate unless the ledger has a deadline, such as within="30s"')
             elif attempt.is_redirect:
                 writer.warn(f"a redirect is indeterminate; if it means success, pass acknowledged=[{attempt.status}]")

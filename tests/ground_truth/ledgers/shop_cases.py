@@ -1,0 +1,80 @@
+"""The ledgers that are run against `shop.py`, each with its own table."""
+
+import shutil
+from importlib.util import find_spec
+from typing import NamedTuple
+
+from tests.ground_truth.ledgers.cases import INVALID, UNKNOWN, VALID
+
+WRITES = 12
+
+
+class Case(NamedTuple):
+    verdict: str
+    #: The kinds of observation that its check has.
+    observed: tuple[str, ...] = ()
+    #: The shop's behaviour for writes and for reads.
+    writes: str = "plain"
+    reads: str = "plain"
+    reader: str = "list"
+    client: str = "http"
+    within: int | None = None
+    follows: str | None = None
+    #: Whether its writes are acknowledged exactly if the shop confirmed them. Otherwise none is.
+    is_seen: bool = True
+
+
+VANISHED, UNDECIDED = ("vanished writes",), ("undecided writes",)
+
+CASES = {
+    "stale": Case(INVALID, VANISHED, reads="stale"),
+    "stale-first": Case(INVALID, VANISHED, reads="stale-first"),
+    "stale-once": Case(INVALID, VANISHED, reads="stale-once"),
+    "stale-within": Case(INVALID, VANISHED, reads="stale-first", within=20),
+    "stale-lookup": Case(INVALID, VANISHED, reads="stale", reader="lookup"),
+    "stale-lookup-within": Case(INVALID, VANISHED, reads="stale", reader="lookup", within=20),
+    "stale-tolerated": Case(VALID, VANISHED, reads="stale-first"),
+    "doubles-once": Case(UNKNOWN, ("disagreeing reads",), reads="doubles-once"),
+    **{f"queued-{how}": Case(VALID, writes="queued", reader=how, within=20) for how in ("list", "lookup", "pages")},
+    "half-done": Case(VALID, writes="half-done"),
+    "half-done-payments": Case(INVALID, ("orphan entries",), follows="half-done"),
+    "checkout": Case(VALID, writes="checkout"),
+    "checkout-payments": Case(VALID, follows="checkout"),
+    "late-order": Case(VALID, writes="late-order"),
+    "late-order-payments": Case(VALID, follows="late-order"),
+    "invents": Case(UNKNOWN, ("unwritten entries",), writes="invents"),
+    "alters": Case(VALID, ("altered entries",), writes="alters"),
+    "shared": Case(VALID, writes="shared"),
+    "ten-with-total": Case(INVALID, writes="keeps-ten", reads="ten", reader="wrapped"),
+    "ten-in-pages": Case(INVALID, writes="keeps-ten", reader="pages"),
+    "first-ten": Case(UNKNOWN, reads="ten", reader="wrapped"),
+    "expired": Case(UNKNOWN, writes="expired", is_seen=False),
+    "rpc": Case(UNKNOWN, UNDECIDED, writes="declines", client="rpc"),
+    "rpc-healthy": Case(VALID, client="rpc"),
+    "sql-shell": Case(VALID, client="sql-shell"),
+    "sql-then-queue": Case(VALID, writes="auth", client="sql"),
+    "asyncio-refused": Case(VALID, client="asyncio-refused"),
+}
+if not shutil.which("sqlite3"):
+    del CASES["sql-shell"]
+for _kind in ("http", "fast", "own"):
+    for _client in (f"graphql-{_kind}", f"checked-graphql-{_kind}"):
+        CASES[_client] = Case(VALID, writes="declines", client=_client)
+        CASES[f"{_client}-loses"] = Case(INVALID, writes="lossy", client=_client)
+
+#: Clients of optional packages take part where those are installed.
+_OPTIONAL = {"httpx": "httpx", "httpx-async": "httpx", "aiohttp": "aiohttp", "niquests": "niquests"}
+for _client in ("http", "fast", "own", "requests", "asyncio", *(one for one in _OPTIONAL if find_spec(_OPTIONAL[one]))):
+    CASES[f"{_client}-busy"] = Case(VALID, writes="busy", client=_client)
+    CASES[f"{_client}-loses"] = Case(INVALID, writes="lossy", client=_client)
+    CASES[f"{_client}-moved"] = Case(VALID, writes="moved", client=_client)
+    CASES[f"{_client}-moved-loses"] = Case(INVALID, writes="moved-lossy", client=_client)
+
+_UNSEEN = ["thread", "pool", "queue", *filter(find_spec, ("pycurl", "curl_cffi")), *filter(shutil.which, ["curl"])]
+for _client in (*_UNSEEN, *(["pycurl-pool"] if "pycurl" in _UNSEEN else [])):
+    CASES[f"{_client}-busy"] = Case(UNKNOWN, writes="busy", client=_client, is_seen=False)
+    if _client != "queue":
+        CASES[f"{_client}-by-script"] = Case(VALID, writes="busy", client=f"script-{_client}")
+        CASES[f"{_client}-by-script-loses"] = Case(INVALID, writes="lossy", client=f"script-{_client}")
+if "pycurl" in _UNSEEN:
+    CASES["pycurl-events"] = Case(INVALID, writes="lossy", client="pycurl-events")
