@@ -11,6 +11,7 @@ from swarmproof.judge.verdict import INVALID, UNKNOWN
 from swarmproof.records import _service_kinds as services
 from swarmproof.records import ledgers
 from swarmproof.records._invariants import _UNTESTED_INVARIANTS, _WORKER_ONLY_STATE
+from swarmproof.records import _load_kinds as load
 from swarmproof.records._observations import DAMAGED_RECORDS
 
 #: The effect of an observation that leaves the verdict alone, and is printed beside it.
@@ -99,6 +100,16 @@ RULES: Final[dict[str, Rule]] = {
     services.LEADER_CHANGE: Rule("Another node became the leader", NOTED, True, ("elections", OVERLOAD)),
     services.FAILED_HARNESS: Rule("swarmproof's proxy, network, simulated disk or health probe failed", UNKNOWN),
     # The locustfile.
+    load.FAILED_ASSERT: Rule("An `assert` of the script failed, in any task, greenlet or thread", INVALID, True),
+    load.SCRIPT_EXCEPTION: Rule("The script raised another exception", UNKNOWN, True, ("exceptions",)),
+    load.INTERNAL_ERROR: Rule("swarmproof's or Locust's own code raised an exception", UNKNOWN),
+    load.CUT_RESPONSE: Rule("A streamed body broke off, which fails its request", NOTED, True, ("failures", OVERLOAD)),
+    load.RESENT_REQUEST: Rule("A client repeated a request by itself", NOTED, True, ("resends", OVERLOAD)),
+    load.LATE_REPLY: Rule("A reply came after its request had timed out", NOTED, True, ("failures", OVERLOAD)),
+    load.EARLY_END: Rule(
+        "The script or a person ended the load before its run time, or a feed ran out", NOTED, False, ("early-end",)
+    ),
+    load.BLOCKED_USERS: Rule("Users waited in an unknown client until they were stopped", NOTED, False, (OVERLOAD,)),
     # Final reads.
     ledgers._VANISHED_WRITES: Rule(
         "A final read lacked a required write that an earlier one had shown", INVALID, tolerances=("stale",)

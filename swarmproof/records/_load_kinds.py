@@ -1,0 +1,12 @@
+"""The kinds of observations that concern the locustfile, its clients and the processes that run them."""
+
+from typing import Final
+
+FAILED_ASSERT: Final = "failed assert"
+SCRIPT_EXCEPTION: Final = "exception"
+INTERNAL_ERROR: Final = "internal error"
+CUT_RESPONSE: Final = "response cut short"
+RESENT_REQUEST: Final = "request sent again"
+LATE_REPLY: Final = "late reply"
+EARLY_END: Final = "early end"
+BLOCKED_USERS: Final = "blocked users"
