@@ -107,6 +107,17 @@ class _Service:
         needed_s = min(max(_MIN_UPTIME_S, 2 * repeats[-1] if repeats else 0.0), _MAX_UPTIME_S)
         return time.monotonic_ns() - process.started_ns < needed_s * _NS_PER_S
 
+    def note_unreported_exit(self) -> None:
+        """An exit that a fault or a failover asked for is not reported, even if no start follows it."""
+        name, process = self.member.name, self.member.process
+        if process.state is not State.EXITED:
+            return
+        process.wait_until_reported()
+        is_reported = bool(self.exits) and self.exits[-1].starts == process.starts
+        if not (is_reported or _is_disk_failure(self.member)) and self.member._is_missing():
+            text = f"{name} was not running at the end: it {process.describe_end()}"
+            self.observations.append(Observation(EXIT, name, text))
+
     def exit_observations(self) -> list[Observation]:
         name, found = self.member.name, []
         for one in self.exits:
@@ -230,6 +241,7 @@ class ServiceWatch:
             while problem and time.monotonic() < deadline and not self._allows("unhealthy", service.member):
                 time.sleep(_POLL_S)
                 problem = self._problem(service, healed_ns)
+            service.note_unreported_exit()
         except Exception as error:  # such as a plugin's: it would be lost with this thread
             self._failures.append(Observation(FAILED_HARNESS, name, f"the health of {name} is not known: {error}"))
             problem = first = ""
@@ -249,17 +261,17 @@ class ServiceWatch:
         member = service.member
         if service.is_in_crash_loop():
             return _LOOPS
-        if member.process.state is not State.RUNNING:
+        if member.process.pid is None:
             return ""
-        is_cycling = service.may_restart and bool(service.exits) and not service.is_unhealthy
+        is_new = time.monotonic_ns() - member.process.started_ns < _MAX_UPTIME_S * _NS_PER_S
+        is_cycling = service.may_restart and bool(service.exits) and is_new and not service.is_unhealthy
         is_fresh = service.passed_ns > max(self._load_end_ns - _FRESH_NS, healed_ns, member.process.started_ns)
         if is_cycling or (is_fresh and not service.failing_ns):
             return ""
         starts = member.process.starts
         try:
-            problem = member._probe_health()
+            return member._probe_health()
         except TargetError:
             if not member.process.wait_for_exit(_MIN_WAIT_S) and member.process.starts == starts:
                 raise
             return self._problem(service, healed_ns)  # it exited during the probe
-        return problem

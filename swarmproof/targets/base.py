@@ -124,6 +124,10 @@ class Member(ABC):
             return "it is paused"
         return "" if self.answers() else "it is running, but fails its readiness check"
 
+    def _is_missing(self) -> bool:
+        """Whether it should be running, after it has exited. A fault's `heal` may start a server in its place."""
+        return not self.answers()
+
     def can_pause_now(self) -> bool:
         """Whether the fault `pause` may begin now. It waits briefly while a pause could not be ended on time."""
         return True

@@ -117,7 +117,8 @@ class Explorer:
         trial = self._run(self.baseline, [], run_time_s)
         if trial.exit_code == EXIT_UNKNOWN:  # users with long think times may have done too little
             self._run(self.baseline, [], 3 * run_time_s)
-            if not {"faults", "user code"} & set(trial.checks_with("unknown")):  # a crash is not a matter of time
+            crashes = {"faults", "services", "user code"} & set(trial.checks_with("unknown"))
+            if not crashes:  # a crash is not a matter of time
                 self.baseline.repeated.add(trial.number)
         result = self.baseline.trials[-1].result
         if result is not None and self.is_baseline_sound:

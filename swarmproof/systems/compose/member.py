@@ -71,6 +71,9 @@ class ContainerMember(Member):
             return "it no longer listens on a port that the plan uses"
         return self._silence() if self._is_server else ""
 
+    def _is_missing(self) -> bool:
+        return not (self._is_left_out or self.has_completed)
+
     def can_pause_now(self) -> bool:
         return not (self.process.has_health_check and check_is_starting(self.process))
 

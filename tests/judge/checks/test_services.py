@@ -5,7 +5,11 @@ import pytest
 from swarmproof.judge import judge
 from swarmproof.records._observations import Observation, append_observation
 from swarmproof.records._service_kinds import EXIT, FAILED_HARNESS, RESTART, UNHEALTHY, UNHEALTHY_AT_END
+from swarmproof.records.faults import append_fault
+from swarmproof.records.latency import FAILED, OK
+from swarmproof.records.latency_recorder import LatencyRecorder
 from swarmproof.records.leadership import Leader, append_leader
+from tests.judge.checks import test_evidence
 from tests.judge.synthetic import MS, S, fault, simulate, write_run
 
 START = 1000 * S
@@ -108,3 +112,20 @@ def test_a_kill_may_fall_between_two_slow_writes(tmp_path, is_slow, before, fact
     check = judge(write_run(tmp_path, history, faults=[kill], start_ns=START, facts=facts)).check("faults")
     assert check.verdict == verdict
     assert bool(check.not_checked) == (is_slow and verdict == "valid")
+
+
+@pytest.mark.parametrize(
+    ("outcomes", "verdict"),
+    [
+        ({0: OK, 5: OK, 15: OK, 20: OK}, "valid"),
+        ({0: OK, 1: OK, 2: OK, 3: OK, 4: OK, 5: OK, 15: OK, 16: OK}, "unknown"),  # they stalled
+        ({0: OK, 5: FAILED, 15: OK, 20: OK}, "unknown"),
+    ],
+)
+def test_a_fault_may_fall_between_two_slow_requests(tmp_path, outcomes, verdict):
+    recorder, now = LatencyRecorder(), test_evidence.NOW
+    for second, outcome in outcomes.items():
+        recorder.record("GET /", now + second * S, now + second * S, now + second * S + MS, outcome)
+    run = test_evidence.a_run(tmp_path, recorder)
+    append_fault(run, fault(1, 9.5, now))
+    assert judge(run).check("faults").verdict == verdict
