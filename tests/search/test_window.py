@@ -68,3 +68,23 @@ def test_connections_are_no_throughput():
 def test_requests_that_were_never_sent_or_never_ended_fail_the_step():
     assert broken(window_of(queue(100, 10**5)), 200) == [SHORTFALL]
     assert broken(window_of([("GET /", 0, 0.1, OK)]), None) == ["p99 < 5s", SHORTFALL]
+
+
+@pytest.mark.parametrize(("refused", "expected"), [(0, []), (5, ["fail_ratio < 1%"])])
+@pytest.mark.parametrize(
+    "goal",
+    [
+        Goal((*GENEROUS.limits, read_limit("fail_ratio{GET /flaky}", "< 30%"))),
+        Goal(GENEROUS.limits, tolerated=("GET /flaky",)),
+    ],
+)
+def test_a_tolerance_for_one_name_leaves_the_others_alone(goal, refused, expected):
+    def failing(name, percent):
+        return [(*one[:3], FAILED if at % 100 < percent else OK) for at, one in enumerate(queue(100, 10**5, name))]
+
+    assert broken(window_of([*failing("GET /flaky", 20), *failing("POST /order", refused)]), 200, goal) == expected
+
+
+def test_events_with_a_time_of_zero_are_no_throughput():
+    tokens = [("WSR token", due_s, due_s, OK) for _, due_s, _, _ in queue(900, 10**5)]
+    assert window_of([*queue(100, 10**5), *tokens]).throughput()[0] == 100

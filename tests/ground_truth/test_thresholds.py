@@ -1,0 +1,106 @@
+"""Thresholds and tolerances, on runs whose requests are given one by one, so that the true figures are known."""
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from swarmproof.judge import judge
+from swarmproof.judge._rules import UNUSED_TOLERANCE, WEAK_THRESHOLD
+from swarmproof.judge.checks.limits import ThresholdError, read_limit, split_limits
+from swarmproof.plan.errors import PlanError
+from swarmproof.plan.overrides import Overrides, override
+from swarmproof.plan.schema import parse_plan
+from swarmproof.plan.toml import dump_toml
+from swarmproof.records.latency import FAILED, OK, LatencyRecorder
+from swarmproof.report.gate import GateError, read_change
+from swarmproof.search.variants import BasePlan
+from tests.judge.checks.test_evidence import NOW, a_run
+from tests.judge.synthetic import S
+
+PLAN = '[load]\nlocustfile = "envelope"\nrun_time = 10\n[thresholds]\n'
+
+
+def result(root, limits, *, tokens=0, failed=0, time_ms=50, **facts):
+    """The exit code and the kinds noted, for 10 s of 10 requests a second, each with `tokens` events of 0 ms."""
+    recorder = LatencyRecorder()
+    for number in range(100):
+        due_ns = NOW + number * S // 10
+        end_ns = due_ns + time_ms * 1_000_000
+        recorder.record("GET /", due_ns, due_ns, end_ns, FAILED if number % 10 < failed else OK)
+        for _ in range(tokens):
+            recorder.record("WSR token", end_ns, end_ns, end_ns, OK)
+    run = a_run(root, recorder, load={"start_ns": NOW, "end_ns": NOW + 10 * S})
+    run.update_json("run.json", {"thresholds": split_limits(limits) if isinstance(limits, str) else limits, **facts})
+    verdict = judge(run)
+    kinds = {one["kind"] for one in verdict.to_json()["observations"]}
+    return verdict.exit_code, kinds & {WEAK_THRESHOLD, UNUSED_TOLERANCE}
+
+
+@pytest.mark.parametrize(
+    ("limits", "code"),
+    [("rate>1000; rate<5000", 4), ("rate<5000; rate>1000", 4), ("rate>1; rate<5", 4), ("rate>5; rate<20", 0)],
+)
+def test_both_ends_of_a_range_count(tmp_path, limits, code):
+    assert result(tmp_path, limits) == (code, set())
+
+
+@pytest.mark.parametrize("limit", ["p99<250", "p99<250m", "max<1h", "fail_ratio<=100%", "fail_ratio<1", "rate>=0"])
+def test_a_limit_that_could_not_have_been_missed_is_noted(tmp_path, limit):
+    assert result(tmp_path, limit) == (0, {WEAK_THRESHOLD})
+
+
+@pytest.mark.parametrize("limit", ["p99<250ms", "p99<5", "max<9s", "fail_ratio<=0", "fail_ratio<99%", "min>1ms"])
+def test_an_ordinary_limit_passes_plainly(tmp_path, limit):
+    assert result(tmp_path, limit) == (0, set())
+
+
+@pytest.mark.parametrize("limits", [{"fail_ratio": "< 5"}, {"p99": "< 250/s"}, {"rate": "> 95%"}, {"rate": "> 100ms"}])
+def test_a_wrong_unit_is_refused_but_a_stored_run_with_one_opens(tmp_path, limits):
+    with pytest.raises(PlanError):
+        parse_plan(PLAN + dump_toml(limits), "plan")
+    with pytest.raises(ThresholdError):
+        read_limit(*limits.copy().popitem())
+    assert result(tmp_path, limits) == (0, {WEAK_THRESHOLD})
+
+
+@pytest.mark.parametrize(
+    ("limits", "failed", "expected"),
+    [
+        ("p95<10ms", 0, (4, set())),
+        ("mean<10ms", 0, (4, set())),
+        ("fail_ratio<5%", 1, (4, set())),
+        ("rate>100", 0, (0, {WEAK_THRESHOLD})),
+        ("p95{token}<10ms", 0, (0, {WEAK_THRESHOLD})),
+        ("p95<60ms; rate>5; rate{token}>100; fail_ratio<1%", 0, (0, set())),
+    ],
+)
+def test_events_without_a_time_do_not_pass_for_requests(tmp_path, limits, failed, expected):
+    assert result(tmp_path, limits, tokens=30, failed=failed) == expected
+
+
+@pytest.mark.parametrize(("subject", "noted"), [("GET /", set()), ("GET /x", {UNUSED_TOLERANCE})])
+def test_a_tolerance_that_names_nothing_is_noted(tmp_path, subject, noted):
+    assert result(tmp_path, "p99<1s", tolerate=[f"failures{{{subject}}}"]) == (0, noted)
+
+
+@given(st.lists(st.tuples(st.sampled_from(["rate", "p99"]), st.sampled_from(["> 1", "< 5", "< 9"])), max_size=6))
+def test_no_limit_is_lost_between_the_plan_the_options_and_a_written_plan(limits):
+    own, added = [" ".join(one) for one in limits[:3]], [" ".join(one) for one in limits[3:]]
+    text = dump_toml({"thresholds": own, "load": {"locustfile": "envelope"}})
+    plan = override(parse_plan(text, "plan"), Overrides(thresholds=added))
+    base = BasePlan.open("plan", Overrides(thresholds=added), opened=("plan", parse_plan(text, "plan"), text, None))
+    written = [parse_plan(dump_toml(values), "plan") for values in (base.values, base.variant("", [], 5))]
+    for one in (plan, *written):
+        # As earlier releases read the table.
+        assert {str(read_limit(*entry)) for entry in one.thresholds.items()} == {*own, *added}
+
+
+def test_a_plan_states_a_range_as_a_list():
+    plan = parse_plan(PLAN + 'rate = ["> 1000", { limit = "< 5000", abort = true }]', "plan")
+    assert [(one.sign, one.value, one.aborts) for one in plan._limits] == [(">", 1000, False), ("<", 5000, True)]
+
+
+@pytest.mark.parametrize("text", ["rate < -100%", "fail_ratio > +100%"])
+def test_a_comparison_that_cannot_fail_is_refused(text):
+    with pytest.raises(GateError):
+        read_change(text)
