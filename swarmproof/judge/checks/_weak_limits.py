@@ -20,6 +20,7 @@ from swarmproof.judge.checks.limits import (
 from swarmproof.records.latency import LatencyStore
 
 _CERTAIN: Final = "could not have been missed"
+_UNIT_HINTS: Final = {None: "; a time without a unit is in seconds", "m": "; m means minutes"}
 #: A sentence lists so many request names.
 _NAMED: Final = 3
 
@@ -31,8 +32,9 @@ def why_weak(limit: Limit, whole: LatencyStore, store: LatencyStore, stretches: 
     """
     if why := _misfit(limit):  # only in runs of earlier releases
         return f"{_CERTAIN if allows_any_share(limit) else 'has a wrong unit'}: {why}"
-    if limit.metric == RECOVERY:  # missed by anything that does not recover
-        return ""
+    if limit.metric == RECOVERY:  # any such limit demands a recovery, so only a doubtful unit is pointed out
+        is_doubtful = limit.unit in _UNIT_HINTS and limit.holds(0) and limit.value > _length_s(whole) + 1
+        return f"only requires a recovery at some time: {_beyond_the_run(limit, whole)}" if is_doubtful else ""
     if limit.holds(0) and limit.holds(1 if limit.metric in _RATIOS else math.inf):
         return f"{_CERTAIN}: every possible value passes"
     if limit.metric in _RATIOS:
@@ -53,13 +55,19 @@ def _why_weak_time(limit: Limit, whole: LatencyStore) -> str:
     longest_s = whole.histogram(name).max_us / 1e6
     if not longest_s:
         return f"{_CERTAIN}: all response times were reported as 0"
-    span = whole.span()
-    length_s = span.end_s - span.begin_s
     # A script may report times that are longer than the run, and the last requests end after it.
-    if max(longest_s, length_s + 1) >= limit.value or longest_s > length_s + 1:
-        return ""
-    meant = {None: "; a time without a unit is in seconds", "m": "; m means minutes"}.get(limit.unit, "")
-    return f"{_CERTAIN}: it allows {limit.value:g} s, and the load lasted {length_s:.0f} s{meant}"
+    is_beyond = longest_s <= _length_s(whole) + 1 < limit.value
+    return f"{_CERTAIN}: {_beyond_the_run(limit, whole)}" if is_beyond else ""
+
+
+def _length_s(store: LatencyStore) -> float:
+    span = store.span()
+    return span.end_s - span.begin_s
+
+
+def _beyond_the_run(limit: Limit, whole: LatencyStore) -> str:
+    hint = _UNIT_HINTS.get(limit.unit, "")
+    return f"it allows {limit.value:g} s, and the load lasted {_length_s(whole):.0f} s{hint}"
 
 
 def _why_weak_rate(limit: Limit, store: LatencyStore, stretches: Sequence[Stretch]) -> str:
