@@ -73,11 +73,12 @@ def override(plan: Plan, given: Overrides) -> Plan:
         changes["fault"] = [*plan.fault, *(_fault(text) for text in given.faults)]
     if changes["load"].arrivals != "constant" and changes["load"].schedule() is None:
         raise PlanError("arrivals apply to open-loop load; give it a rate with --rate")
+    changed = plan.model_copy(update=changes)
     try:
-        changes["load"]._check_options()
+        changed.load._check_options()
+        changed._check_tolerances()
     except ValueError as error:
         raise PlanError(str(error)) from error
-    changed = plan.model_copy(update=changes)
     try:
         changed.check_references()
         changed.check_fault_targets()

@@ -23,6 +23,7 @@ from pydantic import (
 from swarmproof.faults._needs import ResolvedFault
 from swarmproof.faults.schedule import FaultMistake, FaultSpec
 from swarmproof.judge._rules import parse_tolerance
+from swarmproof.judge._tolerance_subjects import OF_SERVICES, unknown_subjects
 from swarmproof.judge.checks.limits import Limit, _table, read_limit, split_limit
 from swarmproof.judge.claims import ESTABLISHED_BY, KEYS, LINEARIZABLE, AnyClaim, known_claims, why_uncheckable
 from swarmproof.plan._redacted import read_values
@@ -177,6 +178,7 @@ class Plan(BaseModel):
             if names.count(name) > 1:
                 raise ValueError(f"two targets are called {name!r}; give one of them another `name`")
         self.check_references()
+        self._check_tolerances()
         self._check_commands()
         aims = self._services.aims
         aims.check_names()
@@ -197,6 +199,16 @@ class Plan(BaseModel):
         for variable, text in self.load.env.items():
             graph.references(text, ("load", "env", variable))
         return graph.references(self.load.host or "", ("load", "host"))
+
+    def _check_tolerances(self) -> None:
+        """Raise PlacedError for a tolerance that names a service which the plan does not start."""
+        known = {
+            name
+            for table in self.target
+            for name in (table.name or table.kind, *table.names_among(self.target), *table.companions)
+        }
+        for clause in unknown_subjects(map(parse_tolerance, self.tolerate), OF_SERVICES, known):
+            raise PlacedError(clause, ("tolerate",))
 
     def _check_commands(self) -> None:
         commands = [

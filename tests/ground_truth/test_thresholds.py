@@ -1,5 +1,7 @@
 """Thresholds and tolerances, on runs whose requests are given one by one, so that the true figures are known."""
 
+import contextlib
+
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -44,7 +46,9 @@ def test_both_ends_of_a_range_count(tmp_path, limits, code):
     assert result(tmp_path, limits) == (code, set())
 
 
-@pytest.mark.parametrize("limit", ["p99<250", "p99<250m", "max<1h", "fail_ratio<=100%", "fail_ratio<1", "rate>=0"])
+@pytest.mark.parametrize(
+    "limit", ["p99<250", "p99<250m", "max<1h", "fail_ratio<=100%", "fail_ratio<1", "rate>=0", "recovery<250"]
+)
 def test_a_limit_that_could_not_have_been_missed_is_noted(tmp_path, limit):
     assert result(tmp_path, limit) == (0, {WEAK_THRESHOLD})
 
@@ -81,6 +85,15 @@ def test_events_without_a_time_do_not_pass_for_requests(tmp_path, limits, failed
 @pytest.mark.parametrize(("subject", "noted"), [("GET /", set()), ("GET /x", {UNUSED_TOLERANCE})])
 def test_a_tolerance_that_names_nothing_is_noted(tmp_path, subject, noted):
     assert result(tmp_path, "p99<1s", tolerate=[f"failures{{{subject}}}"]) == (0, noted)
+
+
+@pytest.mark.parametrize(("subject", "exists"), [("raft", True), ("n2", True), ("rafts", False)])
+def test_a_tolerance_for_a_service_needs_that_service(subject, exists):
+    text, tolerance = PLAN + '[[target]]\nkind = "raft"', f"restarts{{{subject}}}"
+    with contextlib.nullcontext() if exists else pytest.raises(PlanError):
+        parse_plan(f'tolerate = ["{tolerance}"]\n{text}', "plan")
+    with contextlib.nullcontext() if exists else pytest.raises(PlanError):
+        override(parse_plan(text, "plan"), Overrides(tolerate=[tolerance]))
 
 
 @given(st.lists(st.tuples(st.sampled_from(["rate", "p99"]), st.sampled_from(["> 1", "< 5", "< 9"])), max_size=6))

@@ -4,7 +4,8 @@ from collections.abc import Iterator
 from typing import Final
 
 from swarmproof.judge._accounting import Accounting
-from swarmproof.judge._rules import FAILED_REQUESTS, OVERLOAD
+from swarmproof.judge._rules import FAILED_REQUESTS, OVERLOAD, UNUSED_TOLERANCE
+from swarmproof.judge._tolerance_subjects import OF_REQUESTS, OF_SERVICES, unknown_subjects
 from swarmproof.judge.case import NS_PER_S, Case
 from swarmproof.judge.checks import _services
 from swarmproof.judge.checks.thresholds import limited_failures
@@ -20,10 +21,21 @@ _MOST: Final = 0.5
 def check(case: Case) -> Check | None:
     """Return None if nothing was observed. The rules make the verdict worse where they have to."""
     observations = (*(one for one in case.observations if one.kind not in _services.KINDS), *_failed_requests(case))
+    observations += _unused_tolerances(case)
     if not observations:
         return None
     examined = Examined(sum(one.count for one in observations), "observations")
     return Check(NAME, VALID, "none of them decides the verdict", examined=examined, observations=observations)
+
+
+def _unused_tolerances(case: Case) -> tuple[Observation, ...]:
+    known = {
+        *(case.latency.operations() if case.latency else ()),
+        *(name for target in case.info.targets for name in (target.name, *(one.name for one in target.members))),
+        *(one.subject for one in case.observations),
+    }
+    clauses = unknown_subjects(Accounting(case).tolerances, (*OF_REQUESTS, *OF_SERVICES), known)
+    return tuple(Observation(UNUSED_TOLERANCE, "", clause) for clause in clauses)
 
 
 def _failed_requests(case: Case) -> Iterator[Observation]:

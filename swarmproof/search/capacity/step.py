@@ -119,7 +119,9 @@ def read_step(step: Step, goal: Goal, skipped_s: float, earlier: Sequence[Step])
         if why := why_undecided(contents, limit):
             step.breaches.append(Breach(name_of(limit), why))
     step.queued_s = step.service_s - min((one.service_s for one in (*earlier, step) if one.service_s), default=0.0)
-    step.failure = next((f"{one.operation}: {one.text}" for one in contents.failures), "")
+    expected = {*goal.tolerated, *(one.operation for one in goal.limits if one.metric == "fail_ratio")}
+    failures = sorted(contents.failures, key=lambda one: one.operation in expected)
+    step.failure = next((f"{one.operation}: {one.text}" for one in failures), "")
     whole = Window(contents.latency, math.floor(span.begin_s), window.end, window.until)
     quickest = ((one, whole.measure(replace(one, metric="min", window_s=None))) for one in goal.latency_limits)
     step.is_hopeless = any(time_s is not None and not limit.holds(time_s) for limit, time_s in quickest)
