@@ -23,11 +23,14 @@ FAILED: Final = "failed"
 HUNG: Final = "hung"
 SILENT: Final = "silent"
 
-#: So many names that differ only in ids are examined together, unless each has `_BUSY` requests. So are as many names
-#: with no more than `_ONE_OFF` requests.
+#: So many names that differ only in ids are examined together, unless each has `_BUSY` requests. So are names with
+#: no more than `_ONE_OFF` requests, if they are more than the steps of a script can be.
 _FAMILY: Final = 10
 _BUSY: Final = 50
 _ONE_OFF: Final = 3
+_MAX_STEPS: Final = 100
+#: The hostile users wait on purpose, until the server gives up. The users beside them show an outage.
+_ATTACKS: Final = "hostile "
 #: Trouble that begins less than this before the end may come from the shutdown.
 _END_S: Final = 1.0
 
@@ -93,13 +96,14 @@ def find_incidents(
 
 def _subjects(latency: LatencyStore) -> dict[str, list[str]]:
     """Return the names of each timeline. A name with an id in it has too few requests to show an outage by itself."""
-    counts = {name: sum(latency.outcomes(name)[:3]) for name in request_names(latency)}
+    examined = (name for name in request_names(latency) if not name.startswith(_ATTACKS))
+    counts = {name: sum(latency.outcomes(name)[:3]) for name in examined}
     shapes = {name: _VARIABLE.sub("*", name) for name, count in counts.items() if count < _BUSY}
     alike = Counter(shapes.values())
     one_offs = sum(count <= _ONE_OFF for count in counts.values())
     families: dict[str, list[str]] = defaultdict(list)
     for name, count in counts.items():
-        is_one_off = count <= _ONE_OFF and one_offs >= _FAMILY
+        is_one_off = count <= _ONE_OFF and one_offs > _MAX_STEPS
         if is_one_off or (name in shapes and alike[shapes[name]] >= _FAMILY):
             families[name.partition(" ")[0]].append(name)
     for name in filter(is_folded, counts):  # it takes the family's requests from the limit on

@@ -63,6 +63,7 @@ class Surroundings:
         self._latency, self._load, self._end_s = latency, load, end_s
         self._activity = latency.evidence.activity
         self._users = max(load.users or 0, self._activity[_USERS_STARTED].total())
+        self._first_seconds: dict[str, int] = {}
         self._stages: Stages = ()
         with contextlib.suppress(ValueError):
             self._stages = parse_stages(load.rate)
@@ -102,7 +103,7 @@ class Surroundings:
             return Cause.FAILING, failing
         if gap.is_final and self._was_blocked(names, gap):
             return Cause.BLOCKED, ""
-        if (gap.is_final and self._ramp_ended(gap)) or self._others_took_over(names, gap):
+        if (gap.is_final and self._ramp_ended(gap)) or (gap.is_sudden and self._others_took_over(names, gap)):
             return Cause.SCRIPT, ""
         return Cause.UNCLEAR, ""
 
@@ -173,7 +174,7 @@ class Surroundings:
         fresh = [
             other
             for other in self._others(names)
-            if not outcomes(other, gap.after - 4, gap.after - 2)[0] or not outcomes(other, None, since)[0]
+            if not outcomes(other, gap.after - 4, gap.after - 2)[0] or self._first_second(other) >= since
         ]
         stop = gap.before + 1
         fresh = [other for other in fresh if outcomes(other, gap.after, stop)[0]]
@@ -181,6 +182,11 @@ class Surroundings:
         earlier = sum(outcomes(other, since - (stop - gap.after), since)[0] for other in fresh)
         is_alone = theirs > 0 and theirs >= outcomes(None, gap.after + 1, gap.before)[0] and not earlier
         return is_alone or theirs - earlier >= max(gap.missing / 10, MISSING_REQUESTS / 4)
+
+    def _first_second(self, name: str) -> int:
+        if name not in self._first_seconds:
+            self._first_seconds[name] = min(self._latency.seconds(name), default=0)
+        return self._first_seconds[name]
 
     def _others(self, names: Sequence[str]) -> list[str]:
         return sorted(set(self._latency.operations()).difference(names))

@@ -164,6 +164,7 @@ SOUND: dict[str, Callable[[World], World]] = {
     "a page that fails a share": _flaky,
     "ids in names": _ids,
     "slow requests": lambda w: w.users("POST /ask", w.rng.choice((1, 3, 10)), takes=lambda: w.rng.uniform(0.5, 6)),
+    "attacks that wait": lambda w: w.users("hostile stall", 3, takes=lambda: w.rng.choice((0.01, 0.01, 0.01, 30))),
     "a long tail": lambda w: w.users("GET /", takes=lambda: w.rng.lognormvariate(-3, 1.3)),
     "a harmless fault": lambda w: _weighted(w.kill(8, 11)),
     "a fault between phases": lambda w: w.kill(8, 11).users(lambda at_s, _: f"GET /{'ab'[at_s > 15]}"),
