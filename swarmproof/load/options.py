@@ -328,9 +328,10 @@ def _without_effect(environment: Any) -> Iterator[str]:
     parsed, users = environment.parsed_options, environment.user_classes
     defaults = {name: _offered[name]["default"] for name in _offered_by}
     given = [name for name, default in defaults.items() if own_option(parsed, name, default) != default]
+    of_shape = ["rate"] if getattr(environment, "shape_class", None) else []  # as `RateShape` does, it may set one
     for name in given:
         flag = f"--{name.replace('_', '-')}"
-        if name in _NEEDS and _NEEDS[name] not in given:
+        if name in _NEEDS and _NEEDS[name] not in (*given, *of_shape):
             yield f"{flag} has no effect without --{_NEEDS[name]}"
         elif name in _OF_KEYS_WORKLOAD and "workload" in given and all(map(_is_built_in, users)):
             yield f"{flag} has no effect on the workload {own_option(parsed, 'workload')}; leave it out"

@@ -97,6 +97,7 @@ def idle(classes, **given):
     environment = SimpleNamespace(
         parsed_options=parsed, user_classes=classes, available_user_classes=None, host=given.get("host")
     )
+    environment.shape_class = given.get("shape")
     return [sentence.split()[0].rstrip(":") for sentence in idle_options(environment)]
 
 
@@ -124,6 +125,7 @@ def test_a_tag_must_be_that_of_a_task():
         ({"host": "ws://127.0.0.1:1", "tls_ca": "ca.pem", "headless": False}, []),
         ({"arrivals": "poisson"}, ["--arrivals"]),
         ({"arrivals": "poisson", "rate": "5"}, []),
+        ({"max_lateness": 1.0, "shape": locust.LoadTestShape}, []),
         ({"breaker_reset": 5.0}, ["--breaker-reset"]),
         ({"metrics_host": "127.0.0.2"}, ["--metrics-host"]),
         ({"metrics_host": "127.0.0.2", "metrics_port": "0"}, []),
