@@ -243,6 +243,15 @@ def test_a_missing_write_whose_own_request_succeeded_prevents_valid(shop, cause,
     assert shop.ledgers()["orders"].verdict == verdict
 
 
+@pytest.mark.parametrize(("cause", "verdict"), [("", "invalid"), (STOPPED, "valid")])
+def test_a_follower_may_be_ahead_only_for_a_stopped_user(shop, cause, verdict):
+    shop.write("a")
+    shop.write("b", INFO, cause=cause)
+    shop.read("a")
+    shop.read("ab", "payments", follows="orders")
+    assert shop.ledgers()["payments"].verdict == verdict
+
+
 def test_found_writes_are_reported_by_outcome(shop):
     shop.write("abc")
     shop.write("de", INFO)

@@ -37,7 +37,8 @@ def _with_load(check: Check, case: Case) -> Check:
     if not failing:
         return check
     if len(failing) < len(tried) or changes_keys.any() or (activity.changes & activity.is_ok).any():
-        return replace(check, not_checked=(f"invariants under {', '.join(failing[:3])}, which never succeeded",))
+        omission = f"invariants under {', '.join(failing[:3])}, which never succeeded"
+        return replace(check, not_checked=(omission,)) if writes else check
     failed = grouped(sum(sum(counts[:3]) for counts in tried.values()))
     text = (
         f"the invariant {title!r} was not put to the test: no {'write' if writes else 'request'} succeeded "

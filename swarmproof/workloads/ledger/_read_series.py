@@ -8,6 +8,8 @@ from swarmproof.workloads.ledger.reader import Snapshot
 
 #: A message shows the sizes of this many reads, up to the first that disagreed and the one after it.
 _SIZES_SHOWN: Final = 6
+#: A list that changes while it is read can skip about so many rows at each page boundary.
+_SKIPPED_PER_PAGE: Final = 2
 
 
 class ReadSeries:
@@ -24,18 +26,21 @@ class ReadSeries:
         self._disagreed_at = 0
         self._most: Counter[str] = Counter()
         self._previous = Snapshot()
+        self._foreign_rows: set[int] = set()
         #: What a read of several pages lacked. The next read shows whether the list was changing under it.
         self._suspected: tuple[set[str], set[str]] = set(), set()
 
-    def add(self, snapshot: Snapshot, *, is_paged: bool) -> Snapshot:
-        """Take a read into account, and return the state to judge.
+    def add(self, snapshot: Snapshot, pages: int) -> Snapshot:
+        """Take a read of so many pages into account, and return the state to judge.
 
         That is the read itself until a vanished value returns. From then on the reads evidently come from several
         copies of the data, so what this one lacks is added: it is stale there, and not lost.
         """
         counts, previous = snapshot.found + Counter(snapshot.stored.keys()), self._previous
         has_grown = not counts.keys() <= self._most.keys()
-        is_changing = bool(self.reads) and (has_grown or snapshot.foreign_rows != previous.foreign_rows)
+        is_changing = bool(self.reads) and (has_grown or snapshot.foreign_rows not in self._foreign_rows)
+        self._foreign_rows.add(snapshot.foreign_rows)
+        is_paged = pages > 1
         if not is_changing:
             self._note(*self._suspected)
         elif is_paged:  # new rows shift the pages, which repeats some rows and skips others
@@ -48,11 +53,12 @@ class ReadSeries:
         fewer = {value for value, copies in self._most.items() if counts[value] < copies}
         fewer |= {key for key, ref in snapshot.stored.items() if previous.stored.get(key, ref) != ref}
         absent = fewer - counts.keys()
-        if not is_paged:
+        has_duplicates = counts.total() > len(counts)
+        if not is_paged or (len(absent) > _SKIPPED_PER_PAGE * pages and not has_duplicates):
             self._note(absent, fewer - absent)
         elif is_changing:
             counts = Counter(counts.keys())
-        elif counts.total() > len(counts):  # pages without a stable order skip as many rows as they repeat
+        elif has_duplicates:  # pages without a stable order skip as many rows as they repeat
             self._suspected = set(), fewer
         else:
             self._suspected = absent, fewer - absent

@@ -94,7 +94,7 @@ class _Audit:
         self.gap: str = ledger.problem
         #: The rows of the writes that a follower has, although the other ledger neither has nor requires them.
         self.orphans: list[int] = []
-        self._undecided = ""
+        self._undecided, self._interrupted = "", 0
         if leader and leader.tally:
             self.outcomes = leader.tally.outcomes_of_follower()
         elif ledger.follows:
@@ -113,7 +113,11 @@ class _Audit:
         if leader:
             self.gap = self.gap or leader.gap
             absent = leader.tally.absent_indeterminate if leader.tally else np.zeros(0, np.int64)
-            self.orphans = absent[counted.copies[absent] > 0].tolist()
+            rows, writes = absent[counted.copies[absent] > 0].tolist(), self.writes
+            # A user that was stopped or killed in its block may have had a step left to make.
+            has_ended = (row for row in rows if writes.refs[row] in writes.waited_until_ns)
+            self.orphans = [row for row in has_ended if writes.causes.get(writes.refs[row]) != STOPPED]
+            self._interrupted = len(rows) - len(self.orphans)
         elif (late := counted.lost & (np.asarray(self.writes.return_ns) >= ledger.read.call_ns)).any():
             counted.visible &= ~late
             self.gap = f"the final read began before the acknowledgement of {plural(int(late.sum()), 'missing write')}"
@@ -277,6 +281,8 @@ class _Audit:
         requests = () if self.ledger.follows else (self.writes.requests[row] or "" for row in absent)
         if partial := list(filter(had_success, requests)):
             yield f"{plural(len(partial), 'missing write')} of {name}, indeterminate despite a 2xx: {partial[0]}"
+        if self._interrupted:
+            yield f"{plural(self._interrupted, 'write')} found only in {name}, whose user was stopped in the block"
         if self.how.foreign and not counted.by_id:
             yield f"{plural(self.how.foreign, 'new row')} in {name} that no write of this test accounts for"
         if facts["at_risk"] and not facts["retries"] and not facts["duplicated"]:

@@ -121,7 +121,7 @@ class FinalRead:
         if not is_list:
             self._lacked.update(write.key for write in self._writes if not snapshot.has(write))
         if not reader.trace.why_incomplete(reader.usual_redirects, is_list=is_list):
-            snapshot = self._series.add(snapshot, is_paged=is_list and reader.trace.responses > 1)
+            snapshot = self._series.add(snapshot, reader.trace.responses if is_list else 1)
         expected = [one for one in self._writes if (parent.snapshot.has(one) if parent else one.status == OK)]
         if not self._first_at or len(expected) > len(self._expected):
             self._deadline = began + (self._within_s or SETTLE_S)

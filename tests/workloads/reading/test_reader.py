@@ -1,7 +1,9 @@
 """What readers may return, when polling ends, and how one page is told from a loss."""
 
 import itertools
+import random
 import uuid
+from collections import Counter
 from contextlib import suppress
 from types import SimpleNamespace
 
@@ -13,10 +15,11 @@ from swarmproof.records.ledgers import LedgerLog
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.workloads.ledger import reader as reader_module
 from swarmproof.workloads.ledger import reading
+from swarmproof.workloads.ledger._read_series import ReadSeries
 from swarmproof.workloads.ledger.read_client import BrokenReader, ReadError
 from swarmproof.workloads.ledger.read_pages import Sample, why_truncated
 from swarmproof.workloads.ledger.read_writes import Write
-from swarmproof.workloads.ledger.reader import Reader, unwritten_key
+from swarmproof.workloads.ledger.reader import Reader, Snapshot, unwritten_key
 
 SECOND = 10**9
 WRITES = [Write(f"r{number:03}", None, "ok", number * SECOND) for number in range(120)]
@@ -98,6 +101,39 @@ def test_polling(monkeypatch, at, within_s, faults_ns, copies):
     assert (read.is_settled, read.error, read.snapshot.found.total()) == (True, "", copies)
 
 
+@pytest.mark.parametrize("is_stale", [False, True])
+def test_many_lookups_reveal_a_stale_instance(monkeypatch, is_stale):
+    now, rng = 0, random.Random(1)
+    monkeypatch.setattr(reading, "time", SimpleNamespace(monotonic=lambda: now))
+    writes = [Write(f"r{number:04}", None, "ok", number) for number in range(1000)]
+    rows = {write.ref for write in writes}
+
+    def lookup(_, key):
+        return key in rows and not (is_stale and key > "r0950" and rng.random() < 1 / 3)
+
+    read = reading.FinalRead(reader_with(lookup=lookup), writes, None, [])
+    while not read.is_settled and (now := now + 1) < 100:
+        read.poll()
+    assert (read.snapshot.found.total(), bool(read._series.vanished)) == (1000, is_stale)
+
+
+@pytest.mark.parametrize(
+    ("reads", "vanished"),
+    [
+        ([(REFS, 5), (REFS[:9] + REFS[10:], 4), (REFS, 4)], 0),
+        ([(REFS, 5), (REFS + REFS[9:10], 6), (REFS, 7)], 0),
+        ([(REFS, 5), (REFS[:-1], 0), (REFS, 5), (REFS[:-1], 0), (REFS, 5)], 1),
+        ([(REFS, 5), (REFS[:60], 2), (REFS, 9)], 60),
+    ],
+    ids=["a deletion shifts the pages", "an insertion shifts them", "stale by one", "stale among other writers"],
+)
+def test_shifting_pages_are_no_disagreement(reads, vanished):
+    series = ReadSeries()
+    for refs, foreign_rows in reads:
+        series.add(Snapshot(Counter(refs), foreign_rows=foreign_rows), pages=3)
+    assert (len(series.vanished), series.unsteady) == (vanished, set())
+
+
 @pytest.mark.parametrize(("old", "status"), [("other", "ok"), (REFS[0], "fail")])
 def test_old_row_cannot_stand_for_a_write(tmp_path, old, status):
     rows, run = [old], RunDirectory(tmp_path)
@@ -123,8 +159,16 @@ def test_old_row_cannot_stand_for_a_write(tmp_path, old, status):
         (REFS[-37:], {}, False),
         (REFS[-100:], {"samples": [Sample(30 * SECOND, 10, REFS[20:30])]}, False),
         ([], {}, False),
+        (REFS[:10], {"faults_ns": [9 * SECOND + 1]}, False),
+        (REFS[-10:], {"faults_ns": [109 * SECOND + 1]}, False),
+        (REFS[:10], {"faults_ns": [50 * SECOND]}, True),
+        (REFS[:10], {"most_rows": 11}, False),
+        (REFS[:10], {"is_whole": True}, False),
     ],
-    ids=["first", "newest", "announced", "constant size", "gap", "wiped", "wiped, round by chance", "all gone"],
+    ids=[
+        *("first", "newest", "announced", "constant size", "gap", "wiped", "wiped, round by chance", "all gone"),
+        *("ten before a fault", "ten after a fault", "ten, unrelated fault", "ten, once longer", "ten, last page"),
+    ],
 )
 def test_page_or_loss(found, evidence, is_page):
     assert bool(why_truncated(WRITES, found, len(found), **evidence)) == is_page
