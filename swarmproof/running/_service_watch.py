@@ -98,6 +98,8 @@ class _Service:
         process, recent = self.member.process, self.exits[-_LOOP_EXITS:]
         if not recent or not recent[-1].will_restart or process.starts > recent[-1].starts + 1:
             return False
+        if not any(one.has_failed for one in recent) and not all(one.follows_fault for one in self.exits):
+            return False  # a periodic job; its restarts decide
         quick_failures = sum(one.has_failed and one.uptime_s < _MIN_UPTIME_S for one in recent)
         if self.may_restart and quick_failures < _LOOP_EXITS:
             return False

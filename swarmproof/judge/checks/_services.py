@@ -84,6 +84,9 @@ def _with_deadline(case: Case, accounting: Accounting, observation: Observation)
         what = f"did not recover within {within_s:g} s"
     elif is_in_fault and observation.kind in (EXIT, UNHEALTHY_AT_END):
         return replace(observation, text=f"{observation.text}{_TOO_EARLY}")
+    elif observation.kind == RESTART and not is_in_fault:
+        hint = f"outside the faults, which restarts{{{observation.subject}}} in `tolerate` would allow"
+        return replace(observation, text=f"{observation.text} {hint}")
     else:
         return observation
     return replace(observation, kind=UNRECOVERED, text=f"{observation.subject} {what}: {observation.text}")

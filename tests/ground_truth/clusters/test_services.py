@@ -33,7 +33,7 @@ class Case(NamedTuple):
     #: The worker's last event, if it does not depend on the moment.
     ends: str = ""
     has_fault: bool = True
-    #: The load ends about 7 s after the heal.
+    #: The load ends 7 s after the heal of a command, and about 12 s after that of a container.
     recovery_s: int = 5
     tolerate: str = ""
     #: Of a container's health check; 0 for a command.
@@ -68,7 +68,7 @@ class WorkerRun(Harness):
             f"tolerate = {json.dumps([case.tolerate] if case.tolerate else [])}\n"
             + table("[evidence]", recovery_within_s=case.recovery_s)
             + targets
-            + table("[load]", locustfile="scenario.py", users=2, run_time=14 if case.interval_s else 11, host=host)
+            + table("[load]", locustfile="scenario.py", users=2, run_time=20 if case.interval_s else 11, host=host)
             + (table("[[fault]]", kind="kill", target="db", at=2, for_=2) if case.has_fault else "")
         )
         code = self._start("main", "swarmproof", "run", "plan.toml").wait(DEADLINE_S)
