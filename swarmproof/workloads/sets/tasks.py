@@ -28,7 +28,7 @@ class Sets(Workload):
         """At any node unless `--reads leader`."""
         name = self.user.keys.append_key()
         answer = client.members(name, anywhere=self.anywhere)
-        if answer is not None and len(answer.value) >= LARGE:
+        if answer is not None and answer.done and len(answer.value) >= LARGE:
             self.user.keys.retire(name)
 
     def finish(self, client: StoreClient, names: Sequence[str]) -> None:
