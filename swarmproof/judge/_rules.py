@@ -8,10 +8,10 @@ import re
 from typing import Final, NamedTuple
 
 from swarmproof.judge.verdict import INVALID, UNKNOWN
+from swarmproof.records import _load_kinds as load
 from swarmproof.records import _service_kinds as services
 from swarmproof.records import ledgers
 from swarmproof.records._invariants import _UNTESTED_INVARIANTS, _WORKER_ONLY_STATE
-from swarmproof.records import _load_kinds as load
 from swarmproof.records._observations import DAMAGED_RECORDS
 
 #: The effect of an observation that leaves the verdict alone, and is printed beside it.

@@ -173,6 +173,7 @@ class Client(BaseClient):
                 call.return_ns = 0
                 gevent.sleep(min(BUSY_BACKOFF_S * 2**busy, BUSY_BACKOFF_MAX_S))
                 busy += 1
+                recording._resends(name, failure)
         except RequestFailure as caught:
             failure = caught
         except BaseException as error:

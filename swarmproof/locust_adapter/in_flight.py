@@ -2,21 +2,34 @@
 
 HttpUser and FastHttpUser report a request when it ends. One that is still in flight when its user is stopped is
 recorded here, with the time that it had waited. So is one whose `with` block was left by an exception that the task
-did not handle. (Handling such an exception is Locust's documented way to leave a request out.)
+did not handle. (Handling such an exception is Locust's documented way to leave a request out.) Requests that
+their libraries send again, and streamed bodies that break off, are noticed here too.
 """
 
 import functools
+import sys
 import time
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from gevent import GreenletExit, Timeout, getcurrent
+from geventhttpclient.connectionpool import ConnectionPool
+from geventhttpclient.response import HTTPConnectionClosed
 from locust import clients
 from locust.contrib import fasthttp
 from requests import PreparedRequest, RequestException
+from urllib3 import Retry
 
+from swarmproof.locust_adapter._hidden_failures import (
+    DROPPED,
+    fail_afterwards,
+    observe_cut,
+    observe_resend,
+    was_closed_while_idle,
+    watch_body,
+)
 from swarmproof.records.evidence import note_loss
-from swarmproof.records.latency import CANCELLED, FAILED
+from swarmproof.records.latency import CANCELLED, FAILED, OK
 from swarmproof.records.recorder import recorder
 
 
@@ -44,6 +57,43 @@ class _Request(NamedTuple):
 
 #: By the greenlet that waits for the response.
 _in_flight: dict[Any, _Request] = {}
+#: By greenlet, why the attempts of FastHttpUser's current request failed; "" for a connection closed while idle.
+_failed_attempts: dict[Any, list[str]] = {}
+
+
+class _Streamed:
+    """A request with `stream=True`, which Locust reports without regard to its body."""
+
+    #: Both are set by `track_stock_clients`.
+    stats: Any = None
+    on_data: Callable[[], None]
+
+    def __init__(self, request: _Request) -> None:
+        self._request = request
+        #: While its `with` block is open, the arguments of the event that the block will fire.
+        self.event: dict[str, Any] | None = None
+        self._success: tuple[str, int] | None = None
+
+    def follow(self, response: Any, *, is_caught: bool) -> None:
+        if is_caught:
+            self.event, response._streamed = response.request_meta, self
+        else:
+            self.reported()
+        body = vars(response).get("raw") or getattr(response, "_response", None)
+        watch_body(body, _Streamed.on_data, self._on_failure)
+
+    def reported(self) -> None:
+        """The current greenlet has just fired the request's event."""
+        self.event, self._success = None, getattr(getcurrent(), "last_success", None)
+
+    def _on_failure(self, error: Exception) -> None:
+        observe_cut(self._request.operation())
+        if self.event is not None:
+            self.event["exception"] = self.event["exception"] or error
+        elif self._success is not None:
+            operation, return_ns = self._success
+            method, _, name = operation.partition(" ")
+            fail_afterwards(self.stats, method, name, return_ns, error)
 
 
 def mark_reported() -> None:
@@ -74,14 +124,66 @@ def _tracking_request(request: Callable[..., Any]) -> Callable[..., Any]:
     def tracked(self: Any, method: Any, url: Any, *arguments: Any, **named: Any) -> Any:
         greenlet = getcurrent()
         name = (arguments[0] if arguments else named.get("name")) or getattr(self, "request_name", None)
-        _in_flight[greenlet] = _Request(self, method, url, name, named.get("params"), time.monotonic_ns())
+        sent = _in_flight[greenlet] = _Request(self, method, url, name, named.get("params"), time.monotonic_ns())
+        response = None
         try:
-            return request(self, method, url, *arguments, **named)
+            response = request(self, method, url, *arguments, **named)
+            if named.get("stream") and response.status_code:
+                _Streamed(sent).follow(response, is_caught=bool(named.get("catch_response")))
+            return response
         except (GreenletExit, Timeout):
             _cancel(greenlet)
             raise
         finally:
             _in_flight.pop(greenlet, None)
+            self._idle_since_ns = time.monotonic_ns()
+            if _failed_attempts and (failed := _failed_attempts.pop(greenlet, None)):
+                is_answered = response is not None and response.status_code
+                for why in filter(None, failed if is_answered else failed[:-1]):
+                    observe_resend(sent.operation(), why)
+
+    return tracked
+
+
+def _tracking_release(release: Callable[..., Any]) -> Callable[..., Any]:
+    """geventhttpclient gives up a socket while it handles the error, and then tries another one."""
+
+    @functools.wraps(release)
+    def tracked(self: Any, sock: Any) -> Any:
+        error, request = sys.exception(), _in_flight.get(getcurrent())
+        if request is not None and isinstance(error, HTTPConnectionClosed) and not hasattr(error, "is_noted"):
+            vars(error)["is_noted"] = True
+            idle_ns = request.call_ns - getattr(request.session, "_idle_since_ns", request.call_ns)
+            is_idle = was_closed_while_idle(sock, idle_ns, is_reset=isinstance(error.__context__, ConnectionResetError))
+            _failed_attempts.setdefault(getcurrent(), []).append("" if is_idle else DROPPED)
+        return release(self, sock)
+
+    return tracked
+
+
+def _tracking_error(handle: Callable[..., Any]) -> Callable[..., Any]:
+    """FastHttpUser's agent returns the errors that `max_retries` applies to, and raises the others."""
+
+    @functools.wraps(handle)
+    def tracked(self: Any, *arguments: Any, **named: Any) -> Any:
+        error = handle(self, *arguments, **named)
+        if getcurrent() in _in_flight:
+            _failed_attempts.setdefault(getcurrent(), []).append(type(error).__name__)
+        return error
+
+    return tracked
+
+
+def _tracking_retry(increment: Callable[..., Any]) -> Callable[..., Any]:
+    """urllib3 calls this before each further attempt. It raises if there is to be none."""
+
+    @functools.wraps(increment)
+    def tracked(self: Any, *arguments: Any, **named: Any) -> Any:
+        retry = increment(self, *arguments, **named)
+        if (request := _in_flight.get(getcurrent())) and retry.history and not retry.history[-1].redirect_location:
+            last = retry.history[-1]
+            observe_resend(request.operation(), type(last.error).__name__ if last.error else f"status {last.status}")
+        return retry
 
     return tracked
 
@@ -90,7 +192,10 @@ def _tracking_exit(leave: Callable[..., Any]) -> Callable[..., Any]:
     @functools.wraps(leave)
     def tracked(self: Any, kind: Any, error: Any, traceback: Any) -> Any:
         is_handled = leave(self, kind, error, traceback)
-        if error is not None and not is_handled and self._manual_result is None:
+        is_unreported = error is not None and not is_handled and self._manual_result is None
+        if (streamed := vars(self).get("_streamed")) and not is_unreported:
+            streamed.reported()
+        if is_unreported:
             if isinstance(error, GreenletExit):
                 _record(self, CANCELLED)
             else:
@@ -101,9 +206,17 @@ def _tracking_exit(leave: Callable[..., Any]) -> Callable[..., Any]:
 
 
 def _on_user_error(exception: Any = None, **_: Any) -> None:
+    if (has_failed := record_unreported(exception)) is not None:
+        note_loss(getcurrent(), time.monotonic_ns() if has_failed else None)
+
+
+def record_unreported(exception: Any) -> bool | None:
+    """Record the requests whose `with` blocks this exception left. Returns whether the last had failed by itself."""
+    has_failed = None
     for response in getattr(exception, "__dict__", {}).pop("unreported_responses", ()):
         _record(response, FAILED)
-        note_loss(getcurrent(), None if 0 < (response.status_code or 0) < 400 else time.monotonic_ns())
+        has_failed = bool(response.request_meta["exception"]) or not 0 < (response.status_code or 0) < 400
+    return has_failed
 
 
 def _record(response: Any, outcome: int) -> None:
@@ -115,6 +228,7 @@ def _record(response: Any, outcome: int) -> None:
 def record_request(operation: str, took_ns: int | None, return_ns: int, outcome: int) -> None:
     """Record a request of a client that does not record its own."""
     recorder.evidence.heard.add(operation)
+    getcurrent().last_success = (operation, return_ns) if outcome == OK else None
     if took_ns is None:
         recorder.latency.record_untimed(operation, return_ns, outcome)
     else:
@@ -129,9 +243,16 @@ def _wrap_clients() -> None:
         owner.request = _tracking_request(owner.request)
     for owner in (clients.ResponseContextManager, fasthttp.ResponseContextManager):
         owner.__exit__ = _tracking_exit(owner.__exit__)
+    for owner, name, tracking in (
+        (ConnectionPool, "release_socket", _tracking_release),
+        (fasthttp.LocustUserAgent, "_handle_error", _tracking_error),
+        (Retry, "increment", _tracking_retry),
+    ):
+        setattr(owner, name, tracking(getattr(owner, name)))
 
 
-def track_stock_clients(environment: Any) -> None:
-    """From now on, in this process."""
+def track_stock_clients(environment: Any, on_data: Callable[[], None] = lambda: None) -> None:
+    """From now on, in this process. `on_data` is called by a greenlet that has read a part of a streamed body."""
+    _Streamed.stats, _Streamed.on_data = environment.stats, on_data
     _wrap_clients()
     environment.events.user_error.add_listener(_on_user_error)

@@ -80,6 +80,11 @@ class LatencyRecorder:
             waits.response.add((until_ns - intended_ns) // _NS_PER_US)
             waits.service.add((until_ns - min(call_ns, until_ns)) // _NS_PER_US)
 
+    def fail_afterwards(self, operation: str, return_ns: int, now_ns: int) -> None:
+        """Correct a success recorded at `return_ns`, perhaps in an earlier delta: it failed now. Its time stays."""
+        self._seconds.setdefault(operation, {}).setdefault(return_ns // _NS_PER_S, Second()).outcomes[OK] -= 1
+        self.record_untimed(operation, now_ns, FAILED)
+
     def record_untimed(self, operation: str, return_ns: int, outcome: int) -> None:
         """One that ended, nobody knows how long after it began."""
         second = self._seconds.setdefault(operation, {}).setdefault(return_ns // _NS_PER_S, Second())

@@ -1,6 +1,7 @@
 """The connection core for HTTP: who closes when, proxies, and bodies that are read while they come."""
 
 import ssl
+import sys
 from time import monotonic_ns
 from typing import TYPE_CHECKING, Any
 
@@ -15,6 +16,7 @@ from swarmproof.load.connections.strays import OnStray
 from swarmproof.load.connections.transport import Endpoint, TlsFilter
 from swarmproof.load.recording.failures import ConnectionLost, RequestFailure
 from swarmproof.load.timing.departures import MOST_TOGETHER, departures_of_this_thread
+from swarmproof.locust_adapter._hidden_failures import was_closed_while_idle
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.users.http.connecting import Terms, connect
 from swarmproof.users.http.failures import Malformed
@@ -35,7 +37,7 @@ class NotTaken(ConnectionLost):
 class HttpConnection(Connection):
     """One connection to one server; its owner knows whether it may be used for another request."""
 
-    __slots__ = ("_departures", "_heard_ns", "call", "terms")
+    __slots__ = ("_departures", "_heard_ns", "call", "terms", "was_closed_idle")
 
     session: HttpReader
 
@@ -50,6 +52,8 @@ class HttpConnection(Connection):
         self.terms = terms
         self._heard_ns = 0
         self.call = Call()
+        #: Whether the server closed it before the last request had reached the server.
+        self.was_closed_idle = False
         self._departures = departures_of_this_thread() if terms.hurries else None
 
     def _new_reader(self) -> Session:
@@ -227,6 +231,11 @@ class HttpConnection(Connection):
         self._break(ConnectionLost(AFTER_MALFORMED), oldest=failure)
 
     def _break(self, failure: RequestFailure, oldest: RequestFailure | None = None) -> None:
+        if self.is_open and self._pending:
+            idle_ns = next(iter(self._pending.values())).call_ns - self._answered_call_ns
+            self.was_closed_idle = was_closed_while_idle(
+                self._sock, idle_ns, is_reset=isinstance(sys.exception(), OSError)
+            )
         stream = self.session.stream if self.is_open else None
         super()._break(failure, oldest)
         if stream is not None:

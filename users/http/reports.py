@@ -1,10 +1,12 @@
 """What becomes of a request whose outcome its task decides (`catch_response=True`)."""
 
 from collections.abc import Callable
+from time import monotonic_ns
 from typing import Any
 
 from locust.exception import CatchResponseError, LocustError, ResponseError
 
+from swarmproof.locust_adapter._hidden_failures import observe_cut
 from swarmproof.users.http.recording import HttpRecording, epoch_s
 
 _NS_PER_MS = 1_000_000
@@ -45,6 +47,9 @@ class RequestReport:
         self._times = times
         self._context = context
         self._meta: dict[str, Any] | None = None
+        self._cut: Exception | None = None
+        #: Once it has been sent: its recording, name and end, and whether it was a success.
+        self._sent: tuple[HttpRecording, str, int, bool] | None = None
 
     def meta(self, response: Any) -> dict[str, Any]:
         if self._meta is None:
@@ -75,6 +80,7 @@ class RequestReport:
         name, times, meta = self._name, self._times, self._meta
         extra = None
         if meta is None:
+            self._sent = recording, name, times[2], failure is None
             if failure is None and recording.is_quiet:
                 recording.succeeded(name, *times, length=response.length)
                 return
@@ -85,7 +91,22 @@ class RequestReport:
             extra = {key: value for key, value in meta.items() if key not in _STANDARD}
             intended_ns, call_ns, _ = times
             times = intended_ns, call_ns, intended_ns + round(meta["response_time"] * _NS_PER_MS)
+            self._sent = recording, name, times[2], failure is None
         recording.ended(name, times, failure, length=length, response=response, context=context, url=url, extra=extra)
+
+    def cut_short(self, failure: Exception) -> None:
+        """Its streamed body has broken off. The request fails at this moment, and keeps the time to its head."""
+        if self._recording is not None:  # its block is still open
+            observe_cut(self._recording.operation(self._name))
+            self._cut = failure
+            intended_ns, call_ns, return_ns = self._times
+            later_ns = monotonic_ns() - return_ns
+            self._times = intended_ns + later_ns, call_ns + later_ns, return_ns + later_ns
+        elif self._sent is not None:
+            recording, name, return_ns, was_success = self._sent
+            observe_cut(recording.operation(name))
+            if was_success:
+                recording.fail_afterwards(name, return_ns, failure)
 
     def raised(self, error: BaseException) -> None:
         """The block ended by an exception."""
@@ -135,11 +156,16 @@ class CaughtResponse:
         if exc is None:
             report.send(self, self.error or report.exception)
             return True
-        if isinstance(value, ResponseError):
+        if isinstance(value, ResponseError) or value is report._cut:
             report.send(self, value)
-            return True
+            return value is not report._cut
         report.raised(value)
         return False
+
+    def _withdraw_success(self) -> None:
+        """Its body has broken off, so an earlier `success()` was only about the head."""
+        if self._manual_result is True:
+            self._manual_result = None
 
     def success(self) -> None:
         """Record the request as a success, whatever its status. Raises LocustError outside a with-block."""

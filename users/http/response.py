@@ -8,6 +8,7 @@ from datetime import timedelta
 from email.message import Message
 from functools import cached_property, lru_cache
 from typing import Any, Self
+from weakref import ref
 
 from charset_normalizer import detect
 from geventhttpclient.header import Headers
@@ -21,7 +22,7 @@ from swarmproof.protocols.json_text import load_as_stdlib
 from swarmproof.users.http.cookies import cookies_of
 from swarmproof.users.http.encoder import NO_BODY, Body, Template
 from swarmproof.users.http.heads import Head
-from swarmproof.users.http.reports import CaughtResponse
+from swarmproof.users.http.reports import CaughtResponse, RequestReport
 from swarmproof.users.http.streams import MAX_UNREAD_BYTES, Stream, split_lines
 
 _WITHOUT_CATCH = (
@@ -280,7 +281,7 @@ class Response:
         """Yield the body in pieces of at most `chunk_size` bytes.
 
         As in Locust, a piece that is valid UTF-8 becomes a str, unless `decode_content` is False. As in requests,
-        `decode_unicode` makes every piece a str (True) or bytes (False).
+        `decode_unicode` makes every piece a str (True) or bytes (False), and a stream that breaks off raises.
         """
         pieces = self._pieces(chunk_size or MAX_UNREAD_BYTES)
         if decode_unicode:
@@ -345,11 +346,21 @@ class StreamedResponse(Response):
         return self._whole
 
     def _pieces(self, size_bytes: int) -> Iterator[bytes]:
-        try:
-            while piece := self._stream.read1(size_bytes):
-                yield piece
-        except RequestFailure:
-            pass  # as Locust has it: the body ends there
+        while piece := self._stream.read1(size_bytes):
+            yield piece
+
+    def _report_failure_to(self, report: RequestReport) -> None:
+        """Make a body that breaks off fail the request."""
+        response = ref(self)  # a cycle would keep the connection until the garbage collector runs
+
+        def on_failure(failure: RequestFailure) -> None:
+            report.cut_short(failure)
+            if (alive := response()) is not None:
+                alive.error = alive.error or failure
+                if isinstance(alive, CaughtResponse):
+                    alive._withdraw_success()
+
+        self._stream.on_failure = on_failure
 
     def __del__(self) -> None:
         self._stream.close()

@@ -2,7 +2,7 @@
 
 A server may close a connection that idles at the very moment when it is used again. Such a request is sent once more on
 a new one, if doing it twice does no harm (GET, HEAD, OPTIONS, TRACE, PUT, DELETE). That is what browsers do, and
-Locust's own client.
+Locust's own client. If the server had received the request, or `max_retries` repeats it, the run observes that.
 """
 
 from typing import Any, Final
@@ -11,6 +11,7 @@ from urllib.parse import urljoin
 from swarmproof.load.connections.base import BaseConnection
 from swarmproof.load.connections.call import Call
 from swarmproof.load.recording.failures import ConnectionLost, ReplyTimeout, RequestFailure
+from swarmproof.locust_adapter._hidden_failures import DROPPED
 from swarmproof.users.http.connection import HttpConnection, NotTaken
 from swarmproof.users.http.cookies import Cookies
 from swarmproof.users.http.encoder import NO_BODY, Body, Encoder, Template, header_text
@@ -50,6 +51,7 @@ class Trip:
         "last",
         "redirects",
         "request_id",
+        "resends",
         "retries",
         "return_ns",
         "streams",
@@ -62,6 +64,8 @@ class Trip:
         #: How many redirects are followed, and how often a request is sent again that was not answered.
         self.redirects = redirects
         self.retries = 0
+        #: Why it was sent again, each time.
+        self.resends: list[str] = []
         self.streams = False
         self.call_ns = self.return_ns = 0
         self.request_id: Any = None
@@ -74,6 +78,11 @@ class Trip:
     def label(self) -> str:
         """Which connection it was on, for records."""
         return "" if self.connection is None else self.connection.label
+
+    def resend_after_close(self, connection: HttpConnection) -> None:
+        """It is sent again because the server closed this connection, which is normal if that was idle."""
+        if not connection.was_closed_idle:
+            self.resends.append(DROPPED)
 
     def note(self, connection: HttpConnection, call: Call) -> None:
         """A request of it has ended."""
@@ -101,10 +110,11 @@ class RoundTrips:
                 if isinstance(begun, RequestFailure):
                     raise begun
                 answer = begun or self._hop(trip, template, body)
-            except (ReplyTimeout, ConnectionLost):
+            except (ReplyTimeout, ConnectionLost) as failure:
                 if trip.retries <= 0 or template.method not in REPEATABLE:
                     raise
                 trip.retries -= 1
+                trip.resends.append(f"an attempt failed ({failure})")
                 begun = None
                 continue
             trip.answer, head, begun = answer, answer.head, None
@@ -167,6 +177,7 @@ class RoundTrips:
             except ConnectionLost:
                 if not (was_used and may_repeat(connection, template)):
                     raise
+                trip.resend_after_close(connection)
             except RequestFailure:
                 raise
             except BaseException:

@@ -12,7 +12,9 @@ from typing import Any, Final, NamedTuple
 from geventhttpclient.header import Headers
 
 from swarmproof.load.recording.failures import ConnectFailed, ConnectionLost, RequestFailure
+from swarmproof.locust_adapter._hidden_failures import observe_resend
 from swarmproof.users.http.checks import judge
+from swarmproof.users.http.connection import NotTaken
 from swarmproof.users.http.decoding import decode
 from swarmproof.users.http.encoder import (
     NO_BODY,
@@ -193,6 +195,8 @@ class FastHttpSession(SessionState):
         trip = Trip(template, body)
         if connection is not None:
             trip.note(connection, connection.call)
+            if outcome is None and not isinstance(connection.call.error, NotTaken):
+                trip.resend_after_close(connection)
         trip.streams = stream
         if allow_redirects:
             trip.redirects = self._max_redirects if max_redirects is None else max_redirects
@@ -228,6 +232,9 @@ class FastHttpSession(SessionState):
         except BaseException as error:
             recording.raised(manner.name, (intended_ns, trip.call_ns, trip.return_ns), error)
             raise
+        finally:
+            for why in trip.resends:
+                observe_resend(recording.operation(manner.name), why)
         return_ns = trip.return_ns or monotonic_ns()
         self.pace.returned(return_ns)
         if response is None:
@@ -251,12 +258,15 @@ class FastHttpSession(SessionState):
     def _tell(self, manner: Manner, times: tuple[int, int, int], response: Response) -> Any:
         """Record the request and return its response. With `catch_response`, it is recorded when its block ends."""
         recording, name, is_caught, context, _ = manner
-        if not is_caught and response.error is None and recording and recording.count(name, *times, response.length):
+        is_final = not (is_caught or isinstance(response, StreamedResponse))
+        if is_final and response.error is None and recording and recording.count(name, *times, response.length):
             return response
         of_user = self.user.context
         if is_caught and recording is not None and not recording.is_quiet:
             of_user = dict(of_user()).copy  # as it is now: the with-block may change it
         report = RequestReport(recording, name, times, partial(_both, of_user, context) if context else of_user)
+        if isinstance(response, StreamedResponse):
+            response._report_failure_to(report)
         if not is_caught:
             report.send(response, response.error)
             return response

@@ -38,6 +38,8 @@ class Stream:
         self.on_flow: Callable[[bool], None] = lambda _: None
         #: Called once, when nothing more comes, or nobody reads any more: whether the body has come to its end.
         self.on_end: Callable[[bool], None] = lambda _: None
+        #: Called once, by the reader that finds that the body cannot be read to its end.
+        self.on_failure: Callable[[RequestFailure], None] | None = None
         self.failure: RequestFailure | None = None
         self.is_over = False
         self._encoding = encoding
@@ -104,6 +106,15 @@ class Stream:
 
     def read1(self, size_bytes: int = _BLOCK_BYTES) -> bytes:
         """At most this many bytes, as soon as there are any; b"" at the end. Raises RequestFailure."""
+        try:
+            return self._read1(size_bytes)
+        except RequestFailure as failure:
+            on_failure, self.on_failure = self.on_failure, None
+            if on_failure is not None:
+                on_failure(failure)
+            raise
+
+    def _read1(self, size_bytes: int) -> bytes:
         while not self._plain:
             self._plain = next(self._pieces, b"")
             if not self._plain:

@@ -15,7 +15,7 @@ from collections import deque
 from collections.abc import Callable
 from functools import partial
 from time import monotonic_ns
-from typing import Any, ClassVar, Final, Self
+from typing import Any, ClassVar, Final, Self, TypeGuard
 
 import gevent
 
@@ -26,6 +26,8 @@ from swarmproof.load.connections.transport import Endpoint
 from swarmproof.load.recording.failures import (
     CheckFailed,
     ConnectFailed,
+    ConnectionLost,
+    ReplyTimeout,
     RequestFailure,
     ServerRefused,
 )
@@ -326,6 +328,9 @@ class KvClient(BaseClient):
         pause_s, busy, follow_at_once = NO_LEADER_PAUSE_S, 0, False
         while True:
             node = cluster.any_node() if attempts.anywhere else cluster.node_to_try()
+            if _is_unanswered(attempts.failure):
+                recording, name = attempts.read_as or (self.recording, op)
+                recording._resends(name, attempts.failure)
             attempts.number += 1
             attempts.failure = None
             followed, follow_at_once = follow_at_once, False
@@ -399,3 +404,8 @@ class KvClient(BaseClient):
             got=repr(reply).encode(),
         )
         return CheckFailed(TYPE)
+
+
+def _is_unanswered(failure: RequestFailure | None) -> TypeGuard[RequestFailure]:
+    """Whether a node dropped the request or was too busy for it. Looking for the leader is part of the protocol."""
+    return isinstance(failure, ConnectionLost | ReplyTimeout) or (isinstance(failure, ServerRefused) and failure.busy)

@@ -8,6 +8,7 @@ import contextlib
 import math
 import os
 import socket
+import sys
 import time
 from collections.abc import Iterator
 from functools import partial
@@ -20,6 +21,7 @@ from locust.runners import WorkerRunner
 from swarmproof.fleet._load.pauses import take_pauses_now
 from swarmproof.fleet._load.stop_from_task import StopFromTask
 from swarmproof.fleet._load.time_slices import at_once, in_turns
+from swarmproof.fleet._recording.background_errors import background_errors
 from swarmproof.fleet._recording.blocked_users import BlockedUsers
 from swarmproof.fleet._recording.listener_errors import listener_errors
 from swarmproof.fleet._recording.other_clients import record_all_requests
@@ -52,7 +54,7 @@ class RunExtension:
         self._ticker: Any = None
         self._inspector: Any = None
         self._blocked = BlockedUsers(environment.runner)
-        self._observes_users = False
+        self._observes_users = self._is_exiting = False
         #: Whether the current test is recorded; a plain load test is not.
         self.is_recording = False
 
@@ -62,6 +64,8 @@ class RunExtension:
             self._observes_users = True
             record_all_requests(self.environment)
             watch_user_code(self.environment)
+            background_errors.watch()
+            background_errors.on_exit = self._on_script_exit
 
     def listen(self) -> None:
         """Add the listeners to Locust's events."""
@@ -75,6 +79,7 @@ class RunExtension:
         events.test_stop.add_listener(self._on_test_stop)
         events.reset_stats.add_listener(self._on_reset_stats)
         events.spawning_complete.add_listener(self._on_spawned)
+        events.quitting.add_listener(lambda **_: background_errors.count_all())
         events.quit.add_listener(self._on_quit)
 
     # Hooks for subclasses.
@@ -110,6 +115,7 @@ class RunExtension:
 
     def _on_test_stopping(self, **_: Any) -> None:
         """Mark the end of the load when the users are told to stop, however long they then take."""
+        background_errors.forgive_recent()
         if self.loading:
             self.loading.stopping(time.monotonic_ns())
         if self._inspector is not None:
@@ -123,6 +129,7 @@ class RunExtension:
             return  # it never began
         self._ticker.kill()
         self._ticker = None
+        background_errors.count_all()
         if self.loading:
             self.loading.busy_poll.stop()
             cancel_remaining()
@@ -132,6 +139,19 @@ class RunExtension:
             self.loading.stop()
         self._report()
         self._end()
+
+    def _on_script_exit(self, error: SystemExit) -> bool:
+        """End the run in order after `sys.exit` in a task. Locust would exit at once, without records or a verdict."""
+        if self._ticker is None or isinstance(self.environment.runner, WorkerRunner):
+            return False  # a worker that exits is a lost worker
+        code = error.code or 0
+        if not isinstance(code, int):
+            sys.stderr.write(f"{code}\n")
+        self.environment.process_exit_code = code if isinstance(code, int) else 1
+        if not self._is_exiting:
+            self._is_exiting = True
+            gevent.spawn(self.environment.runner.quit)
+        return True
 
     def _report(self) -> None:
         """In a worker, report now. Locust does not when a test is stopped in the web UI or a worker quits itself."""
@@ -173,6 +193,7 @@ class RunExtension:
         while True:
             due += FLUSH_EVERY_S
             gevent.sleep(max(0.0, due - time.monotonic()))
+            background_errors.count_abandoned()
             in_turns(self._tick())
 
     def _inspect_forever(self) -> None:

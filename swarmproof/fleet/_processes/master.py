@@ -1,6 +1,7 @@
 """The part of whoever commands a test, a master or a process alone: it keeps the run directory, adds up what all
 processes have recorded, writes a line of progress once a second, and in the end what is made of the whole run."""
 
+import contextlib
 import logging
 import os
 import time
@@ -41,6 +42,8 @@ from swarmproof.locust_adapter.listeners import prepend_listener
 from swarmproof.own_options import own_name, own_option
 from swarmproof.records._file_list import RECORDS_JSON, write_file_list
 from swarmproof.records._load_info import LoadInfo, RequestError, UsedUpFeed
+from swarmproof.records._load_kinds import EARLY_END
+from swarmproof.records._observations import Observation, append_observation
 from swarmproof.records._run_info import RunInfo, read_run_info, update_load_info, update_run_info
 from swarmproof.records.clock import read_clock
 from swarmproof.records.latency import Delta, LatencyStore
@@ -278,7 +281,12 @@ class Commander(RunExtension):
         is_early = (self._stopping_ns - self._timer_start_ns) / 1e9 < run_time_s - _EARLY_BY_S
         # After a signal, Locust announces that it quits before it stops the test.
         has_other_cause = self._quitter is not None or self._aborted or self._unreachable or self.stopped_by_hand
+        is_early = is_early and gevent.getcurrent() is not self.environment.runner.shape_greenlet  # its regular end
         self._stopped_by_script = is_early and not has_other_cause
+        if is_early and self._quitter is not None and self.run and not is_planned(self.environment.parsed_options):
+            text = f"a signal ended the run after {(self._stopping_ns - self.start_ns) / 1e9:.1f} s of {run_time_s:g} s"
+            with contextlib.suppress(OSError):  # run.json, which comes next, cannot be written either
+                append_observation(self.run, Observation(EARLY_END, "", text))
         super()._on_test_stopping()
 
     def _end(self) -> None:

@@ -38,7 +38,12 @@ class ListenerErrors:
         if recorder.run:
             on_user_error(exception=error, tb=called)
         else:
-            self._pending.add_raised(place_of(error, called), str(error), None)
+            self.record(lambda evidence: evidence.add_raised(place_of(error, called), str(error), None))
+
+    def record(self, note: Callable[[Evidence], None]) -> None:
+        """Call `note` with the evidence of this process, whether or not it has a recorder running."""
+        note(recorder.evidence if recorder.run else self._pending)
+        if not recorder.run:
             self._flush()
 
     def _flush(self) -> None:

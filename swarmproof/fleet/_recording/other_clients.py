@@ -29,7 +29,7 @@ _ROUNDING_NS: Final = 1_000
 _MAX_EVENT_DELAY_NS: Final = 60_000_000_000
 #: Callers of Locust's statistics whose requests are recorded elsewhere, and how far up they are looked for: a plugin
 #: may have wrapped the method.
-_RECORDING_CALLERS: Final = frozenset({STATISTICS_LISTENER, "Tally.record_few", "Recording.stray"})
+_RECORDING_CALLERS: Final = frozenset({STATISTICS_LISTENER, "Tally.record_few", "Recording.stray", "fail_afterwards"})
 _CALLERS_SEARCHED: Final = 4
 
 
@@ -160,4 +160,4 @@ def record_all_requests(environment: Any) -> None:
     if not isinstance(environment.runner, MasterRunner):
         environment.events.request.add_listener(OthersRequests())
         LoggedRequests(environment.stats)
-        track_stock_clients(environment)
+        track_stock_clients(environment, lambda: note_activity(time.monotonic_ns()))

@@ -16,7 +16,8 @@ from locust import TaskSet, User
 
 from swarmproof.locust_adapter.listeners import ENDINGS
 from swarmproof.own_options import own_option
-from swarmproof.records.evidence import Place, loss_of
+from swarmproof.records._load_kinds import INTERNAL_ERROR
+from swarmproof.records.evidence import Evidence, Place, loss_of
 from swarmproof.records.recorder import recorder
 from swarmproof.records.workloads import SPECS
 
@@ -27,6 +28,7 @@ _OF_CODECS: Final = frozenset({"encode", "_encode", "receive_data"})
 
 _HOME: Final = Path(__file__).resolve().parents[3]
 _OURS: Final = tuple(f"{_HOME / name}/" for name in ("protocols", "records", "swarmproof", "users"))
+_WORKLOADS: Final = f"{_HOME / 'swarmproof' / 'workloads'}/"
 _NOT_THE_USERS: Final = (
     *_OURS,
     *(f"{sysconfig.get_path(name)}/" for name in ("stdlib", "platstdlib", "purelib", "platlib")),
@@ -37,8 +39,25 @@ def on_user_error(user_instance: Any = None, exception: Any = None, tb: Any = No
     """Count an exception from Locust's `user_error` event, unless Locust uses it for control flow."""
     if not isinstance(exception, Exception) or isinstance(exception, ENDINGS):
         return
-    message = ": ".join(filter(None, (_plugin_of_workload(user_instance), str(exception))))
-    recorder.evidence.add_raised(place_of(exception, tb), message, _second_of_loss(user_instance))
+    vars(exception)["is_seen"] = True  # it may go on to end its greenlet
+    plugin, frames = _plugin_of_workload(user_instance), [frame for frame, _ in traceback.walk_tb(tb)]
+    if not plugin and _is_built_in_task(frames):
+        observe_internal_error(recorder.evidence, exception, tb)
+        return
+    message = ": ".join(filter(None, (plugin, str(exception))))
+    recorder.evidence.add_raised(place_of(exception, tb), message, second_of_loss(user_instance))
+
+
+def _is_built_in_task(frames: list[FrameType]) -> bool:
+    """Whether a built-in workload raised the exception itself, and not a store or script that it called."""
+    return bool(frames) and frames[-1].f_code.co_filename.startswith(_WORKLOADS) and not any(map(is_users, frames))
+
+
+def observe_internal_error(evidence: Evidence, error: BaseException, tb: TracebackType | None) -> None:
+    """Report an exception of swarmproof's or Locust's own code."""
+    place = place_of(error, tb)
+    text = f"swarmproof's load generator raised {place.exception} at {place.line}: {error}"
+    evidence.observe(INTERNAL_ERROR, place.line, text)
 
 
 def _plugin_of_workload(user_instance: Any) -> str:
@@ -49,7 +68,7 @@ def _plugin_of_workload(user_instance: Any) -> str:
     return SPECS.plugin(str(own_option(user.environment.parsed_options, "workload")))
 
 
-def place_of(exception: Exception, tb: TracebackType | None) -> Place:
+def place_of(exception: BaseException, tb: TracebackType | None) -> Place:
     """Return where in the scenario's code the exception was raised, and whether it is a failed check."""
     steps = list(traceback.walk_tb(tb))
     own = [index for index, (frame, _) in enumerate(steps) if is_users(frame)]
@@ -66,7 +85,7 @@ def place_of(exception: Exception, tb: TracebackType | None) -> Place:
     return Place(is_check, type(exception).__name__, line, task)
 
 
-def _second_of_loss(user_instance: Any) -> int | None:
+def second_of_loss(user_instance: Any = None) -> int | None:
     """Return the monotonic second of this user's last failed request, or None if one has succeeded since."""
     lost_ns = loss_of(getcurrent())
     pace = getattr(getattr(user_instance, "user", user_instance), "pace", None)

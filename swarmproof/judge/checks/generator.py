@@ -5,6 +5,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from swarmproof.judge._rules import GENERATOR_TROUBLE, LOST_WORKER, RETURNED_WORKER, SURPLUS_ARRIVALS, UNFINISHED_RUN
+from swarmproof.judge.checks._load_observations import observations_of_load
 from swarmproof.judge.checks.hidden_waits import blocked_text
 from swarmproof.judge.verdict import VALID, Check, Examined, grouped
 from swarmproof.records._load_info import LoadInfo
@@ -36,7 +37,7 @@ def check(case: "Case") -> Check | None:
         troubles.append(f"the generator dropped {dropped} arrivals that it could not issue in time")
     if lag_s is not None and lag_s > MAX_HUB_LAG_S:
         troubles.append(f"the generator itself was the bottleneck: its event loop woke up to {lag_s:.2f} s late")
-    found = list(_of_workers(load))
+    found = [*_of_workers(load), *observations_of_load(case)]
     not_checked = []
     if surplus := _surplus(load):
         evidence["surplus_arrivals"] = surplus

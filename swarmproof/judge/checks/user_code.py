@@ -1,14 +1,18 @@
-"""The check of the scenario's own code: what its tasks, its event listeners, its `check` and its codec raised.
+"""The check of the scenario's own code: what its tasks, listeners, greenlets, threads, `check` and codec raised.
 
 An `assert` that fails is the scenario's own check of the server: invalid. Any other exception says that the scenario
 did not do what it was written for: unknown. What follows from a request that a planned fault broke changes nothing.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterator
+from functools import partial
 from typing import Any
 
+from swarmproof.judge._accounting import Accounting
 from swarmproof.judge.case import NS_PER_S, Case
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined, grouped, plural
+from swarmproof.records._load_kinds import FAILED_ASSERT, SCRIPT_EXCEPTION
+from swarmproof.records._observations import Observation
 from swarmproof.records.evidence import Place, Raised
 
 NAME = "user code"
@@ -25,14 +29,17 @@ def check(case: Case) -> Check | None:
     raised = case.latency.evidence.raised if case.latency is not None else {}
     if not raised:
         return None
-    disturbed = _seconds_of_faults(case)
+    accounting = Accounting(case)
+    observations: list[Observation] = []
     found: _Found = []
     excused = 0
     for place, what in raised.items():
-        by_faults = sum(count for second, count in what.after_loss.items() if second in disturbed)
-        excused += by_faults
-        if what.count > by_faults:
-            found.append((place, what, what.count - by_faults))
+        observed = list(_observations(place, what))
+        observations += observed
+        explanations = [(accounting.explanation(one), one.count) for one in observed]
+        excused += sum(count for why, count in explanations if why.startswith("the fault"))
+        if unexplained := sum(count for why, count in explanations if not why):
+            found.append((place, what, unexplained))
     found.sort(key=lambda item: (not item[0].is_check, -item[2], item[0]))
     evidence: dict[str, Any] = {
         "failed_asserts": sum(count for place, _, count in found if place.is_check),
@@ -43,18 +50,19 @@ def check(case: Case) -> Check | None:
         ],
     }
     examined = Examined(sum(what.count for what in raised.values()), "exceptions")
+    answer = partial(Check, NAME, examined=examined, observations=tuple(observations))
     if not found:
-        reason = f"the scenario's exceptions ({grouped(excused)}) were caused by planned faults"
-        return Check(NAME, VALID, reason, evidence, examined=examined)
+        why = "caused by planned faults" if excused == examined.operations else "tolerated or caused by planned faults"
+        return answer(VALID, f"the scenario's exceptions ({grouped(examined.operations)}) were {why}", evidence)
     asserts = [item for item in found if item[0].is_check]
     if asserts:
         place, what, _ = asserts[0]
         sentence = f"an assert of the scenario failed in {place.task} ({place.line})" + _said(what)
         example: dict[str, Any] = {"kind": "failed assert", "sentence": sentence, "operations": [], "fault": None}
         reason = f"{plural(evidence['failed_asserts'], 'assert')} of the scenario failed: {_named(asserts)}"
-        return Check(NAME, INVALID, reason, evidence, example, examined=examined)
+        return answer(INVALID, reason, evidence, example)
     reason = f"the scenario's own code raised {plural(evidence['exceptions'], 'exception')}: {_named(found)}"
-    return Check(NAME, UNKNOWN, reason, evidence, examined=examined)
+    return answer(UNKNOWN, reason, evidence)
 
 
 def _named(found: _Found) -> str:
@@ -70,16 +78,12 @@ def _said(what: Raised) -> str:
     return f": {' '.join(what.message.split())}" if what.message.strip() else ""
 
 
-def _seconds_of_faults(case: Case) -> set[int]:
-    """Those in which a planned fault was under way, and the one after each: a request may have waited till then."""
-    seconds: set[int] = set()
-    last_s = max(_seconds(case), default=0)
-    for fault in case.faults:
-        if fault.effect_ns is not None:
-            end_s = last_s if fault.healed_ns is None else fault.healed_ns // NS_PER_S
-            seconds.update(range(fault.effect_ns // NS_PER_S, min(end_s, last_s) + 2))
-    return seconds
-
-
-def _seconds(case: Case) -> Iterable[int]:
-    return case.latency.seconds() if case.latency is not None else ()
+def _observations(place: Place, what: Raised) -> Iterator[Observation]:
+    """Only exceptions that followed a failed request have a time, so that no fault explains the others."""
+    where = f" at {place.line} in {place.task}" if place.line else ""
+    kind, event = (FAILED_ASSERT, "an assert failed") if place.is_check else (SCRIPT_EXCEPTION, place.exception)
+    observation = partial(Observation, kind, place.exception, f"{event}{where}{_said(what)}")
+    for second, count in sorted(what.after_loss.items()):
+        yield observation(second * NS_PER_S, None, count)
+    if (others := what.count - what.after_loss.total()) > 0:
+        yield observation(None, None, others)

@@ -27,8 +27,10 @@ from swarmproof.load.connections.session import Stray
 from swarmproof.load.recording.breakers import breaker_of
 from swarmproof.load.recording.failures import RequestFailure, UserCodeRaised
 from swarmproof.load.recording.statistics import Statistics, Tally, statistics_of
+from swarmproof.locust_adapter._hidden_failures import observe_resend
 from swarmproof.locust_adapter.listeners import ENDINGS, feeds_statistics, listeners_of
 from swarmproof.records import violations
+from swarmproof.records._load_kinds import LATE_REPLY
 from swarmproof.records.evidence import note_loss, shortage_in
 from swarmproof.records.latency import FAILED, OK, UNKNOWN
 from swarmproof.records.recorder import Recorded, recorder
@@ -192,6 +194,10 @@ class Recording:
             user, error = getattr(self._context, "__self__", None), failure.error
             self._environment.events.user_error.fire(user_instance=user, exception=error, tb=error.__traceback__)
 
+    def _resends(self, name: str, failure: BaseException) -> None:
+        """Report that the client repeats a request after this failure, which is then in no statistics."""
+        observe_resend(self.operation(name), f"an attempt failed ({failure})")
+
     def goes_one_way(self, name: str) -> None:
         """This operation is not answered: that it went well is no evidence of a reply."""
         recorder.evidence.one_way.add(self.operation(name))
@@ -233,6 +239,9 @@ class Recording:
             connection=stray.connection,
             got=stray.got,
         )
+        if stray.kind == violations.LATE:
+            text = f"a {self.request_type} reply came after its request had timed out"
+            recorder.evidence.observe(LATE_REPLY, self.request_type, text)
         if not stray.request_fails and stray.kind not in violations.INFORMATIONAL:
             self._environment.stats.log_error(self.request_type, UNASKED, stray.kind)
 

@@ -85,8 +85,8 @@ class RecordingServer(StreamServer):
                             gevent.sleep(0.002)
                         response = response[1_000:]
                     if wanted.get("framing") != "silent":
-                        sock.sendall(response)
-                    if wanted.get("framing") == "close":
+                        sock.sendall(response[:-1] if wanted.get("framing") == "cut" else response)
+                    if wanted.get("framing") in ("close", "cut"):
                         return
         except ConnectionError:
             pass  # the client released a stream

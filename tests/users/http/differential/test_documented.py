@@ -135,6 +135,12 @@ ROWS = {
         [True],
         [False],
     ),
+    "a stream that breaks off": Difference(
+        "r = c.get('/framing-cut', stream=True); attempt(lambda: list(r.iter_content()))\n"
+        "see(user.environment.stats.total.num_failures)",
+        [0],
+        [1],
+    ),
     "a compressed stream": Difference("see(c.get('/coding-gzip', stream=True).read(1))", [b"\x1f"], [b"{"]),
     "zstd": Difference("see(c.get('/coding-zstd').json()['name'])", ["ValueError"], ["Zoë"]),
     "an unknown `Content-Encoding`": Difference(
