@@ -13,6 +13,7 @@ from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, Check
 from swarmproof.records._file_list import RECORDS_JSON
 from swarmproof.records._formats import OBSERVATIONS_FORMAT, TRAFFIC_FORMAT
 from swarmproof.records.clocks import CLOCKS_JSON
+from swarmproof.records.ledgers import LEDGER
 from swarmproof.records.run_directory import FAULTS_JSONL, RUN_JSON
 
 #: Checks that take the history for all that was sent.
@@ -26,10 +27,15 @@ _TIMELINE: Final = (*_HISTORY, "latency", FAULTS_JSONL, OBSERVATIONS_FORMAT.file
 _DEPENDS_ON: Final[dict[str, tuple[str, ...]]] = {
     **dict.fromkeys(("records", "generator", "invariant", "protocol"), ()),
     "final": _HISTORY,
+    "services": (FAULTS_JSONL, OBSERVATIONS_FORMAT.files, RUN_JSON),
     "targets": (*_TIMELINE, TRAFFIC_FORMAT.files),
     "thresholds": ("latency", FAULTS_JSONL, RUN_JSON),
 }
 _REPLIES: Final = ("violations", "latency")
+
+#: Evidence that reports show as proven. An undecided check drops the former, and has None for the latter.
+_ACCUSATIONS: Final = frozenset({"lost_writes", "duplicated_writes", "losses", "examples", "marks"})
+_LEDGER_COUNTS: Final = frozenset({"lost", "duplicated", "refused_present"})
 
 
 def softened(check: Check, case: Case) -> Check:
@@ -74,7 +80,9 @@ def _undecided(check: Check) -> Check:
     """Return the check without its verdict, and without anything that presents a violation as proven."""
     if check.verdict == NOT_APPLICABLE:
         return check
-    evidence = {name: value for name, value in check.evidence.items() if name not in ("duplicated_writes", "losses")}
+    evidence = {name: value for name, value in check.evidence.items() if name not in _ACCUSATIONS}
+    if LEDGER in evidence:
+        evidence |= dict.fromkeys(_LEDGER_COUNTS)
     if check.name == "thresholds":
         evidence["results"] = [{**one, "holds": None} for one in evidence.get("results", ())]
     return replace(

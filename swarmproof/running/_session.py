@@ -202,11 +202,8 @@ class Session:
     def note_end(self) -> None:
         """Add to run.json how the test ended: its time, final reads, unexpected exits and harness errors."""
         lost = [Observation(FAILED_HARNESS, "disk", sentence) for sentence in self._lost_disks]
-        with self._writing("the observations"):
-            for observation in (*self._supervisor._service_watch.observations(), *lost):
-                append_observation(self._run, observation)
-        for sentence in self._supervisor.unwritten:
-            self._add_problem(sentence)
+        for observation in (*self._supervisor._service_watch.observations(), *lost):
+            append_observation(self._run, observation)
         ending = RunInfo(
             end_ns=time.monotonic_ns(),
             end_time=time.time(),

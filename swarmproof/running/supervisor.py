@@ -24,7 +24,7 @@ from swarmproof.outages.impact import RECOVERY_BOUND_S
 from swarmproof.plan._services import Services
 from swarmproof.plan.outside import assigned_ports
 from swarmproof.records.faults import FaultRecord, append_fault
-from swarmproof.records.run_directory import FAULTS_JSONL, RunDirectory
+from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.printer import Printer
 from swarmproof.running._resolved import ResolvedPlan
 from swarmproof.running._service_watch import ServiceWatch
@@ -90,8 +90,6 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         self.stage = "loading"
         # Creates the run directory for a further test in the web UI; None without the web UI.
         self.next_run: Callable[[], RunDirectory] | None = None
-        # A message for each record that could not be written. The run continues, and is checked without it.
-        self.unwritten: list[str] = []
         self.sampler = Sampler(lambda: bool(self.progress), say)
         self._records = run
         self._seed = seed
@@ -224,10 +222,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
             if self._control is not None:
                 self._control.close()
             self.stop_targets()
-            try:
-                self.history.close()
-            except OSError as error:
-                self._note_unwritten("the supervisor's own operations", error)
+            self.history.close()
         finally:
             self.guard.close()
             if self.private is not None:
@@ -320,12 +315,4 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         self._last_healed_ns = max(self._last_healed_ns, record.healed_ns or 0)
         self.sampler.note_fault(record)
         with self._records_lock:
-            try:
-                append_fault(self._records, record)
-            except OSError as error:
-                self._note_unwritten(FAULTS_JSONL, error)
-
-    def _note_unwritten(self, what: str, error: OSError) -> None:
-        message = f"cannot write {what} into {self._records.path}: {error.strerror or error}"
-        if message not in self.unwritten:
-            self.unwritten.append(message)
+            append_fault(self._records, record)

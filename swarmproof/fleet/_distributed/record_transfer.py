@@ -11,6 +11,7 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any
 
+from swarmproof.fleet._startup.run_directory import token_in
 from swarmproof.records._appending import NOT_RECEIVED, PROCESS_FOLDERS, error_name, note_stopped, stopped_here
 from swarmproof.records.breakers import BREAKER_FILES
 from swarmproof.records.latency import Delta
@@ -39,8 +40,9 @@ _NAME = re.compile(r"[A-Za-z0-9_.-]{1,200}\Z")
 class Shipper:
     """The worker's side: collects the latency deltas and new file content for the next report."""
 
-    def __init__(self, process: str) -> None:
-        self._process = process
+    def __init__(self, process: str, token: str = "") -> None:
+        """`token` identifies the test's run directory; see `_startup.run_directory.mark`."""
+        self._process, self._token = process, token
         self._deltas: list[Delta] = []
         self._local: Path | None = None
         self._offsets: dict[str, int] = {}
@@ -69,7 +71,8 @@ class Shipper:
         deltas, self._deltas = self._deltas, []
         files, stopped = self._new_bytes(), stopped_here(self.directory) if self.directory else {}
         sizes = dict(self._offsets) if self._local else {}
-        return {"process": self._process, "deltas": deltas, "files": files, "sizes": sizes, "stopped": stopped}
+        of_files = {"token": self._token, "files": files, "sizes": sizes, "stopped": stopped}
+        return {"process": self._process, "deltas": deltas, **of_files}
 
     def _new_bytes(self) -> list[list[Any]]:
         if self._local is None:
@@ -114,7 +117,7 @@ class Receiver:
     """The master's side: writes the file content in workers' reports into the run directory."""
 
     def __init__(self, run: RunDirectory) -> None:
-        self._run = run
+        self._run, self._token = run, token_in(run.path)
         #: The incomplete files of the last report's worker, with the offset from which to send them again.
         self.lacking: dict[str, int] = {}
         #: The same files of all workers, each with the name of the error.
@@ -123,6 +126,8 @@ class Receiver:
     def accept(self, report: dict[str, Any]) -> list[Delta]:
         """Write a report's files and return its deltas. Raises ValueError for a name that is not a record file."""
         self.lacking = {}
+        if report.get("token", self._token) != self._token:
+            return []  # the worker has not begun this test yet, and still reports on the previous one
         sent = {str(name): int(size) for name, size in report.get("sizes", {}).items()}
         for name, offset, data in report.get("files", ()):
             self._write(self._path_of(str(name)), int(offset), bytes(data))

@@ -55,7 +55,7 @@ class Worker(RunExtension):
         if not getattr(options, "run_is_recorded", needs_records(self.environment)):
             self._shipper = None
             return False
-        self._shipper, self._has_ended = Shipper(process), False
+        self._shipper, self._has_ended = Shipper(process, getattr(options, "run_token", "")), False
         for user in self.environment.user_classes:
             user.host = getattr(options, "run_hosts", {}).get(user.__name__, user.host)
             if port := getattr(options, "run_ports", {}).get(user.__name__):

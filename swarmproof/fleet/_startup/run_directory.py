@@ -73,7 +73,12 @@ def mark(run: RunDirectory) -> str:
 
 def is_same_directory(directory: Path, token: str) -> bool:
     """Whether the master's run directory is this machine's too: its token is there to be read."""
+    return bool(token) and token_in(directory) == token
+
+
+def token_in(directory: Path) -> str:
+    """Return the token that `mark` left in a run directory, or ""."""
     try:
-        return bool(token) and (directory / _TOKEN).read_text(encoding="ascii") == token
+        return (directory / _TOKEN).read_text(encoding="ascii")
     except OSError:
-        return False
+        return ""
