@@ -13,6 +13,7 @@ cases.py       the end-to-end cases, pairwise
 users.py       their locustfile
 live.py        runs one of them
 harness.py     the processes and files of a real run
+damage/        healthy runs, damaged automatically: none may stay a plain VALID
 ledgers/       the same comparison for ledgers and invariants, with an application as the server
 clusters/      the same for command clusters and compose files, whose nodes also log the effect of each fault
 
