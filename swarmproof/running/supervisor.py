@@ -28,6 +28,7 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.printer import Printer
 from swarmproof.running._resolved import ResolvedPlan
 from swarmproof.running._service_watch import ServiceWatch
+from swarmproof.running._thread_errors import observe_thread_errors
 from swarmproof.running.building import build_targets
 from swarmproof.running.private_network import ADDRESS_NOTE, PrivateNetwork, enter_if_chosen
 from swarmproof.running.sampler import Sampler
@@ -96,6 +97,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         self._records_lock = threading.Lock()
         self._control: ControlServer | None = None
         self._closed = False
+        self._stop_observing: Callable[[], None] = lambda: None
         self._hub = None
         try:
             needs_links = any(table.link_kinds and not table.own_networks for table in tables)
@@ -174,6 +176,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
 
         Without `needs_control`, a control socket that cannot be created is only reported.
         """
+        self._stop_observing = observe_thread_errors(lambda: self._records)
         self._route_ports(launch or Launch())
         try:
             self._control = ControlServer(self.run, self.handle, self.guard.protect)
@@ -218,6 +221,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         if self._closed:
             return
         self._closed = True
+        self._stop_observing()
         try:
             if self._control is not None:
                 self._control.close()
