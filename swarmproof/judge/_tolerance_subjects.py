@@ -8,7 +8,7 @@ from swarmproof.judge._rules import OVERLOAD, Tolerance
 
 OF_SERVICES: Final = ("restarts", "exits", "unhealthy", "elections")
 #: `overload` may name a service too.
-OF_REQUESTS: Final = ("failures", "outages", "unrecovered", OVERLOAD)
+OF_REQUESTS: Final = ("failures", "outages", "resends", "unrecovered", OVERLOAD)
 
 
 def unknown_subjects(tolerances: Iterable[Tolerance], names: Collection[str], known: Collection[str]) -> list[str]:
