@@ -12,6 +12,7 @@ import heapq
 from bisect import bisect_left
 from collections.abc import Iterator, Sequence
 from enum import Enum
+from http import HTTPMethod
 from itertools import pairwise
 from typing import Final, NamedTuple
 
@@ -152,7 +153,7 @@ class Surroundings:
             if ok or failed + unknown < MIN_FAILURES or not sum(outcomes(other, gap.after, gap.after + 4)[1:3]):
                 continue
             # HTTP clients report a failure under the name of the request, so another page is another step.
-            is_alias = other.partition(" ")[2] == what or not request_type.isupper()
+            is_alias = other.partition(" ")[2] == what or request_type not in HTTPMethod.__members__
             if is_connection_attempt(other) or (is_alias and not outcomes(other)[0]):
                 yield other
 
