@@ -166,6 +166,17 @@ class Requests(Http, locust.HttpUser):
         self.client.mount("http://", HTTPAdapter(max_retries=Retry(2)))
 
 
+class Spawning(swarmproof.FastHttpUser):
+    """Its greenlet is in the middle of a stream when the user is stopped."""
+
+    def read(self) -> None:
+        assert list(self.client.get("/endless", stream=True).iter_lines()) == [b"abcd"]
+
+    @task
+    def spawn(self) -> None:
+        gevent.spawn(self.read).join()
+
+
 class Ending(Rounds, locust.HttpUser):
     def work(self) -> None:
         self.client.get("/")

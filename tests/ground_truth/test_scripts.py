@@ -51,6 +51,7 @@ class Handler(BaseHTTPRequestHandler):
         log[self.path, "broken"] += is_broken
         self.close_connection = is_broken or path == "/idle"
         header, first, rest = STREAMS["chunked" if "chunked" in path else "sized"]
+        rest = b"" if path == "/endless" else rest
         if not (is_broken and path == "/drop"):
             self.wfile.write(b"HTTP/1.1 200 OK\r\n" + header + b"\r\n\r\n" + first + (b"" if is_broken else rest))
 
@@ -153,6 +154,13 @@ def test_cut_responses_and_resent_requests_agree_with_the_log(run: Runs) -> None
 def test_whole_streams_and_connections_closed_while_idle_are_normal(run: Runs) -> None:
     result = run("", *CLIENTS, paths="/stream-chunked /stream-sized /idle /idle")
     assert (observed(result), result.exit_code) == ({}, 0), result.log
+
+
+@extended
+def test_a_stream_that_ends_because_its_user_is_stopped_is_not_cut(run: Runs) -> None:
+    result = run("", "Spawning")
+    assert (observed(result), result.exit_code) == ({}, 0), result.log
+    assert run.log["/endless", "read"] == 1
 
 
 @pytest.mark.parametrize("was_read", [False, True])

@@ -37,7 +37,7 @@ class NotTaken(ConnectionLost):
 class HttpConnection(Connection):
     """One connection to one server; its owner knows whether it may be used for another request."""
 
-    __slots__ = ("_departures", "_heard_ns", "call", "terms", "was_closed_idle")
+    __slots__ = ("_departures", "_heard_ns", "_is_leaving", "call", "terms", "was_closed_idle")
 
     session: HttpReader
 
@@ -51,8 +51,9 @@ class HttpConnection(Connection):
         )
         self.terms = terms
         self._heard_ns = 0
+        self._is_leaving = False
         self.call = Call()
-        #: Whether the server closed it before the last request had reached the server.
+        #: Whether the server closed it before the last request had reached the server, or at our wish.
         self.was_closed_idle = False
         self._departures = departures_of_this_thread() if terms.hurries else None
 
@@ -73,6 +74,7 @@ class HttpConnection(Connection):
     def _start(self, raw: "_socket.socket", tls: TlsFilter | None, session: Session) -> None:
         super()._start(raw, tls, session)
         self.session.pending = self._pending
+        self._is_leaving = False
 
     # -- requests and responses ------------------------------------------------------------------------------------
 
@@ -205,6 +207,13 @@ class HttpConnection(Connection):
 
     # -- the end -------------------------------------------------------------------------------------------------
 
+    def _say_goodbye(self) -> None:
+        """Its user has ended. Greenlets that the user spawned may still use it, and must not blame the server."""
+        self._is_leaving = True
+        if self.session.stream is not None:
+            self.session.stream.closed_by = getcurrent()
+        super()._say_goodbye()
+
     def _on_eof(self) -> None:
         answer = self.session.last_answer()
         if answer is None or not self._pending:
@@ -233,7 +242,7 @@ class HttpConnection(Connection):
     def _break(self, failure: RequestFailure, oldest: RequestFailure | None = None) -> None:
         if self.is_open and self._pending:
             idle_ns = next(iter(self._pending.values())).call_ns - self._answered_call_ns
-            self.was_closed_idle = was_closed_while_idle(
+            self.was_closed_idle = self._is_leaving or was_closed_while_idle(
                 self._sock, idle_ns, is_reset=isinstance(sys.exception(), OSError)
             )
         stream = self.session.stream if self.is_open else None

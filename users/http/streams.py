@@ -7,8 +7,9 @@ the server is held up then, as by any slow client, and memory stays flat.
 import sys
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
-from typing import Final, Self
+from typing import Any, Final, Self
 
+from gevent import GreenletExit, getcurrent
 from gevent.event import Event
 
 from swarmproof.load.recording.failures import ReplyTimeout, RequestFailure
@@ -41,6 +42,8 @@ class Stream:
         #: Called once, by the reader that finds that the body cannot be read to its end.
         self.on_failure: Callable[[RequestFailure], None] | None = None
         self.failure: RequestFailure | None = None
+        #: The greenlet that closed the client meanwhile. Any other that reads past the break is stopped with its user.
+        self.closed_by: Any = None
         self.is_over = False
         self._encoding = encoding
         self._decoder: Decoder | None = None  # made by the task: an unknown encoding must not raise in the event loop
@@ -109,8 +112,10 @@ class Stream:
         try:
             return self._read1(size_bytes)
         except RequestFailure as failure:
+            if self.closed_by not in (None, getcurrent()):
+                raise GreenletExit from None
             on_failure, self.on_failure = self.on_failure, None
-            if on_failure is not None:
+            if on_failure is not None and self.closed_by is None:
                 on_failure(failure)
             raise
 
