@@ -75,7 +75,8 @@ class _Search:
         for name, is_global, steps in _expressions(code):
             value = (function.__globals__ if is_global else variables).get(name, _MISSING)
             if is_global or name in variables:
-                self._resolve(f"{function.__qualname__}:{name}", value, steps)
+                with contextlib.suppress(Exception):  # a proxy object can raise anything, and must not hide the others
+                    self._resolve(f"{function.__qualname__}:{name}", value, steps)
         for inner in code.co_consts:
             if isinstance(inner, CodeType):
                 self._search(
@@ -185,7 +186,6 @@ def _is_script(file: object) -> bool:
     return isinstance(file, str) and not file.startswith((*_LIBRARIES, "<frozen"))
 
 
-@functools.lru_cache(maxsize=1000)
 def _is_script_class(kind: type) -> bool:
     module = sys.modules.get(kind.__module__)
     return module is None or _is_script(vars(module).get("__file__"))

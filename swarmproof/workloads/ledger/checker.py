@@ -142,8 +142,10 @@ class _Audit:
             return
         name, how = self.name, self.how
         sizes = f"successive final reads showed {', '.join(map(str, how.sizes))} entries of this test"
-        orphans = [len(self.orphans), self.writes.refs[self.orphans[0]]] if self.orphans else []
-        refused = [facts["refused_present"], *facts["refused_present_refs"]] if facts["refused_present"] else []
+        orphans: Sequence[Any] = [len(self.orphans), self.writes.refs[self.orphans[0]]] if self.orphans else []
+        refused: Sequence[Any] = (
+            [facts["refused_present"], *facts["refused_present_refs"]] if facts["refused_present"] else []
+        )
         for kind, counted, what in (
             (_VANISHED_WRITES, how.vanished, f"found and later missing; {sizes}"),
             (_DISAGREEING_READS, how.unsteady, f"not the same in every read; {sizes}"),
