@@ -33,7 +33,7 @@ def test_every_plan_is_valid(path: Path, tmp_path: Path, monkeypatch: pytest.Mon
     for text in _blocks(path, "nginx"):
         (tmp_path / "nginx.conf").write_text(text)
     for text in _blocks(path, "toml"):
-        if "[load]" in text:
+        if "[load]" in text and path.name != "extending.md":  # tests/plugin installs its plugin and runs its plans
             assert parse_plan(text, path.name, tmp_path).load.locustfile
 
 

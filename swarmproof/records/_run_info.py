@@ -256,7 +256,7 @@ class RunInfo(JsonRecord):
     @property
     def is_before_stated_claims(self) -> bool:
         """Whether it is a supervised run of a release that did not record `claims_stated`."""
-        return bool(self.plan) and self.claims_stated is None
+        return "plan" in self._object and self.claims_stated is None
 
     def setup(self) -> dict[str, Any]:
         """Return the stored values that two runs of one experiment should have in common, by key."""

@@ -82,7 +82,7 @@ def check_path(
         verdict = judge(run, write=False, claims=claims)
         if why := why_uncheckable(claims, [one.workload for one in verdict.claimed]):
             raise RunDirectoryError(f"{path}: {why}")
-        unwritten = written_or_why(run, lambda: _replace_verdict(run, verdict), "the verdict")
+        unwritten = written_or_why(run, lambda: _replace_verdict(run, verdict), VERDICT_JSON)
     elif path.exists():
         verdict = judge_file(path, model=model, initial=initial, claims=claims)
     else:

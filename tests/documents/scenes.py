@@ -323,6 +323,7 @@ MEASURED = (
     "benchmarks.http_traffic --many-users 10000 --seconds 10 --rounds 1",
     "benchmarks.judge",
     "benchmarks.ledger",
+    "benchmarks.short_run",
     "benchmarks.capacity",
     "benchmarks.namespaces",
     "benchmarks.redirects",

@@ -130,7 +130,7 @@ def test_every_command_named_in_a_sentence_exists() -> None:
                 children = getattr(command, "commands", {})
                 if not children:
                     break
-                if word not in children and re.fullmatch(r"[a-z-]+", word):
+                if word not in children and re.fullmatch(r"[a-z][a-z-]*", word):
                     wrong.append(f"{path.name}: {spoken}")
                 command = children.get(word)
     assert wrong == []

@@ -205,7 +205,7 @@ def test_what_is_not_known_is_a_dash_and_no_zero(tmp_path: Path, without_effect:
     log.append(recorder.take())
     log.close()
     contents = read_contents(run)
-    contents.load["rate"] = "100"
+    contents.facts["load"]["rate"] = "100"
     contents.outages = [
         {"kind": "kill", "chosen": "a", "failed": "3", "detection_s": "0.7", "source": "seconds"},
         {"kind": "kill", "chosen": "b", "failed": "", "detection_s": "0.1", "source": "history"},

@@ -10,7 +10,9 @@ none of these: a plain load test                         no       no
 from typing import Any, Final
 
 from swarmproof.fleet._final_reads import declared_reads
+from swarmproof.outages.affected import is_connection_attempt
 from swarmproof.own_options import own_option
+from swarmproof.records.latency import LatencyStore
 from swarmproof.records.request_names import MAX_NAMES
 
 #: The options that need records, with their defaults.
@@ -30,9 +32,11 @@ def has_claims(environment: Any) -> bool:
     return bool(declared_reads(environment.user_classes) or own_option(environment.parsed_options, "threshold"))
 
 
-def needs_verdict(environment: Any) -> bool:
-    """Whether the test is more than a load test."""
+def needs_verdict(environment: Any, recorded: LatencyStore | None = None) -> bool:
+    """Whether the test is more than a load test. After it, `recorded` shows whether there were replies to check."""
     checks_replies = any(getattr(user, "_checks_replies", False) for user in environment.user_classes)
+    if recorded is not None and (one_way := recorded.evidence.one_way):
+        checks_replies &= not all(name in one_way or is_connection_attempt(name) for name in recorded.operations())
     return has_claims(environment) or checks_replies or bool(own_option(environment.parsed_options, "junit_xml"))
 
 

@@ -17,6 +17,7 @@ from swarmproof.fleet._startup.launch import is_planned
 from swarmproof.own_options import own_option
 from swarmproof.records._load_info import LoadInfo
 from swarmproof.records._run_info import update_load_info
+from swarmproof.records.latency import LatencyStore
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
 from swarmproof.report._junit_file import WorstTest, mark_unfinished, request_junit_file
 from swarmproof.report.result import _process_exit_code
@@ -60,8 +61,11 @@ class Verdicts:
             mark_unfinished(self._junit)
             request_junit_file(run, self._junit)
 
-    def conclude(self, run: RunDirectory) -> None:
-        """Conclude the current test. Call it after the final reads."""
+    def conclude(self, run: RunDirectory, recorded: LatencyStore) -> None:
+        """Conclude the current test, unless it was only a load test after all. Call it after the final reads."""
+        if not needs_verdict(self._environment, recorded):
+            self.is_due = self._lacks_verdict = False
+            return
         try:
             update_load_info(run, LoadInfo(locust_exit=locust_exit(self._environment)))
             exit_code, self._unprinted = conclude_in_child(run)

@@ -332,7 +332,7 @@ class Commander(RunExtension):
         if self._final_reads:
             self._final_reads.read()
         if self._verdicts.is_due:
-            self._verdicts.conclude(self.run)
+            self._verdicts.conclude(self.run, self.store)
 
     def _judge_and_print(self) -> None:
         self._judge()

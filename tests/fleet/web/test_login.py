@@ -96,7 +96,9 @@ def test_login_base_path_and_a_run_without_a_supervisor(tmp_path: Path) -> None:
         assert (tmp_path / "mine" / "progress.jsonl").exists()
 
         page.request.post(f"{address}/stop")
-        facts = json.loads((tmp_path / "mine" / "run.json").read_text())
+        stored = tmp_path / "mine" / "run.json"
+        wait_until(lambda: "threshold_results" in stored.read_text(), "the result of the test", 60.0)
+        facts = json.loads(stored.read_text())
         assert facts["thresholds"] == {"p99{clock tick}": "< 5s", "rate": "> 1000000"}
         assert [result["holds"] for result in facts["threshold_results"]["evidence"]["results"]] == [True, False]
         form = {"user_count": "2", "spawn_rate": "2", "threshold": "rate>1"}
