@@ -342,7 +342,7 @@ class Commander(RunExtension):
         if self._final_reads:
             self._final_reads.read()
         if self._verdicts.is_due:
-            self._verdicts.conclude(self.run)
+            self._verdicts.conclude(self.run, self.store)
         self._list_records()
 
     def _list_records(self) -> None:
