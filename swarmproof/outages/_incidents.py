@@ -85,11 +85,11 @@ def find_incidents(
                 gaps += [(name, members, gap) for gap in around.gaps(line)]
         pause()
     found = [_ended_with_others(one, found) for one in found]
-    silences = []
-    for name, members, gap in gaps:
+    silences: list[Incident] = []
+    for name, silent, gap in gaps:
         # Users that fail or wait at one step do not send the next.
         if not any(_accounts_for(one, name, gap) for one in found):
-            silences += _silence(name, members, gap, around, end_s)
+            silences += _silence(name, silent, gap, around, end_s)
             pause()
     return sorted([*found, *silences], key=lambda one: (one.begin_s, one.name))
 

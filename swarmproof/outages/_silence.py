@@ -147,10 +147,10 @@ class Surroundings:
         outcomes = self._latency.outcomes
         request_type, _, what = names[0].partition(" ")
         for other in self._others(names):
-            if not sum(outcomes(other)[1:3]) or sum(outcomes(other, gap.after - _RECENT_S, gap.after)[1:3]):
+            if not any(outcomes(other)[1:3]) or any(outcomes(other, gap.after - _RECENT_S, gap.after)[1:3]):
                 continue
             ok, failed, unknown, _ = outcomes(other, gap.after + 1, gap.before)
-            if ok or failed + unknown < MIN_FAILURES or not sum(outcomes(other, gap.after, gap.after + 4)[1:3]):
+            if ok or failed + unknown < MIN_FAILURES or not any(outcomes(other, gap.after, gap.after + 4)[1:3]):
                 continue
             # HTTP clients report a failure under the name of the request, so another page is another step.
             is_alias = other.partition(" ")[2] == what or request_type not in HTTPMethod.__members__

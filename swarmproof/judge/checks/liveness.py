@@ -73,7 +73,7 @@ def _check_faults(case: Case, impacts: Sequence[Impact]) -> Check:
         one.subject for one in observations if one.kind in _outages.DECISIVE and not accounting.explanation(one)
     }
     names: dict[State, list[str]] = {state: [] for state in State}
-    tolerated = []
+    tolerated: list[str] = []
     for name, outages in by_name.items():
         state = _state_of(outages)
         (tolerated if state in (State.FAILS, State.OPEN) and name not in decisive else names[state]).append(name)
