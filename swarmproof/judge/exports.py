@@ -53,7 +53,7 @@ def write_export(run: RunDirectory, file: IO[str]) -> int:
         # The export of a run of an earlier release keeps every line that it had; readers skip the probes.
         header["probe_keys"] = sorted({one.key for one in read_operations(run)} - set(case.history.keys))
         operations = read_operations(run)
-    _write_line({HEADER: EXPORT_FORMAT.stamp(header)}, file)
+    _write_line({HEADER: header} | EXPORT_FORMAT.stamp({}), file)
     if case.unsalvaged_workers:
         write_gap(case.unsalvaged_workers, file)
     count = write_jsonl(_as_judged(case, operations, attempts=not is_earlier or case.claim != LINEARIZABLE), file)

@@ -91,7 +91,7 @@ class JsonLines(Iterable[Operation]):
         if HEADER in line:
             if self.header or not is_first or not isinstance(line[HEADER], dict):
                 raise ValueError(f"{HEADER} must be an object in the first line: a history covers one run")
-            EXPORT_FORMAT.check(line[HEADER], self._path, HistoryError)
+            EXPORT_FORMAT.check(line, self._path, HistoryError)
             self.header = line[HEADER]
         elif GAP in line:
             self.unsalvaged_workers += _gap_from_json(line[GAP])

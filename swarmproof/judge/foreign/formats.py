@@ -142,7 +142,7 @@ def header_of(path: Path) -> dict[str, Any] | None:
     header = line.get(HEADER)
     if not isinstance(header, dict) or "op" in line:
         return None
-    EXPORT_FORMAT.check(header, path, HistoryError)
+    EXPORT_FORMAT.check(line, path, HistoryError)
     return header
 
 
