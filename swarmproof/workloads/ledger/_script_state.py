@@ -19,7 +19,7 @@ from datetime import date, timedelta
 from numbers import Number
 from pathlib import Path
 from types import CodeType, FunctionType, MethodType, ModuleType
-from typing import Any, Final
+from typing import Any, Final, cast
 from uuid import UUID
 
 #: A fingerprint covers so many objects, and the length of each container that it reaches.
@@ -172,7 +172,7 @@ def _entries(table: dict[Any, Any]) -> Mapping[Any, Any]:
 
 def _attributes(value: Any) -> Mapping[str, Any]:
     try:
-        return vars(value)
+        return cast("Mapping[str, Any]", vars(value))
     except TypeError:
         return {}
 
