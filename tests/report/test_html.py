@@ -90,7 +90,7 @@ def test_the_charts_have_the_faults_and_every_operation(valid: RunDirectory) -> 
 def test_the_counterexample_is_told_drawn_and_listed(invalid: RunDirectory) -> None:
     html = render_html(read_contents(invalid))
     page = _Page(html)
-    assert page.ids[:4] == ["summary", "checks", "counterexample", "charts"]
+    assert page.ids[:5] == ["summary", "checks", "observations", "counterexample", "charts"]
     assert invalid.read_json("counterexample.json")["sentence"] in page.text
     drawn, of_the_key = html.split("<figure>")
     assert drawn.count('<rect class="write') == 1
