@@ -58,7 +58,8 @@ def fail_afterwards(stats: Any, method: str, name: str, return_ns: int, error: E
 def watch_body(body: Any, on_data: Callable[[], None], on_failure: Callable[[Exception], None]) -> None:
     """Follow the reading of one response of urllib3 or geventhttpclient. `on_failure` is called at most once."""
     if hasattr(body, "__dict__") and hasattr(body, "read"):
-        body.__class__ = _watched(type(body))  # other responses pay nothing
+        base: Any = type(body)
+        body.__class__ = _watched(base)  # other responses pay nothing
         body._on_data, body._on_failure = on_data, on_failure
 
 
