@@ -38,9 +38,10 @@ def note_damage(run: object, path: Path, problem: str) -> None:
 @contextlib.contextmanager
 def salvaging(run: object, path: Path, *errors: type[Exception]) -> Iterator[None]:
     """Note OSError and `errors` from the block as damage to `path`, if `run` is a `SalvagedRun`."""
+    caught: tuple[type[Exception], ...] = (OSError, *errors)
     try:
         yield
-    except (OSError, *errors) as error:
+    except caught as error:
         if not isinstance(run, SalvagedRun) or is_newer_format(error):
             raise
         problem = str(error).removeprefix(str(path)).lstrip(": ")

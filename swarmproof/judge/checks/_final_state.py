@@ -34,7 +34,8 @@ class _Read(NamedTuple):
 
 def check(case: Case) -> Check | None:
     """Return no check if there is nothing to report."""
-    reads, found = {KEYS: _of_keys(case)}, []
+    found: list[Observation] = []
+    reads = {KEYS: _of_keys(case)}
     events = dict(case.events.others)
     if final := getattr(case.events.packed, "final", None):  # the packed form of transactions keeps these whole
         events[case.events.packed_workload] = list(final.values())
