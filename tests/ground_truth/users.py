@@ -108,7 +108,7 @@ class Store(swarmproof.StoreUser):
     def get(self, key: str) -> str | None:
         # The client library finds out whether a node is back by reading a register. No task of this class does.
         name = "" if "/r" in key else "get"
-        return "".join(self._ask(name, ["r", key, None])[0]) or None
+        return "".join(map(str, self._ask(name, ["r", key, None])[0])) or None
 
     def append(self, key: str, value: str) -> None:
         self._ask("append", ["append", key, value])

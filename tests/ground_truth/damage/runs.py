@@ -91,9 +91,9 @@ SAMPLE = [Real(LEDGER, cases.WORKERS), Real("keys", cases.MASTER)]
 REAL = [
     *SAMPLE,
     *(Real(LEDGER, way) for way in (cases.WEB, cases.REMOTE, cases.LOCUST)),
-    Real(LEDGER, cases.RUN, 12),
+    Real(LEDGER, cases.RUN, 14),
 ]
-OF_STORES = [Real(workload, cases.RUN, 12) for workload in entries.WORKLOADS]
+OF_STORES = [Real(workload, cases.RUN, 14) for workload in entries.WORKLOADS]
 
 
 class RealRun(Harness):
