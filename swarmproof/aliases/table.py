@@ -182,7 +182,7 @@ NAMES: Final[dict[str, Renamed]] = {
         "MAX_PERIODS": "outages._charts",
     },
     "outages.impact": {
-        **_in("outages._detection", "IN_FLIGHT_S LUCK MISSING_REQUESTS ON_START_REQUESTS"),
+        **_in("outages._detection", "IN_FLIGHT_S LUCK MISSING_REQUESTS ON_START_REQUESTS RELAPSE_S"),
         "STEADY_PER_S": "outages._periods",
     },
     "outages.affected": {"PROTOCOLS": "aliases.protocols"},

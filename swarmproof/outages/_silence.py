@@ -57,6 +57,14 @@ class Cause(Enum):
     FAILING = "requests began to fail"
 
 
+def _rate_around(line: Timeline, after: int, before: int) -> float:
+    """Return the rate of a name that had only just begun before a gap: the lower of those before and after it."""
+    first, stop = line.good[0], min(before + _RECENT_S, int(line.end_s))
+    return min(
+        line.counts(first, after + 1).ok / (after + 1 - first), line.counts(before, stop).ok / max(stop - before, 1)
+    )
+
+
 class Surroundings:
     """What the users, the schedule and the other names of one run did."""
 
@@ -81,12 +89,13 @@ class Surroundings:
             if not length:
                 continue
             first = max(good[0], after - _RECENT_S)
-            rate = line.counts(first, after).ok / max(after - first, 1) if length > 2 * usual else 0.0
-            if after - first < 2 or rate * length < _LEAST_MISSING or sent <= ON_START_REQUESTS * self._users:
+            is_early = after - first < 2
+            rate = _rate_around(line, after, before) if is_early else line.counts(first, after).ok / (after - first)
+            if length <= 2 * usual or rate * length < _LEAST_MISSING or sent <= ON_START_REQUESTS * self._users:
                 usual = max(usual, 0 if line.counts(after + 1, before).failed else length)
                 continue
             alike = len(pauses) - bisect_left(pauses, length / 2) - (not is_final)
-            is_sudden = alike < 2 and line.counts(after - 2, after).ok >= rate
+            is_sudden = alike < 2 and (is_early or line.counts(after - 2, after).ok >= rate)
             is_first = line.counts(after, before).failed > 0 and not line.counts(first, after).failed
             found.append(Gap(after, before, is_final, rate * length, is_sudden, is_first))
         return heapq.nlargest(_MAX_GAPS, found, key=lambda gap: gap.before - gap.after)

@@ -26,6 +26,11 @@ def test_a_server_that_misbehaves_is_noticed(name):
     assert results(build, SEEDS) == {expected: SEEDS}
 
 
+@pytest.mark.parametrize("from_s", [1, 2, 3])
+def test_a_silence_in_the_first_seconds_is_noticed(from_s):
+    assert CLEAN not in results(lambda world: world.breaks("vanishes", from_s, from_s + 6).users("sdk ask", 10), SEEDS)
+
+
 @pytest.mark.parametrize("how", ["fails", "hangs", "refuses", "renames"])
 @pytest.mark.parametrize("is_planned", [False, True])
 def test_recovery_is_the_length_of_the_outage(how, is_planned):

@@ -14,8 +14,6 @@ import msgpack
 S = 1_000_000_000
 #: A stretch without successes is this long. It lies at least a second from the end of the load.
 STRETCH_S = 6
-#: It begins no earlier than this: a silence is measured against the rate of the seconds before it.
-_BASELINE_S = 5
 #: Everything else in a run directory is a record. These are rebuilt from the records, or are no evidence.
 NOT_RECORDS = ("nodes", "fault-logs", "verdict.json", "counterexample.json", "report.html", "junit.xml")
 NOT_RECORDS += ("latency.hlog", "requests.csv", "requests.json", "clusters.json")
@@ -57,7 +55,7 @@ def remove_successes(run: Path, random: Random) -> str:
     load = _load(run)
     faults = [json.loads(line) for path in run.glob("faults.jsonl") for line in path.read_text().splitlines()]
     within_s = json.loads((run / "run.json").read_text()).get("evidence", {}).get("recovery_within_s", 10)
-    first_s = max([load["start_ns"] // S + _BASELINE_S, *(int(one["healed_ns"] // S + within_s + 2) for one in faults)])
+    first_s = max([load["start_ns"] // S + 2, *(int(one["healed_ns"] // S + within_s + 2) for one in faults)])
     if not (begins := range(first_s, load["end_ns"] // S - STRETCH_S)):
         return ""
     seconds = range(begin_s := random.choice(begins), begin_s + STRETCH_S)
