@@ -91,7 +91,12 @@ class Surroundings:
             first = max(good[0], after - _RECENT_S)
             is_early = after - first < 2
             rate = _rate_around(line, after, before) if is_early else line.counts(first, after).ok / (after - first)
-            if length <= 2 * usual or rate * length < _LEAST_MISSING or sent <= ON_START_REQUESTS * self._users:
+            # A few requests per user may be those of `on_start`, unless the name then goes on at their rate.
+            is_start = (
+                sent <= ON_START_REQUESTS * self._users
+                and _rate_around(line, after, before) * length < MISSING_REQUESTS
+            )
+            if length <= 2 * usual or rate * length < _LEAST_MISSING or is_start:
                 usual = max(usual, 0 if line.counts(after + 1, before).failed else length)
                 continue
             alike = len(pauses) - bisect_left(pauses, length / 2) - (not is_final)
