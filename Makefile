@@ -13,7 +13,7 @@ JOBS ?= 3
 # Offline tests of the codecs, records, plans and checkers.
 QUICK := $(addprefix tests/,judge/checks outages plan protocols records)
 
-.PHONY: setup demo shop quick test test-extended zoo lint format soak soak-truth soak-judge soak-disk soak-power soak-fleet soak-shop soak-search clean help
+.PHONY: setup demo shop quick test test-extended zoo lint format soak soak-truth soak-judge soak-disk soak-power soak-fleet soak-shop soak-search soak-healthy clean help
 
 help:
 	@echo "make demo   run the main job: all protocols under load, the Raft leader killed twice, percentiles and a verdict"
@@ -31,6 +31,7 @@ help:
 	@echo "make soak-fleet   run master and workers for DURATION=1h and see whether memory, files, threads and greenlets stay flat"
 	@echo "make soak-shop   run each plan of the example shop RUNS=10 times and compare the counts with its tables; PLANS selects some"
 	@echo "make soak-search   explore must find the known bugs and nothing in healthy clusters, and shrink must shorten them (two hours)"
+	@echo "make soak-healthy   at least 49 of 50 runs of healthy plans must be VALID (half an hour)"
 	@echo "make setup  create .venv from requirements.lock (done by all the others when needed)"
 
 setup: $(STAMP)
@@ -106,6 +107,9 @@ soak-shop: setup
 
 soak-search: setup
 	@$(BIN)/python -m tests.search.soak
+
+soak-healthy: setup
+	@$(BIN)/python -m tests.ground_truth.healthy
 
 format: setup
 	@$(BIN)/ruff check --fix .
