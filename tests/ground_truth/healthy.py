@@ -15,8 +15,9 @@ from swarmproof import PlanError, RunError, run_plan
 from tests.processes import ROOT
 
 BUILT_IN = """
-demo postgres-serializable redis-power-safe etcd-failover websocket-rpc postgres-sync redis-sentinel-wait f00d raft-power
-postgres-power-safe galera-safe nats-always zookeeper-sync-reads rabbitmq-quorum patroni-sync websocket-tools envelope
+demo postgres-serializable redis-power-safe etcd-failover websocket-rpc postgres-sync redis-sentinel-wait f00d
+raft-power postgres-power-safe galera-safe nats-always zookeeper-sync-reads rabbitmq-quorum patroni-sync
+websocket-tools envelope
 """.split()  # noqa: SIM905
 SHOP = sorted((ROOT / "examples/shop/plans").glob("*-fixed.toml"))
 ENOUGH = 49 / 50
