@@ -40,4 +40,4 @@ def _verdict(run: RunDirectory) -> str:
         if (verdict := mapping(run.read_json(VERDICT_JSON))).get("verdict"):
             result = result_of(verdict)
             return f"{result.headline}: {result.reason}"
-    return f"not judged yet; run `swarmproof check {run.path}`"
+    return f"not judged yet when this page was written; see `swarmproof check {run.path}`"

@@ -28,6 +28,9 @@ from swarmproof.stores.systems import SYSTEMS
 # Of a library's error, for the failure table: longer texts are whole statements.
 MAX_ERROR_CHARACTERS = 200
 
+#: Are called with every exception that a store's method raises.
+_error_listeners: list[Callable[[Exception], None]] = []
+
 
 class WrongAnswer(TypeError):
     """A method of the store returned what it must not. One sentence."""
@@ -73,6 +76,8 @@ class Question:
 
 
 def _reply_to(store: Store, error: Exception, *, reads: bool) -> KvReply:
+    for listener in _error_listeners:
+        listener(error)
     if isinstance(error, WrongAnswer):
         return KvReply(ERROR if reads else UNKNOWN, error=str(error))
     if isinstance(error, Withheld):

@@ -308,3 +308,29 @@ def test_checking_a_run_again_updates_its_reports(tmp_path):
     assert run(tmp_path, *SWARMPROOF, "check", str(latest)).exit_code == 4
     assert not is_green(latest / "junit.xml")
     assert ">THRESHOLD MISSED</h1>" in read(latest / "report.html")
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    ("command", "expected"), [(LOCUST, 7), ((*SWARMPROOF, "run"), 4)], ids=["locust", "swarmproof"]
+)
+def test_an_exit_code_that_a_task_sets_in_a_worker_fails_the_run(tmp_path, command, expected):
+    script = tmp_path / "locustfile.py"
+    script.write_text(read(Path(scenario("protocol"))) + "        self.environment.process_exit_code = 7\n")
+    with serve("protocol", "valid") as server:
+        if command is LOCUST:
+            ran = with_workers(tmp_path, script, server.url, *JUNIT)
+        else:
+            ran = run(tmp_path, *command, *arguments(script, server.url), *LOAD, "--workers", "2", *JUNIT)
+    assert (ran.exit_code, is_green(tmp_path / "asked.xml")) == (expected, False), ran.console
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(("line", "expected"), [("assert int(value) % 7", 1), ("int(value) % 7 or self.typo", 2)])
+def test_an_error_of_the_script_in_a_store_method_is_not_taken_for_the_stores(tmp_path, line, expected):
+    script = tmp_path / "locustfile.py"
+    put = "    def put(self, key, value):\n"
+    script.write_text(read(Path(scenario("store"))).replace(put, f"{put}        {line}\n"))
+    with serve("store", "valid") as server:
+        ran = under_locust(tmp_path, script, server.url, "--exit-code-on-error", "0")
+    assert ran.exit_code == expected, ran.console

@@ -72,6 +72,7 @@ def abandon() -> None:
         thread.join()
     with ThreadPoolExecutor(1) as executor:
         wait([executor.submit(fail, "future")], return_when="FIRST_EXCEPTION")
+        executor.submit(int).add_done_callback(lambda _: fail("future_callback"))
     Finalized()
     asyncio.run(abandon_tasks())
     gevent.spawn(fail, "fetched_by_task").get()

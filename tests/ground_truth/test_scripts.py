@@ -27,7 +27,7 @@ ROUNDS = 4
 CLIENTS = ("Ours", "Fast", "Requests")
 PLACES = (
     *("pool", "kept_greenlet", "nested", "callback", "gevent_thread", "native_thread", "thread", "timer", "future"),
-    *("finalizer", "kept_task", "dropped_task", "fetched_by_task"),
+    *("future_callback", "finalizer", "kept_task", "dropped_task", "fetched_by_task"),
 )
 #: The headers of a stream, its first part, and its end.
 STREAMS = {

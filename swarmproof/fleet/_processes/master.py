@@ -92,6 +92,7 @@ class Commander(RunExtension):
         # What is made of it.
         self.limits: dict[str, str] = {}  # those of the command line or the start form, when the run began
         self.chosen_exit_code = 0  # by the locustfile: how it says that its own test has failed
+        self._workers_exit_code = 0  # the same in a worker
         self._watch, self._aborted = Watch({}), ""
         self._progress: ProgressWriter | None = None
         self._results = Results()
@@ -257,6 +258,7 @@ class Commander(RunExtension):
             self.health.add(client_id, report["health"])
             self.offered.add(report["offered"])
             self._little.add(client_id, report["little"])
+            self._workers_exit_code = self._workers_exit_code or int(report.get("exit_code", 0))
         except (ValueError, KeyError, TypeError, OSError) as error:
             logger.error("invalid report from worker %s: %s", client_id, error)
 
@@ -322,6 +324,8 @@ class Commander(RunExtension):
         environment = self.environment
         if self.is_recording and environment.runner.state in (STATE_SPAWNING, STATE_RUNNING):
             environment.runner.quit()  # after a signal, Locust would choose the exit code before it stops the test
+        if self._workers_exit_code and (self._verdicts.is_due or is_planned(environment.parsed_options)):
+            environment.process_exit_code = environment.process_exit_code or self._workers_exit_code
         self.chosen_exit_code = environment.process_exit_code or 0
         try:
             if self._judging is not None:

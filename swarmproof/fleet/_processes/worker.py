@@ -18,6 +18,7 @@ from swarmproof.fleet._distributed.master_watch import MasterWatch
 from swarmproof.fleet._distributed.record_transfer import HELLO, REPORT_KEY, RESEND, Shipper
 from swarmproof.fleet._processes.base import RunExtension
 from swarmproof.fleet._recording.user_records import Loading
+from swarmproof.fleet._startup.launch import is_planned
 from swarmproof.fleet._startup.run_directory import is_same_directory
 from swarmproof.locust_adapter.runners import send_report
 from swarmproof.own_options import own_option
@@ -37,6 +38,7 @@ class Worker(RunExtension):
         super().__init__(environment, Loading(environment, self._ship))
         self._process = ""
         self._has_ended = False
+        self._exit_code = 0  # set by the locustfile during a test, and passed on to the master
         self._shipper: Shipper | None = None
         self._master_watch = MasterWatch("")
         clock_offsets.attach(environment.runner, lambda: self._process)
@@ -73,6 +75,10 @@ class Worker(RunExtension):
     def _end(self) -> None:
         """Send all remaining records now, in as many reports as it takes: the final reads wait for them."""
         self._has_ended = True
+        if chosen := self.environment.process_exit_code:
+            self._exit_code = int(chosen) if isinstance(chosen, int) else 1
+            if is_planned(self.environment.parsed_options):
+                self.environment.process_exit_code = None  # the supervisor would take it for a crash
         with contextlib.suppress(RPCError):  # the master then counts this worker as lost
             send_report(self.environment.runner)
             while self._shipper and self._shipper.is_behind:
@@ -95,6 +101,7 @@ class Worker(RunExtension):
                 "health": self.loading.probe.take(),
                 "offered": recorder.offered.take(),
                 "little": self.loading.little.take(),
+                "exit_code": self._exit_code,
                 "is_last": self._has_ended and not self._shipper.is_behind,
             }
 

@@ -5,6 +5,7 @@ one is kept until it is raised again, which gives it a new traceback, or until n
 """
 
 import functools
+import logging
 import sys
 import threading
 import time
@@ -228,6 +229,11 @@ def _watch_futures(add: _Add) -> None:
             vars(error)["is_seen"] = True
         return error
 
+    def logged(record: logging.LogRecord) -> bool:
+        add(record.exc_info[1] if record.exc_info else None, None)
+        return True
+
+    logging.getLogger("concurrent.futures").addFilter(logged)  # it only logs what a future's callback raises
     Future.set_exception, Future.exception = setting, asking  # type: ignore[method-assign,assignment]
 
 

@@ -20,6 +20,7 @@ from swarmproof.records._load_kinds import INTERNAL_ERROR
 from swarmproof.records.evidence import Evidence, Place, loss_of
 from swarmproof.records.recorder import recorder
 from swarmproof.records.workloads import SPECS
+from swarmproof.stores.answering import _error_listeners
 
 _NS_PER_S: Final = 1_000_000_000
 
@@ -46,6 +47,14 @@ def on_user_error(user_instance: Any = None, exception: Any = None, tb: Any = No
         return
     message = ": ".join(filter(None, (plugin, str(exception))))
     recorder.evidence.add_raised(place_of(exception, tb), message, second_of_loss(user_instance))
+
+
+def _on_store_error(error: Exception) -> None:
+    """Count a failed `assert` or a misspelt name in a store method of the script. Other errors are the store's."""
+    frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
+    is_misspelt = isinstance(error, NameError | AttributeError) and getattr(error, "obj", error) is not None
+    if (is_misspelt or isinstance(error, AssertionError)) and frames and is_users(frames[-1]):
+        on_user_error(exception=error, tb=error.__traceback__)
 
 
 def _is_built_in_task(frames: list[FrameType]) -> bool:
@@ -109,6 +118,7 @@ def is_users(frame: FrameType) -> bool:
 def watch_user_code(environment: Any) -> None:
     """Start counting this process's exceptions in tasks, and in the users' `__init__` and `on_stop`."""
     environment.events.user_error.add_listener(on_user_error)
+    _error_listeners.append(_on_store_error)
     seen: set[type] = set()
     for user_class in environment.user_classes:
         _report_errors(user_class, "__init__", environment)

@@ -21,7 +21,7 @@ from swarmproof.fleet._startup.launch import is_planned
 from swarmproof.fleet.web import login
 from swarmproof.fleet.web.tabs import COLUMNS, PERCENTILES, TABLES, TABS, extended_stats, percentile_rows
 from swarmproof.fleet.web.view import view
-from swarmproof.own_options import own_name
+from swarmproof.own_options import own_name, own_option
 from swarmproof.records.periods import parse_duration_s
 from swarmproof.records.plain_text import write_csv
 from swarmproof.records.run_directory import REPORT_HTML
@@ -98,7 +98,9 @@ def attach(environment: Any, live: Live) -> None:
         if request.endpoint != "locust.swarm":
             return None
         limits = request.form.get(own_name(environment.parsed_options, "threshold"), "")
-        if sentence := thresholds.problem(limits) or _unused_host(environment):
+        is_changed = limits.strip() not in ("", own_option(environment.parsed_options, "threshold"))
+        too_late = "thresholds cannot be changed during a test; stop it first" if live.is_loading and is_changed else ""
+        if sentence := thresholds.problem(limits) or too_late or _unused_host(environment):
             return jsonify({"success": False, "message": sentence, "host": environment.host})
         return None
 
