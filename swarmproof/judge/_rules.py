@@ -128,7 +128,19 @@ RULES: Final[dict[str, Rule]] = {
     ledgers._UNDECIDED_WRITES: Rule(
         "A write is missing, and its block had an unobserved client or ambiguous steps", UNKNOWN
     ),
-    _UNTESTED_INVARIANTS: Rule("An invariant held, but every write failed", UNKNOWN, tolerances=("refusals",)),
+    ledgers._INDETERMINATE_WRITES: Rule(
+        "Writes were indeterminate outside the faults",
+        NOTED,
+        tolerances=("indeterminate", "failures", "outages", OVERLOAD),
+    ),
+    ledgers._STALLED_LEDGER: Rule(
+        "Most writes of a ledger, or all from some point on, were neither acknowledged, refused nor found",
+        UNKNOWN,
+        tolerances=("indeterminate", "unrecovered", OVERLOAD),
+    ),
+    _UNTESTED_INVARIANTS: Rule(
+        "An invariant held, but every write failed or a ledger stalled", UNKNOWN, tolerances=("refusals",)
+    ),
     _WORKER_ONLY_STATE: Rule("An invariant reads a variable that only workers have changed", UNKNOWN),
     DIVERGED_NODES: Rule("The nodes of a store disagree in the final reads, in a way that the claim allows", NOTED),
     INCOMPLETE_FINAL_STATE: Rule("A node was late for the final reads or missed some that the claim can spare", NOTED),

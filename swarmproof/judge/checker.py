@@ -57,6 +57,8 @@ class Asked:
     faults: Sequence[FaultPeriod] = ()
     #: Workers whose last operations are missing from the history.
     lost_workers: Sequence[str] = ()
+    #: From each fault to its recovery deadline. None for a history file, whose faults are unknown.
+    _fault_windows: Sequence[tuple[float, float]] | None = None
 
     @property
     def level(self) -> str:

@@ -37,6 +37,8 @@ STOPPED: Final = "stopped"
 _UNOBSERVED: Final = "unobserved"
 #: Of different requests to one path, some succeeded and some failed: they may be retries or separate operations.
 _AMBIGUOUS: Final = "ambiguous"
+#: The script failed a response with status 200, as for an error in its body.
+_DECLINED: Final = "declined"
 
 #: The kinds of observation that the checks of ledgers report.
 _VANISHED_WRITES: Final = "vanished writes"
@@ -46,6 +48,8 @@ _REFUSED_ENTRIES: Final = "refused entries"
 _UNWRITTEN_ENTRIES: Final = "unwritten entries"
 _ALTERED_ENTRIES: Final = "altered entries"
 _UNDECIDED_WRITES: Final = "undecided writes"
+_INDETERMINATE_WRITES: Final = "indeterminate writes"
+_STALLED_LEDGER: Final = "stalled ledger"
 
 MAX_REQUEST_LENGTH: Final = 300
 _CHUNK: Final = 5000

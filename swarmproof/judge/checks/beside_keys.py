@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+from swarmproof.judge._accounting import Accounting
 from swarmproof.judge.case import Case
 from swarmproof.judge.checker import Asked, Checker, checker_of
 from swarmproof.judge.claims import ESTABLISHED_BY, KEYS, NO_LOST_WRITES, claim_for
@@ -23,7 +24,8 @@ def checks(case: Case, workload: str | None = None) -> list[Check]:
     except PluginError as error:
         return [Check(workload, UNKNOWN, str(error))]
     asked = Asked(claim_for(workload, case.stated), start_ns=case.start_ns, outdated=case.read_back.outdated)
-    asked = replace(asked, faults=case.fault_periods, lost_workers=case.unsalvaged_workers)
+    windows = [(begin, end) for begin, end, _ in Accounting(case).windows]
+    asked = replace(asked, faults=case.fault_periods, lost_workers=case.unsalvaged_workers, _fault_windows=windows)
     try:
         with SPECS.blaming(workload):
             found = checker.check_run(case.events, asked)

@@ -4,12 +4,15 @@ import re
 from dataclasses import replace
 from typing import Any, Final
 
+from swarmproof.judge._accounting import Accounting
 from swarmproof.judge.case import Case
+from swarmproof.judge.checks import beside_keys
 from swarmproof.judge.history import FAILED_CAS, GET, STATUS_OK
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined, grouped
 from swarmproof.records._invariants import _BLIND, _UNTESTED_INVARIANTS, _WORKER_ONLY_STATE, HELD, VIOLATED
 from swarmproof.records._observations import Observation
 from swarmproof.records._run_info import InvariantOutcome
+from swarmproof.records.ledgers import _STALLED_LEDGER, LEDGER
 
 #: Requests that are taken to change nothing that an invariant is about: reads, by their method or name, and logins.
 _NO_WRITE: Final = re.compile(
@@ -21,10 +24,18 @@ _NO_WRITE: Final = re.compile(
 
 def checks(case: Case) -> list[Check]:
     found = [_check(entry) for entry in case.info.invariants]
-    return [_with_load(check, case) if check.verdict == VALID else check for check in found]
+    stalled = _stalled_ledgers(case) if any(check.verdict == VALID for check in found) else []
+    return [_with_load(check, case, stalled) if check.verdict == VALID else check for check in found]
 
 
-def _with_load(check: Check, case: Case) -> Check:
+def _stalled_ledgers(case: Case) -> list[str]:
+    if LEDGER not in case.workloads:
+        return []
+    observed = (one for check in beside_keys.checks(case, LEDGER) for one in check.observations)
+    return [one.subject for one in observed if one.kind == _STALLED_LEDGER and not Accounting(case).explanation(one)]
+
+
+def _with_load(check: Check, case: Case, stalled: list[str]) -> Check:
     """Qualify an invariant that held: if the load changed nothing, it merely still holds."""
     latency, history, activity = case.latency, case.history, case.events.activity
     outcomes = {name: latency.outcomes(name) for name in latency.operations()} if latency is not None else {}
@@ -34,6 +45,9 @@ def _with_load(check: Check, case: Case) -> Check:
     failing = [name for name, (ok, *_) in tried.items() if not ok]
     changes_keys = (history.kind != GET) & (history.kind != FAILED_CAS) & (history.status == STATUS_OK)
     title = check.evidence["invariant"]
+    if stalled:
+        text = f"the invariant {title!r} was not put to the test: the writes of {stalled[0]} did not take effect"
+        return replace(check, observations=(Observation(_UNTESTED_INVARIANTS, title, text),))
     if not failing:
         return check
     if len(failing) < len(tried) or changes_keys.any() or (activity.changes & activity.is_ok).any():

@@ -53,6 +53,8 @@ class Attempt:
     previous_hop: "Attempt | None" = None
     #: It stands for whatever the client named by `path` has done.
     is_unobserved: bool = False
+    #: The script called `failure()` on its response.
+    _is_rejected: bool = False
 
     @property
     def writes(self) -> bool:

@@ -31,6 +31,7 @@ from swarmproof.records.ledgers import (
     STOPPED,
     Reading,
 )
+from swarmproof.workloads.ledger import _indeterminate
 from swarmproof.workloads.ledger.attempts import had_success
 from swarmproof.workloads.ledger.evidence import MAX_REFS, OUTCOME_NAMES, at_risk, violations
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, LedgerHistory, Writes, ledgers_in
@@ -160,6 +161,8 @@ class _Audit:
                 yield Observation(kind, name, f"{name}: {entries} {what}")
         if self._undecided:
             yield Observation(_UNDECIDED_WRITES, name, f"{name}: {self._undecided}")
+        elif not self.ledger.follows and facts["acknowledged"]:
+            yield from _indeterminate.observations(name, self.writes, self.tally.copies > 0, self.asked)
 
     def as_check(self) -> Check:
         facts = self._evidence()

@@ -252,7 +252,7 @@ def _caught_responses(owner: Any) -> None:
         result = script_result(response)
         if result is False or (result is None and kind is not None):
             for attempt in chain:
-                attempt.failed = True
+                attempt.failed, attempt._is_rejected = True, result is False
         scope.is_reporting = True
         try:
             return call()

@@ -11,7 +11,7 @@ from typing import Any, Final
 from gevent import GreenletExit, getcurrent
 
 from swarmproof.records._traffic import address_of
-from swarmproof.records.ledgers import _AMBIGUOUS, _UNOBSERVED, PARTIAL, STOPPED, LedgerLog, as_text
+from swarmproof.records.ledgers import _AMBIGUOUS, _DECLINED, _UNOBSERVED, PARTIAL, STOPPED, LedgerLog, as_text
 from swarmproof.records.operations import FAIL, INFO, OK
 from swarmproof.records.recorder import recorder
 from swarmproof.workloads.ledger._opaque_clients import CALLS, imported_packages, note_use, notice_opaque_clients
@@ -256,7 +256,11 @@ class Write:
             return PARTIAL
         if outcome(writing, statuses) == OK and _is_ambiguous(writing, statuses):
             return _AMBIGUOUS
-        return STOPPED if is_stopped else ""
+        if is_stopped:
+            return STOPPED
+        if any(one._is_rejected and one.status == 200 and not one.previous_hop for one in writing):
+            return _DECLINED
+        return ""
 
     def _identifies(self, writing: list[Attempt]) -> bool:
         return self._id is not None or any(one.refs for one in writing)

@@ -1,0 +1,76 @@
+"""Writes without a clear outcome, judged from histories whose truth is the list of stored refs."""
+
+import time
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from swarmproof.records.faults import FaultRecord, append_fault
+from swarmproof.records.ledgers import _DECLINED, STOPPED
+from swarmproof.records.operations import INFO
+from swarmproof.records.run_directory import RUN_JSON
+from tests.workloads.test_ledger_checker import Shop
+
+LOGIN = "POST /orders -> 302"
+STALLED, NOTED = ("unknown", ["stalled ledger"]), ("valid", ["indeterminate writes"])
+PLAIN: tuple[str, list[str]] = ("valid", [])
+
+
+def shop_with(folder: Path, pattern: str, **details: Any) -> Any:
+    """Each letter is a write: acknowledged (a), indeterminate and missing (m), or indeterminate and stored (s)."""
+    shop: Any = Shop(folder)
+    for number, letter in enumerate(pattern):
+        if letter == "a":
+            shop.write([f"r{number}"])
+        else:
+            shop.write([f"r{number}"], INFO, **{"request": LOGIN} | details)
+    shop.read([f"r{number}" for number, letter in enumerate(pattern) if letter != "m"])
+    return shop
+
+
+def result(shop: Any, name: str = "ledger orders") -> tuple[str, list[str]]:
+    (check,) = (one for one in shop.judge().checks if one.name == name)
+    return check.verdict, [one.kind for one in check.rulings if not one.explained_by]
+
+
+def add_fault(shop: Any, from_ns: int, healed_ns: int) -> None:
+    fault = FaultRecord(1, "kill", "app", requested_ns=from_ns, took_effect=True, healed_ns=healed_ns)
+    append_fault(shop.run, fault)
+
+
+@pytest.mark.parametrize(
+    ("pattern", "cause", "expected"),
+    [
+        ("a" * 20, "", PLAIN),
+        ("aa" + "m" * 20, "", STALLED),
+        ("a" * 50 + "m" * 6, "", STALLED),
+        ("mmma" * 10, "", STALLED),
+        ("aaam" * 10, "", NOTED),
+        ("a" * 20 + "m" * 8 + "a", "", NOTED),
+        ("aa" + "s" * 20, "", NOTED),
+        ("aa" + "m" * 20, _DECLINED, NOTED),
+        ("aa" + "m" * 20, STOPPED, PLAIN),
+    ],
+)
+def test_indeterminate_writes_are_evidence(tmp_path: Path, pattern: str, cause: str, expected: object) -> None:
+    assert result(shop_with(tmp_path, pattern, cause=cause)) == expected
+
+
+@pytest.mark.parametrize(("pattern", "expected"), [("a" + "m" * 20 + "a", PLAIN), ("a" * 20 + "m" * 20, STALLED)])
+def test_a_fault_explains_them_if_the_ledger_works_again(tmp_path: Path, pattern: str, expected: object) -> None:
+    before_ns = time.monotonic_ns()
+    shop = shop_with(tmp_path, pattern)
+    add_fault(shop, before_ns - 1000, before_ns)
+    assert result(shop) == expected
+
+
+@pytest.mark.parametrize(
+    ("pattern", "tolerate", "expected"),
+    [("aaam", [], "valid"), ("ammm", [], "unknown"), ("ammm", ["indeterminate{orders}"], "valid")],
+)
+def test_an_invariant_needs_working_ledgers(tmp_path: Path, pattern: str, tolerate: list[str], expected: str) -> None:
+    shop = shop_with(tmp_path, pattern)
+    held = {"name": "stock", "outcome": "held", "message": ""}
+    shop.run.write_json(RUN_JSON, {"invariants": [held], "tolerate": tolerate})
+    assert result(shop, "invariant stock")[0] == result(shop)[0] == expected
