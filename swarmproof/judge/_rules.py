@@ -18,6 +18,7 @@ from swarmproof.records._observations import DAMAGED_RECORDS
 NOTED: Final = "noted"
 
 FAILED_REQUESTS: Final = "failed requests"
+UNANSWERED_REQUESTS: Final = "unanswered requests"
 OUTAGE: Final = "outage"
 SILENCE: Final = "silence"
 OPEN_OUTAGE: Final = "open outage"
@@ -60,6 +61,9 @@ RULES: Final[dict[str, Rule]] = {
     ),
     OUTAGE: Rule("A request name failed or hung, and then worked again", NOTED, True, ("outages", OVERLOAD)),
     SILENCE: Rule("A busy request name fell silent, and nothing shows why", NOTED, True, ("outages", OVERLOAD)),
+    UNANSWERED_REQUESTS: Rule(
+        "Requests had waited for 3 s or more when the load ended", NOTED, True, ("unrecovered", OVERLOAD)
+    ),
     OPEN_OUTAGE: Rule(
         "An outage had not ended when the load did, before its deadline",
         UNKNOWN,

@@ -8,6 +8,7 @@ from swarmproof.judge._rules import FAILED_REQUESTS, OVERLOAD, UNUSED_TOLERANCE
 from swarmproof.judge._tolerance_subjects import OF_REQUESTS, OF_SERVICES, unknown_subjects
 from swarmproof.judge.case import NS_PER_S, Case
 from swarmproof.judge.checks import _services
+from swarmproof.judge.checks._unproven_requests import never_worked, unanswered
 from swarmproof.judge.checks.thresholds import limited_failures
 from swarmproof.judge.verdict import VALID, Check, Examined, grouped
 from swarmproof.records._observations import Observation
@@ -21,7 +22,7 @@ _MOST: Final = 0.5
 def check(case: Case) -> Check | None:
     """Return None if nothing was observed. The rules make the verdict worse where they have to."""
     observations = (*(one for one in case.observations if one.kind not in _services.KINDS), *_failed_requests(case))
-    observations += _unused_tolerances(case)
+    observations += (*(unanswered(case, case.latency) if case.latency else ()), *_unused_tolerances(case))
     if not observations:
         return None
     examined = Examined(sum(one.count for one in observations), "observations")
@@ -48,6 +49,7 @@ def _failed_requests(case: Case) -> Iterator[Observation]:
     if None in limited:
         return
     names = [name for name in latency.operations() if name not in limited]
+    yield from never_worked(case, latency, names)
     total = sum(latency.outcomes()[:3])
     failed = sum(latency.outcomes(name)[1] for name in names)
     in_faults = 0

@@ -126,3 +126,27 @@ def test_a_tolerance_is_refused_or_survives_being_written(text):
 def test_a_plan_with_a_mistyped_tolerance_is_refused():
     with pytest.raises(PlanError, match="overlod"):
         parse_plan('tolerate = ["overlod"]\n[load]\nlocustfile = "envelope"\n', "plan")
+
+
+@pytest.mark.parametrize(
+    ("waited_s", "others_work", "expected"),
+    [(1, False, []), (5, False, ["noted"]), (15, True, ["noted"]), (15, False, ["unknown"])],
+)
+def test_a_request_that_never_had_a_response_is_no_clean_pass(tmp_path, waited_s, others_work, expected):
+    recorder, end_ns = answered("GET /browse"), NOW + (1 + waited_s) * S
+    for at_ns in range(NOW + S, end_ns, S // 10) if others_work else ():
+        recorder.record("GET /browse", at_ns, at_ns, at_ns + 1000)
+    recorder.cancelled("GET /pay", NOW + S, NOW + S, end_ns)
+    run = a_run(tmp_path, recorder, load={"start_ns": NOW, "end_ns": end_ns})
+    found = judge(run).to_json()["observations"]
+    assert [one["effect"] for one in found if one["subject"] == "GET /pay"] == expected
+
+
+def test_a_fault_does_not_explain_a_name_that_never_works(tmp_path):
+    recorder = answered("GET /browse", 0)
+    for at_ns in range(NOW, NOW + 10 * S, S // 10):
+        recorder.record("GET /browse", at_ns, at_ns, at_ns + 1000)
+        if at_ns > NOW + 4 * S:
+            recorder.record("GET /pay", at_ns, at_ns, at_ns + 1000, FAILED)
+    run = a_run(tmp_path, recorder, is_faulty=True, load={"start_ns": NOW, "end_ns": NOW + 10 * S})
+    assert ("GET /pay", "noted") in [(one["subject"], one["effect"]) for one in judge(run).to_json()["observations"]]

@@ -1,0 +1,50 @@
+"""Requests that hang or fail without having worked steadily before, so that no timeline shows an outage for them."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from swarmproof.judge._accounting import Accounting
+from swarmproof.judge._rules import FAILED_REQUESTS, OPEN_OUTAGE, UNANSWERED_REQUESTS
+from swarmproof.judge.case import NS_PER_S, Case
+from swarmproof.judge.verdict import grouped, plural
+from swarmproof.outages._detection import RELAPSE_S
+from swarmproof.outages.affected import is_connection_attempt
+from swarmproof.outages.impact import RECOVERY_BOUND_S
+from swarmproof.records._observations import Observation
+from swarmproof.records.latency import LatencyStore
+
+#: A name must have failed this often before it counts as never working.
+_LEAST_FAILURES: Final = 5
+
+
+def unanswered(case: Case, latency: LatencyStore) -> Iterator[Observation]:
+    """Report requests that had waited for seconds when the load ended. If nothing else succeeded, it is an outage."""
+    waits = {name: wait for name, wait in latency.unanswered().items() if wait[1] >= RELAPSE_S * 1e6}
+    if not waits:
+        return
+    name = max(waits, key=lambda one: waits[one][1])
+    waited_s, end_s = waits[name][1] / 1e6, latency.span().end_s
+    others = f" and {plural(len(waits) - 1, 'other name')}" if len(waits) > 1 else ""
+    text = f"{name}{others} had no response when the load ended, after up to {waited_s:.1f} s"
+    bound_s = case.required("recovery_within_s", RECOVERY_BOUND_S)
+    is_total = waited_s > bound_s and not latency.outcomes(None, int(end_s - bound_s))[0]
+    # After a fault, the check `liveness` decides.
+    kind = OPEN_OUTAGE if is_total and not case.fault_periods else UNANSWERED_REQUESTS
+    yield Observation(kind, name, text, int((end_s - waited_s) * NS_PER_S), int(end_s * NS_PER_S))
+
+
+def never_worked(case: Case, latency: LatencyStore, names: list[str]) -> Iterator[Observation]:
+    """Report those of `names` that only failed, also at the end and after the last heal, which no fault explains."""
+    healed = [fault.healed_ns for fault in case.fault_periods]
+    if not Accounting(case).windows or None in healed:
+        return  # without a fault, they are among the failed requests
+    since_s = max(int(latency.span().end_s) - 2, *((at_ns or 0) // NS_PER_S + RELAPSE_S for at_ns in healed))
+    for name in names:
+        ok, failed, *_ = latency.outcomes(name)
+        if (
+            not ok
+            and failed >= _LEAST_FAILURES
+            and latency.outcomes(name, since_s)[1]
+            and not is_connection_attempt(name)
+        ):
+            yield Observation(FAILED_REQUESTS, name, f"all {grouped(failed)} requests of {name} failed")
