@@ -39,6 +39,8 @@ _UNOBSERVED: Final = "unobserved"
 _AMBIGUOUS: Final = "ambiguous"
 #: The script failed a response with status 200, as for an error in its body.
 _DECLINED: Final = "declined"
+#: A request that may have stored it succeeded, but another step failed, or the script raised or failed a 201 or 204.
+_CONFIRMED: Final = "confirmed"
 
 #: The kinds of observation that the checks of ledgers report.
 _VANISHED_WRITES: Final = "vanished writes"

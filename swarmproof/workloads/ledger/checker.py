@@ -17,6 +17,7 @@ from swarmproof.records._observations import Observation
 from swarmproof.records.ledgers import (
     _ALTERED_ENTRIES,
     _AMBIGUOUS,
+    _CONFIRMED,
     _DISAGREEING_READS,
     _ORPHAN_ENTRIES,
     _REFUSED_ENTRIES,
@@ -46,6 +47,10 @@ _UNDECIDED: Final = {
     _AMBIGUOUS: (
         "different requests to one path had different results, and may be retries or separate operations",
         "call ref.acknowledge() when the one that writes succeeds, and otherwise ref.unknown()",
+    ),
+    _CONFIRMED: (
+        "a request succeeded, but another failed, or the script raised or failed the response",
+        "call ref.acknowledge() as soon as the write is confirmed, and ref.unknown() if it is not",
     ),
     _UNOBSERVED: (
         "the block used a client whose response swarmproof cannot see",
@@ -132,6 +137,9 @@ class _Audit:
         """Count the writes whose outcome only the script could know, and give the cause and remedy of the first."""
         causes, refs = self.ledger.writes.causes, self.writes.refs
         undecided = [row for row in rows if causes.get(refs[row]) in _UNDECIDED]
+        if _CONFIRMED in causes.values():  # a fault is expected to break blocks off between their steps
+            outside = _indeterminate.outside_faults(self.writes, self.asked)
+            undecided = [row for row in undecided if outside[row] or causes[refs[row]] != _CONFIRMED]
         if not undecided:
             return 0, ""
         cause, remedy = _UNDECIDED[causes[refs[undecided[0]]]]

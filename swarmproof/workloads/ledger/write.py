@@ -11,7 +11,16 @@ from typing import Any, Final
 from gevent import GreenletExit, getcurrent
 
 from swarmproof.records._traffic import address_of
-from swarmproof.records.ledgers import _AMBIGUOUS, _DECLINED, _UNOBSERVED, PARTIAL, STOPPED, LedgerLog, as_text
+from swarmproof.records.ledgers import (
+    _AMBIGUOUS,
+    _CONFIRMED,
+    _DECLINED,
+    _UNOBSERVED,
+    PARTIAL,
+    STOPPED,
+    LedgerLog,
+    as_text,
+)
 from swarmproof.records.operations import FAIL, INFO, OK
 from swarmproof.records.recorder import recorder
 from swarmproof.workloads.ledger._opaque_clients import CALLS, imported_packages, note_use, notice_opaque_clients
@@ -260,7 +269,23 @@ class Write:
             return STOPPED
         if any(one._is_rejected and one.status == 200 and not one.previous_hop for one in writing):
             return _DECLINED
-        return ""
+        return _CONFIRMED if self._may_be_confirmed(writing, raised) else ""
+
+    def _may_be_confirmed(self, writing: list[Attempt], raised: type[BaseException] | None) -> bool:
+        """Whether the server may have confirmed an indeterminate write, so that its absence would be a loss."""
+        statuses = self._writer.statuses
+        if any(one.status in statuses.refused for one in writing):
+            return False
+        # Unlike a 200, these statuses cannot wrap an error.
+        if any(one._is_rejected and one.status in (201, 204) for one in writing):
+            return True
+        if outcome(writing, statuses) == OK:
+            return raised is not None and self._identifies(writing) and writing[-1].is_2xx
+        # A success after a failed first step is usually a report of that failure, unless it created something.
+        return any(
+            one.is_2xx and statuses.acknowledges(one) and self._identifies([one]) and (not place or one.status == 201)
+            for place, one in enumerate(writing)
+        )
 
     def _identifies(self, writing: list[Attempt]) -> bool:
         return self._id is not None or any(one.refs for one in writing)

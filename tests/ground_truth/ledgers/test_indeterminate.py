@@ -7,13 +7,14 @@ from typing import Any
 import pytest
 
 from swarmproof.records.faults import FaultRecord, append_fault
-from swarmproof.records.ledgers import _DECLINED, STOPPED
+from swarmproof.records.ledgers import _CONFIRMED, _DECLINED, STOPPED
 from swarmproof.records.operations import INFO
 from swarmproof.records.run_directory import RUN_JSON
 from tests.workloads.test_ledger_checker import Shop
 
 LOGIN = "POST /orders -> 302"
 STALLED, NOTED = ("unknown", ["stalled ledger"]), ("valid", ["indeterminate writes"])
+UNDECIDED = "unknown", ["undecided writes"]
 PLAIN: tuple[str, list[str]] = ("valid", [])
 
 
@@ -51,6 +52,8 @@ def add_fault(shop: Any, from_ns: int, healed_ns: int) -> None:
         ("aa" + "s" * 20, "", NOTED),
         ("aa" + "m" * 20, _DECLINED, NOTED),
         ("aa" + "m" * 20, STOPPED, PLAIN),
+        ("aama", _CONFIRMED, UNDECIDED),
+        ("aasa", _CONFIRMED, NOTED),
     ],
 )
 def test_indeterminate_writes_are_evidence(tmp_path: Path, pattern: str, cause: str, expected: object) -> None:
@@ -74,3 +77,10 @@ def test_an_invariant_needs_working_ledgers(tmp_path: Path, pattern: str, tolera
     held = {"name": "stock", "outcome": "held", "message": ""}
     shop.run.write_json(RUN_JSON, {"invariants": [held], "tolerate": tolerate})
     assert result(shop, "invariant stock")[0] == result(shop)[0] == expected
+
+
+def test_a_fault_explains_a_block_that_broke_off(tmp_path: Path) -> None:
+    before_ns = time.monotonic_ns()
+    shop = shop_with(tmp_path, "aama", cause=_CONFIRMED)
+    add_fault(shop, before_ns - 1000, before_ns)
+    assert result(shop) == PLAIN

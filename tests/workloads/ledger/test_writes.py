@@ -69,7 +69,19 @@ def test_no_greenlet_is_kept_after_its_block(results):
 
 
 @pytest.mark.parametrize(
-    ("name", "causes"), [("checkout", ["partial"]), ("stopped", ["stopped"]), ("audit", []), ("login", [])]
+    ("name", "causes"),
+    [
+        ("checkout", ["partial"]),
+        ("stopped", ["stopped"]),
+        ("audit", []),
+        ("login", []),
+        ("failed_update", ["confirmed"]),
+        ("failover", ["confirmed"]),
+        ("raises", ["confirmed"]),
+        ("refused_step", []),
+        ("rejected", ["declined", "confirmed"]),
+    ],
 )
 def test_the_cause_of_an_indeterminate_write_is_recorded(results, name, causes):
-    assert {kind: results[f"{name} {kind}"]["causes"] for kind in ALL} == dict.fromkeys(ALL, causes)
+    clients = CASES[name][1]
+    assert {kind: results[f"{name} {kind}"]["causes"] for kind in clients} == dict.fromkeys(clients, causes)

@@ -130,6 +130,9 @@ sequence("failed_beacon_first", "ok", f"POST /beacon - 500; {ORDER} 201")
 sequence("login_again", "ok", f"{ORDER} 401; POST /login - 200; {ORDER} 201")
 sequence("audit", "info", f"{ORDER} 500; POST /audit {{ref}} 200")
 sequence("checkout", "info", "POST /cart {ref} 200; POST /checkout - 500")
+sequence("failed_update", "info", f"{ORDER} 200; PUT /orders {{ref}} 404")
+sequence("refused_step", "info", f"POST /validate {{ref}} 200; {ORDER} 422", refused=[422])
+sequence("failover", "info", f"POST /v2/orders {{ref}} 503; {ORDER} 201")
 sequence("redirect", "info", f"{ORDER} 303 200")
 sequence("listed_redirect", "ok", f"{ORDER} 303 500", acknowledged=[303])
 sequence("redirect_to_login", "info", f"{ORDER} 307 200")
@@ -162,6 +165,13 @@ def caught(shop, orders):
     ]:
         with orders.write() as ref, suppress(KeyError), shop.send(ref, *script, catch_response=True) as response:
             act(response)
+
+
+@case("info info", LOCUST)
+def rejected(shop, orders):
+    for status in (200, 201):
+        with orders.write() as ref, shop.send(ref, status, catch_response=True) as response:
+            response.failure("no")
 
 
 @case("info", LOCUST)
