@@ -80,6 +80,9 @@ class Reading(NamedTuple):
     altered: Sequence[Any] = ()
     #: By how many rows of others the list has grown since before the load.
     foreign: int = 0
+    #: How many rows of a list belong to no write, and whether its length before the load is known.
+    unmatched: int | None = None
+    has_baseline: bool = False
 
 
 def as_text(value: object) -> str:

@@ -101,6 +101,8 @@ class _Audit:
         #: The rows of the writes that a follower has, although the other ledger neither has nor requires them.
         self.orphans: list[int] = []
         self._undecided, self._interrupted = "", 0
+        #: The number of a follower's entries whose writes cannot be looked for in the other ledger, for lack of an id.
+        self._unmatched = 0
         if leader and leader.tally:
             self.outcomes = leader.tally.outcomes_of_follower()
         elif ledger.follows:
@@ -119,11 +121,10 @@ class _Audit:
         if leader:
             self.gap = self.gap or leader.gap
             absent = leader.tally.absent_indeterminate if leader.tally else np.zeros(0, np.int64)
-            rows, writes = absent[counted.copies[absent] > 0].tolist(), self.writes
-            # A user that was stopped or killed in its block may have had a step left to make.
-            has_ended = (row for row in rows if writes.refs[row] in writes.waited_until_ns)
-            self.orphans = [row for row in has_ended if writes.causes.get(writes.refs[row]) != STOPPED]
+            rows = absent[counted.copies[absent] > 0].tolist()
+            self.orphans = self._completed(rows)
             self._interrupted = len(rows) - len(self.orphans)
+            self._match_by_count(leader, counted)
         elif (late := counted.lost & (np.asarray(self.writes.return_ns) >= ledger.read.call_ns)).any():
             counted.visible &= ~late
             self.gap = f"the final read began before the acknowledgement of {plural(int(late.sum()), 'missing write')}"
@@ -132,6 +133,29 @@ class _Audit:
         count, why = self._undecided_among(counted.absent_indeterminate.tolist())
         self._undecided = f"{plural(count, 'missing write')} may be lost: {why}" if count else ""
         self.gap = self.gap or self._undecided
+
+    def _completed(self, rows: Iterable[int]) -> list[int]:
+        """Leave out the writes whose user was stopped or killed in its block, and may have had a step left to make."""
+        writes = self.writes
+        has_ended = (row for row in rows if writes.refs[row] in writes.waited_until_ns)
+        return [row for row in has_ended if writes.causes.get(writes.refs[row]) != STOPPED]
+
+    def _match_by_count(self, leader: "_Audit", counted: Tally) -> None:
+        """Look for orphans among the writes without an id: each needs a row of `leader` that matches no other write."""
+        if leader.tally is None or leader.gap:
+            return
+        unseen = ~leader.tally.visible & (self.outcomes == INDETERMINATE) & (counted.copies > 0)
+        rows, how = self._completed(np.flatnonzero(unseen).tolist()), leader.how
+        if rows and how.unmatched == 0:
+            self.orphans += rows
+            return
+        self._unmatched = len(rows)
+        # Old rows may have been deleted meanwhile, so a list that has grown too little proves no orphan.
+        if how.unmatched is not None and len(rows) > (room := how.foreign if how.has_baseline else how.unmatched):
+            self.gap = self.gap or (
+                f"it has {plural(len(rows), 'write')} without an id, but {leader.name} has only "
+                f"{plural(room, 'new row')} for them; have the reader of {leader.name} return refs"
+            )
 
     def _undecided_among(self, rows: Iterable[int]) -> tuple[int, str]:
         """Count the writes whose outcome only the script could know, and give the cause and remedy of the first."""
@@ -296,6 +320,8 @@ class _Audit:
             yield f"{plural(len(partial), 'missing write')} of {name}, indeterminate despite a 2xx: {partial[0]}"
         if self._interrupted:
             yield f"{plural(self._interrupted, 'write')} found only in {name}, whose user was stopped in the block"
+        if self._unmatched:
+            yield f"whether {plural(self._unmatched, 'write')} of {name} without an id exist in {self.ledger.follows}"
         if self.how.foreign and not counted.by_id:
             yield f"{plural(self.how.foreign, 'new row')} in {name} that no write of this test accounts for"
         if facts["at_risk"] and not facts["retries"] and not facts["duplicated"]:

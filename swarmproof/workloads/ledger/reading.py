@@ -200,6 +200,8 @@ class FinalRead:
             unwritten=_counted(unwritten),
             altered=_counted(snapshot.lookalikes - unwritten),
             foreign=0 if old_rows is None else max(0, snapshot.foreign_rows - len(snapshot.lookalikes) - old_rows),
+            unmatched=None if how.lookup else snapshot.foreign_rows,
+            has_baseline=old_rows is not None,
         )
 
     def _doubt(self) -> str:

@@ -84,3 +84,23 @@ def test_a_fault_explains_a_block_that_broke_off(tmp_path: Path) -> None:
     shop = shop_with(tmp_path, "aama", cause=_CONFIRMED)
     add_fault(shop, before_ns - 1000, before_ns)
     assert result(shop) == PLAIN
+
+
+@pytest.mark.parametrize(
+    ("how", "expected"),
+    [
+        ({"unmatched": 0}, "invalid"),
+        ({"unmatched": 1}, "unknown"),
+        ({"unmatched": 2}, "valid"),
+        ({"unmatched": 9, "has_baseline": True}, "unknown"),
+        ({"unmatched": 9, "has_baseline": True, "foreign": 2}, "valid"),
+        ({"lookup": True}, "valid"),
+    ],
+)
+def test_orphans_without_an_id_are_found_by_count(tmp_path: Path, how: dict[str, Any], expected: str) -> None:
+    shop: Any = Shop(tmp_path)
+    shop.write("a", server_id="1")
+    shop.write("bc", INFO)
+    shop.read("1", **how)
+    shop.read("abc", "payments", follows="orders")
+    assert result(shop, "ledger payments")[0] == expected
