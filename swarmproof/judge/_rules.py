@@ -130,7 +130,7 @@ RULES: Final[dict[str, Rule]] = {
         "A list has a value that resembles this test's refs, such as a shortened one", NOTED, tolerances=("altered",)
     ),
     ledgers._UNDECIDED_WRITES: Rule(
-        "A write is missing, and its block had an unobserved client or ambiguous steps", UNKNOWN
+        "A write is missing, and its block had an unobserved client, or ambiguous or skipped steps", UNKNOWN
     ),
     ledgers._INDETERMINATE_WRITES: Rule(
         "Writes were indeterminate outside the faults",

@@ -53,6 +53,9 @@ _UNDECIDED_WRITES: Final = "undecided writes"
 _INDETERMINATE_WRITES: Final = "indeterminate writes"
 _STALLED_LEDGER: Final = "stalled ledger"
 
+#: The last part of a write's description, if `ref.acknowledge()` was called.
+_BY_SCRIPT: Final = "acknowledged by the script"
+
 MAX_REQUEST_LENGTH: Final = 300
 _CHUNK: Final = 5000
 

@@ -131,6 +131,13 @@ class _Audit:
         if asked.lost_workers:
             self.gap = f"{plural(len(asked.lost_workers), 'worker')} died with unrecorded writes"
         count, why = self._undecided_among(counted.absent_indeterminate.tolist())
+        if not leader and (early := _indeterminate.left_early(self.writes, counted.lost, counted.copies > 0)):
+            counted.visible[early] = False
+            count += len(early)
+            why = (
+                f"the block made only the first steps of those that were stored ({self.writes.requests[early[0]]}); "
+                "call ref.refuse() when leaving it without writing, or else ref.acknowledge()"
+            )
         self._undecided = f"{plural(count, 'missing write')} may be lost: {why}" if count else ""
         self.gap = self.gap or self._undecided
 

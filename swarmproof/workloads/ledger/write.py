@@ -13,6 +13,7 @@ from gevent import GreenletExit, getcurrent
 from swarmproof.records._traffic import address_of
 from swarmproof.records.ledgers import (
     _AMBIGUOUS,
+    _BY_SCRIPT,
     _CONFIRMED,
     _DECLINED,
     _UNOBSERVED,
@@ -194,6 +195,7 @@ class Write:
             block.on_late_request = self._retract
             block.watch()
         parts = [describe(writing or block.attempts), f"ended by {kind.__name__}" if kind else ""]
+        parts.append(_BY_SCRIPT if self._override == OK and writing else "")
         request = as_text("; ".join(filter(None, parts)))
         if log := self._writer.log:
             attempts = times_sent(writing)

@@ -104,3 +104,28 @@ def test_orphans_without_an_id_are_found_by_count(tmp_path: Path, how: dict[str,
     shop.read("1", **how)
     shop.read("abc", "payments", follows="orders")
     assert result(shop, "ledger payments")[0] == expected
+
+
+QUOTE = "POST /quote -> 200"
+
+
+@pytest.mark.parametrize(
+    ("missing", "stored", "expected"),
+    [
+        (QUOTE, [f"{QUOTE}; POST /orders -> 201"], "unknown"),
+        ("PUT /cart/r1 -> 200", ["PUT /cart/r2 -> 503, 200; POST /orders -> 200"], "unknown"),
+        (QUOTE, [f"{QUOTE}; POST /orders -> 201", QUOTE], "invalid"),
+        (QUOTE, [f"{QUOTE}; ended by KeyError"], "invalid"),
+        (f"{QUOTE}; acknowledged by the script", [f"{QUOTE}; POST /orders -> 201"], "invalid"),
+        ("POST /orders -> 201", ["POST /orders -> 201; POST /coupon -> 200"], "invalid"),
+    ],
+)
+def test_a_block_that_skips_a_step_is_not_accused(
+    tmp_path: Path, missing: str, stored: list[str], expected: str
+) -> None:
+    shop: Any = Shop(tmp_path)
+    shop.write("m", request=missing)
+    for ref, request in zip("ab", stored, strict=False):
+        shop.write(ref, request=request)
+    shop.read("ab"[: len(stored)])
+    assert result(shop)[0] == expected
