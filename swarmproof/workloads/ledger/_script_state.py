@@ -13,6 +13,7 @@ import itertools
 import site
 import sys
 import sysconfig
+import threading
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterator, Mapping
 from datetime import date, timedelta
@@ -21,6 +22,8 @@ from pathlib import Path
 from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import Any, Final, cast
 from uuid import UUID
+
+from gevent.event import Event
 
 #: A fingerprint covers so many objects, and the length of each container that it reaches.
 _MAX_OBJECTS: Final = 200_000
@@ -32,6 +35,8 @@ _HOLDERS: Final = ("queue", "collections", "argparse", "types")
 _LIBRARIES: Final = (sysconfig.get_path("stdlib"), *site.getsitepackages(), str(Path(__file__).parents[2]))
 _LOADS: Final = ("LOAD_GLOBAL", "LOAD_NAME", "LOAD_DEREF", "LOAD_FAST")
 _MISSING: Final = object()
+#: Begins the fingerprint of a value that can only be read by changing it.
+CONSUMED: Final = "consumed:"
 
 #: An attribute's name, or a key in a tuple.
 _Step = str | tuple[Any]
@@ -113,7 +118,8 @@ class _Search:
             digest = hashlib.sha256()
             for text in self._contents(value):
                 digest.update(text.encode(errors="replace"))
-            self._digests[id(value)] = value, digest.hexdigest()[:16]
+            mark = CONSUMED if isinstance(value, itertools.count) else ""
+            self._digests[id(value)] = value, mark + digest.hexdigest()[:16]
         # Two closures of one function have the same labels.
         self.found[label] = self.found.get(label, "") + self._digests[id(value)][1]
 
@@ -147,6 +153,8 @@ def _parts(value: Any) -> list[Any]:
         return list(value)
     if kind.__module__ in ("numpy", "array") and hasattr(value, "tobytes"):
         return [value.tobytes()]
+    if isinstance(value, threading.Event | Event):
+        return [value.is_set()]
     if "queue" in kind.__module__ and hasattr(value, "queue"):
         return list(value.queue)
     if isinstance(value, ModuleType):

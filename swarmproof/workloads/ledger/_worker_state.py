@@ -14,7 +14,7 @@ from locust.exception import RPCError
 from locust.runners import MasterRunner, WorkerRunner
 
 from swarmproof.locust_adapter.listeners import prepend_listener
-from swarmproof.workloads.ledger._script_state import fingerprints
+from swarmproof.workloads.ledger._script_state import CONSUMED, fingerprints
 
 logger = logging.getLogger(__name__)
 
@@ -40,14 +40,17 @@ class WorkerState:
     def only_in_workers(self, invariant: str, before: Mapping[str, str]) -> list[str]:
         """Return the variables that an invariant could not see. `before` is `take` from before it was run."""
         # What the invariant itself has set, such as a connection or a cached token, does not depend on the users.
-        after = self.take(invariant)
+        after = self.take(invariant) | {label: one for label, one in before.items() if one.startswith(CONSUMED)}
         hidden = {
-            label.partition(":")[2]
+            label
             for name, label, moment, digest in self._changes
             if name == invariant
             and digest != before.get(label) == after.get(label) == self._at[moment].get(name, {}).get(label)
         }
-        return sorted(hidden)
+        # The search also follows the methods of every object that it meets, whether they are called or not.
+        prefix = f"{getattr(self._functions()[invariant], '__qualname__', '')}:"
+        direct = {label for label in hidden if label.startswith(prefix)}
+        return sorted({label.partition(":")[2] for label in direct or hidden})
 
     def take(self, invariant: str) -> dict[str, str]:
         """Return the fingerprints of an invariant in this process, if a worker has changed anything that it reads."""

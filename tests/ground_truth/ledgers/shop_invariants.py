@@ -1,12 +1,15 @@
 """A locustfile whose invariants read many kinds of state. Those that depend on tasks are named "blind"."""
 
 import functools
+import itertools
 import os
+import threading
 from collections import Counter, defaultdict
 from dataclasses import dataclass, field
 from typing import Any
 
 import gevent
+import gevent.event
 import requests
 from locust import HttpUser, constant, events, task
 from locust.runners import WorkerRunner
@@ -22,6 +25,8 @@ mixed: dict[str, Any] = {"sold": 0}
 forwarded = Counter[str]()
 at_init, in_workers = {}, {}
 total = 0
+numbers, unused_numbers = itertools.count(), itertools.count()
+has_sold, has_ordered, has_failed = threading.Event(), gevent.event.Event(), threading.Event()
 connection = None
 
 
@@ -78,6 +83,10 @@ for name, function in {
     "blind import": local_import,
     "blind setup": lambda client: set(in_workers) <= {"worker"},
     "blind and failing": lambda client: bool(placed) or not stored(client),
+    "blind count": lambda client: next(numbers) <= len(stored(client)),
+    "blind event": lambda client: bool(stored(client)) or not has_sold.is_set(),
+    "blind gevent event": lambda client: bool(stored(client)) or not has_ordered.is_set(),
+    "untouched": lambda: next(unused_numbers) == 0 and not has_failed.is_set(),
     "constant": lambda client: len(stored(client)) < LIMIT,
     "other key": lambda client: len(stored(client)) < mixed["limit"] + mixed.get("limit"),
     "other attribute": lambda client: client.get(f"/plain/{book.title}").ok and Customer.weight == 1,
@@ -132,6 +141,9 @@ class Customer(HttpUser):
             Customer.orders += 1
             imported.WRITES += 1
             add()
+            next(numbers)
+            has_sold.set()
+            has_ordered.set()
             forwarded["sent"] += 1
             self.environment.runner.send_message("count", "orders")
         self.environment.runner.send_message("count", "tasks")
