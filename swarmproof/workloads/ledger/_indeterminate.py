@@ -70,10 +70,10 @@ def observations(name: str, writes: Writes, is_found: Bools, asked: Asked) -> It
     futile, total = ended & ~decided, len(writes.refs)
     if len(rows := _stalled(writes, futile, decided, outside, asked)):
         text = f"it stopped working: its last {plural(len(rows), 'write')} were neither acknowledged nor found"
-    elif 2 * len(rows := np.flatnonzero(futile & outside)) > total:
+    elif 2 * len(rows := np.flatnonzero(futile & outside).tolist()) > total:
         text = f"{grouped(len(rows))} of {plural(total, 'write')} were neither acknowledged nor found"
     else:
-        if len(rows := np.flatnonzero(ended & outside)):
+        if len(rows := np.flatnonzero(ended & outside).tolist()):
             text = f"no fault explains {plural(len(rows), 'indeterminate write')} of {grouped(total)}"
             yield Observation(_INDETERMINATE_WRITES, name, f"{name}: {text}{_example(writes, rows[0])}")
         return

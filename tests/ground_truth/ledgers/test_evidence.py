@@ -17,7 +17,7 @@ from swarmproof.runtime.ports import free_ports
 from tests.ground_truth.expected import check_named
 from tests.ground_truth.harness import DEADLINE_S
 from tests.ground_truth.ledgers.cases import INVALID, UNKNOWN, VALID
-from tests.ground_truth.ledgers.shop_cases import CASES, WRITES
+from tests.ground_truth.ledgers.shop_cases import CASES, UNDECIDED, WRITES
 from tests.processes import ROOT, Process
 
 HERE = Path(__file__).parent
@@ -63,7 +63,8 @@ def test_a_ledger_agrees_with_its_table(ledgers: Outcome, name: str) -> None:
     check = check_named(verdict, f"ledger {name}")
     evidence, rows = check["evidence"], tables[name]
     assert check["verdict"] == case.verdict, check["reason"]
-    assert kinds_in(verdict, name) == case.observed or not case.is_seen
+    is_noted = evidence["indeterminate"] and not case.follows and case.observed != UNDECIDED
+    assert kinds_in(verdict, name) == case.observed + ("indeterminate writes",) * bool(is_noted) or not case.is_seen
     if case.follows:
         assert {*evidence["orphan_refs"]} == {*rows} - {*tables[case.follows]}
     elif not case.is_seen:
