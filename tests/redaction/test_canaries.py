@@ -169,7 +169,9 @@ def as_of_an_earlier_release(run: Path, copy: Path) -> None:
             return [revealed(item) for item in value]
         return value.replace("***", "Canary7old") if isinstance(value, str) else value
 
-    shutil.copytree(run, copy, ignore=shutil.ignore_patterns("*.html", "*.xml", "*.sock"))
+    shutil.copytree(run, copy, ignore=shutil.ignore_patterns("*.html", "*.xml", "*.sock", "records.json"))
+    info = json.loads((copy / "run.json").read_text())
+    (copy / "run.json").write_text(json.dumps(info | {"lists_records": False}))
     for path in [*copy.rglob("*.json*"), *copy.rglob("*.csv")]:
         path.write_text(revealed(path.read_text()))
     for path in copy.glob("latency/*.msgpack"):

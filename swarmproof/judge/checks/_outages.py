@@ -119,7 +119,7 @@ def recovery_of(case: "Case") -> Recovery:
         return Recovery(None, f": {unrecovered[0]} had not recovered when the load ended")
     times = [seconds for impact in impacts if (seconds := impact.recovery_s) is not None]
     has_worked = case.latency is not None and case.latency.outcomes()[0] > 0
-    misses_faults = not impacts and bool(case.faults or case.info.planned_faults)
+    misses_faults = not impacts and bool(case.faults or case.info.planned_faults or case.info.stored_plan.fault)
     if len(times) < len(impacts) or not has_worked or (misses_faults and not outages):
         return Recovery(None, " was not measured")
     silences = (one for one in case.unplanned_outages if one.is_doubtful)
