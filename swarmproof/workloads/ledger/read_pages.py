@@ -45,8 +45,19 @@ def _announces_end(response: Any, rows: int) -> bool:
     if response is None:
         return False
     fields = _paging_fields(response)
+    return rows in _totals(response) or any(not fields[name][1] for name in _NEXT_FIELDS & fields.keys())
+
+
+def _larger_total(response: Any, rows: int) -> str:
+    """Return a hint like that of `next_page_hint` if the response counts more than the reader's `rows` values."""
+    totals = _totals(response) if response is not None else []
+    return f"a total of {min(totals)}" if totals and min(totals) > rows else ""
+
+
+def _totals(response: Any) -> list[int]:
+    fields = _paging_fields(response)
     totals = [response.headers.get("X-Total-Count"), *(fields[name][1] for name in _TOTAL_FIELDS & fields.keys())]
-    return str(rows) in map(str, totals) or any(not fields[name][1] for name in _NEXT_FIELDS & fields.keys())
+    return [int(text) for text in map(str, totals) if text.isdecimal() and len(text) < 20]
 
 
 def _paging_fields(response: Any) -> dict[str, tuple[str, Any]]:

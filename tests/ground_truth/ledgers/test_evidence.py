@@ -57,6 +57,10 @@ def ledgers(tmp_path_factory: pytest.TempPathFactory) -> Outcome:
     return run(tmp_path_factory.mktemp("shop"), "shop_users.py", "--tolerate", "stale{stale-tolerated}")
 
 
+def test_a_larger_total_shows_a_page_whatever_the_order_of_the_writes(ledgers: Outcome) -> None:
+    assert f"a total of {WRITES}" in check_named(ledgers[0], "ledger first-ten")["reason"]
+
+
 @pytest.mark.parametrize("name", CASES)
 def test_a_ledger_agrees_with_its_table(ledgers: Outcome, name: str) -> None:
     (verdict, tables), case = ledgers, CASES[name]
