@@ -76,12 +76,12 @@ def _prepare(job: PlannedJob) -> Settings:
     report = job.settings_file if isinstance(job, LoadJob) else None
     settings = Settings(job.source, Path(report or os.devnull))
     install(settings, writes_files=report is not None)
-    if job.source != USER_SCRIPT:
-        load_without_working_directory()
     if job.source == USER_SCRIPT:
         from swarmproof.fleet._startup.locustfile import apply_plan_at_init
 
         apply_plan_at_init(job.context, settings.refuse)
+    else:
+        load_without_working_directory()
     return settings
 
 

@@ -7,8 +7,7 @@ from typing import Final
 
 from swarmproof.judge._rules import DEFAULT_RULE, NOTED, RULES, Tolerance, parse_tolerance
 from swarmproof.judge.case import NS_PER_S, Case
-from swarmproof.judge.verdict import _SEVERITY, INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, _Ruling
-from swarmproof.outages.impact import RECOVERY_BOUND_S
+from swarmproof.judge.verdict import _SEVERITY, INVALID, UNKNOWN, Check, _Ruling
 from swarmproof.records._observations import Observation
 
 EXPLAINED: Final = "explained"
@@ -30,7 +29,7 @@ class Accounting:
                 self.tolerances.append(parse_tolerance(text))
         #: The periods that faults explain, merged and in order: begin, end and the first fault's title.
         self.windows: list[tuple[float, float, str]] = []
-        deadline_ns = case.required("recovery_within_s", RECOVERY_BOUND_S) * NS_PER_S
+        deadline_ns = case._recovery_bound_s * NS_PER_S
         for fault in sorted(case.fault_periods, key=lambda fault: fault.requested_ns):
             begin = fault.requested_ns // NS_PER_S * NS_PER_S  # many observations are only known by their second
             end = float("inf") if fault.healed_ns is None else fault.healed_ns + deadline_ns
@@ -85,8 +84,7 @@ class Accounting:
         worst = rulings[0].effect
         if worst not in (INVALID, UNKNOWN):
             return check
-        counted = VALID if check.verdict == NOT_APPLICABLE else check.verdict
-        if _SEVERITY[worst] <= _SEVERITY[counted]:
+        if _SEVERITY[worst] <= _SEVERITY[check.verdict]:
             return check
         return replace(check, verdict=worst, reason=describe([one for one in rulings if one.effect == worst]))
 

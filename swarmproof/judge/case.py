@@ -16,11 +16,11 @@ from swarmproof.judge.order.sequential import Sequential, check_sequential
 from swarmproof.judge.read_back import ReadBack
 from swarmproof.judge.run_events import RunEvents, no_events, run_events
 from swarmproof.judge.stale_reads import StaleReads, stale_reads
-from swarmproof.judge.verdict import Examined, plural
+from swarmproof.judge.verdict import Check, Examined, plural
 from swarmproof.outages._history import UserHistory
 from swarmproof.outages._incidents import Incident
 from swarmproof.outages.affected import Clients
-from swarmproof.outages.impact import Impact, _incidents_of, _unplanned, impacts_of
+from swarmproof.outages.impact import RECOVERY_BOUND_S, Impact, _incidents_of, _unplanned, impacts_of
 from swarmproof.records._damage import cross_check, needs_cross_check, open_salvaged
 from swarmproof.records._formats import OBSERVATIONS_FORMAT, check_run_formats
 from swarmproof.records._observations import Observation, read_observations
@@ -105,6 +105,8 @@ class Case:
         self.damage = run.damage if isinstance(run, SalvagedRun) else dict(self.info.damaged_files)
         #: How many operations an earlier check counted; only read for a run without a list of its files.
         self.operations_before = 0
+        #: The results of `beside_keys.checks` by workload. The invariants need those of the ledgers too.
+        self._workload_checks: dict[str, list[Check]] = {}
 
     @classmethod
     def of_run(cls, run: RunDirectory, limits: Limits | None = None, claim: AnyClaim | None = None) -> "Case":
@@ -161,6 +163,11 @@ class Case:
         """Return the number `name` of the plan's ``[evidence]``, or `default` if the plan has none."""
         value = self.info.evidence.to_json().get(name)
         return value if isinstance(value, int | float) and not isinstance(value, bool) else default
+
+    @property
+    def _recovery_bound_s(self) -> float:
+        """The time after a heal within which requests must succeed again."""
+        return self.required("recovery_within_s", RECOVERY_BOUND_S)
 
     @cached_property
     def start_ns(self) -> int:

@@ -4,7 +4,7 @@
 faults) says ``not applicable`` and does not count. Thresholds are apart: a run can be correct and too slow.
 """
 
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
@@ -44,6 +44,11 @@ def grouped(number: int) -> str:
 def plural(count: int, thing: str) -> str:
     """`1 read`, `1 204 reads`."""
     return f"{grouped(count)} {thing}{'' if count == 1 else 's'}"
+
+
+def _name_some(names: Sequence[str], at_most: int = 3) -> str:
+    """`a, b, c and 2 more`."""
+    return ", ".join(names[:at_most]) + (f" and {len(names) - at_most} more" if len(names) > at_most else "")
 
 
 def share(count: int, total: int, thing: str) -> str:

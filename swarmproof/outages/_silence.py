@@ -23,7 +23,7 @@ from swarmproof.outages.affected import is_connection_attempt
 from swarmproof.records._load_info import LoadInfo
 from swarmproof.records.evidence import _CONNECTS, _USERS_ENDED, _USERS_STARTED
 from swarmproof.records.latency import LatencyStore
-from swarmproof.records.rates import Stages, parse_stages
+from swarmproof.records.rates import Stages, parse_stages, rate_at
 
 #: The rate before a silence is that of so many seconds.
 _RECENT_S: Final = 10
@@ -148,13 +148,7 @@ class Surroundings:
         return min(self._offered(at_s + step / 2) for step in range(-2, 5)) <= before / 2
 
     def _offered(self, at_s: float) -> float:
-        for stage in self._stages:
-            if stage.duration_s is None:
-                return stage.first_per_s
-            if at_s < stage.duration_s:
-                return stage.first_per_s + (stage.last_per_s - stage.first_per_s) * max(at_s, 0) / stage.duration_s
-            at_s -= stage.duration_s
-        return 0.0
+        return rate_at(self._stages, max(at_s, 0))
 
     def _failing_instead(self, names: Sequence[str], gap: Gap) -> Iterator[str]:
         """Yield the names that began to fail with the gap and only failed in it, unless they are other requests."""
@@ -173,7 +167,7 @@ class Surroundings:
 
     def _was_blocked(self, names: Sequence[str], gap: Gap) -> bool:
         evidence = self._latency.evidence
-        blocked_s = max((waited_s for _, waited_s in evidence.blocked.values()), default=0.0)
+        blocked_s = evidence._longest_blocked_s
         is_since_then = blocked_s >= RELAPSE_S and abs(self._end_s - blocked_s - gap.after) <= RELAPSE_S + 1
         return is_since_then and names[0] in evidence.heard
 

@@ -175,6 +175,11 @@ class Evidence:
         before, before_s = self.blocked.get(place, (0, 0.0))
         self.blocked[place] = (before + count, max(before_s, longest_s))
 
+    @property
+    def _longest_blocked_s(self) -> float:
+        """The longest time for which a user had been blocked in its script when the load ended; 0 if none was."""
+        return max((waited_s for _, waited_s in self.blocked.values()), default=0.0)
+
     def take(self) -> dict[str, Any]:
         """All since the last `take`, as plain data; {} when there is nothing."""
         taken: dict[str, Any] = {}

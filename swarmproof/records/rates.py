@@ -65,6 +65,17 @@ def show_stages(stages: Stages) -> str:
     return " then ".join(map(str, stages))
 
 
+def rate_at(stages: Stages, at_s: float) -> float:
+    """Return the rate that a schedule asks for at a moment, or 0 after its end."""
+    for stage in stages:
+        if stage.duration_s is None:
+            return stage.first_per_s
+        if at_s < stage.duration_s:
+            return stage.first_per_s + (stage.last_per_s - stage.first_per_s) * at_s / stage.duration_s
+        at_s -= stage.duration_s
+    return 0.0
+
+
 def _stage(text: str, whole: str) -> Stage:
     match = _STAGE.fullmatch(text.strip())
     if match is None:

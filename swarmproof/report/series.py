@@ -11,7 +11,7 @@ from swarmproof.outages._timeline import Timeline
 from swarmproof.records.histogram import Histogram, highest_equivalent_us, merge
 from swarmproof.records.latency import RESPONSE, LatencyStore
 from swarmproof.records.leadership import Leader
-from swarmproof.records.rates import Stages, parse_stages
+from swarmproof.records.rates import parse_stages, rate_at
 from swarmproof.records.steps import tracked
 from swarmproof.report.contents import NS_PER_S, Contents
 from swarmproof.report.json_values import is_number
@@ -101,17 +101,6 @@ def arrivals(contents: Contents) -> dict[str, list[float]]:
         found["offered"].append(round(rate_at(stages, middle_s), 2))
         found["dropped"].append(round(max(0.0, (line["dropped"] - before["dropped"]) / took_s), 2))
     return found if found["t"] else {}
-
-
-def rate_at(stages: Stages, at_s: float) -> float:
-    """Return the rate that a schedule asks for at a moment, or 0 after its end."""
-    for stage in stages:
-        if stage.duration_s is None:
-            return stage.first_per_s
-        if at_s < stage.duration_s:
-            return stage.first_per_s + (stage.last_per_s - stage.first_per_s) * at_s / stage.duration_s
-        at_s -= stage.duration_s
-    return 0.0
 
 
 def percentile_curves(contents: Contents) -> dict[str, dict[str, dict[str, list[float]]]]:

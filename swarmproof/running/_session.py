@@ -28,7 +28,7 @@ from swarmproof.report.contents import Contents
 from swarmproof.report.printer import Printer
 from swarmproof.running._load import describe_load
 from swarmproof.running._preloading import preload_conclusion
-from swarmproof.running._read_phase import ReadPhase
+from swarmproof.running._read_phase import OVERTIME_S, ReadPhase
 from swarmproof.running._request import HarnessFailed, LoadRefused, RunRequest
 from swarmproof.running._traffic_watch import watch_if_needed
 from swarmproof.running.leadership import LeadershipLog
@@ -43,9 +43,7 @@ from swarmproof.targets.disks import lost_disks
 LOOK_AGAIN_S = 0.1
 # Locust imports, its workers connect and the first second passes before there is a line of progress.
 FIRST_PROGRESS_WITHIN_S = 90.0
-# Beyond its run time Locust may take this long to stop its users and write its files.
-OVERTIME_S = 60.0
-# The files of a long run take longer, by this share of its run time.
+# Beyond OVERTIME_S, the files of a long run take this share of its run time.
 OVERTIME_SHARE = 0.05
 
 

@@ -1,6 +1,5 @@
 """Reports an exception that ends one of the supervisor's threads: what that thread watched or recorded is missing."""
 
-import contextlib
 import threading
 import traceback
 from collections.abc import Callable
@@ -21,8 +20,7 @@ def observe_thread_errors(current_run: Callable[[], RunDirectory]) -> Callable[[
             frames = traceback.extract_tb(arguments.exc_traceback)
             line = f"{Path(frames[-1].filename).name}:{frames[-1].lineno}" if frames else ""
             text = f"swarmproof's supervisor raised {arguments.exc_type.__name__} at {line}: {arguments.exc_value}"
-            with contextlib.suppress(OSError):  # then the run's other records cannot be written either
-                append_observation(current_run(), Observation(INTERNAL_ERROR, line, text))
+            append_observation(current_run(), Observation(INTERNAL_ERROR, line, text))
 
     def stop() -> None:
         if threading.excepthook is hook:

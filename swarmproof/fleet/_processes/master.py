@@ -1,7 +1,6 @@
 """The part of whoever commands a test, a master or a process alone: it keeps the run directory, adds up what all
 processes have recorded, writes a line of progress once a second, and in the end what is made of the whole run."""
 
-import contextlib
 import logging
 import os
 import time
@@ -287,8 +286,7 @@ class Commander(RunExtension):
         self._stopped_by_script = is_early and not has_other_cause
         if is_early and self._quitter is not None and self.run and not is_planned(self.environment.parsed_options):
             text = f"a signal ended the run after {(self._stopping_ns - self.start_ns) / 1e9:.1f} s of {run_time_s:g} s"
-            with contextlib.suppress(OSError):  # run.json, which comes next, cannot be written either
-                append_observation(self.run, Observation(EARLY_END, "", text))
+            append_observation(self.run, Observation(EARLY_END, "", text))
         super()._on_test_stopping()
 
     def _end(self) -> None:

@@ -9,7 +9,7 @@ from swarmproof.judge.verdict import INVALID, plural
 from swarmproof.outages._charts import MAX_PERIODS
 from swarmproof.outages._incidents import FAILED, HUNG, SILENT, Incident
 from swarmproof.outages._timeline import NS_PER_S
-from swarmproof.outages.impact import RECOVERY_BOUND_S, Impact, State
+from swarmproof.outages.impact import Impact, State
 from swarmproof.records._observations import Observation
 
 if TYPE_CHECKING:
@@ -55,7 +55,7 @@ def of_others(subject: str, verdict: str, text: str, *, has_resumed: bool = Fals
 
 def of_incidents(case: "Case", incidents: Sequence[Incident]) -> Iterator[Observation]:
     """Yield the observation of each unplanned outage."""
-    bound_s = case.required("recovery_within_s", RECOVERY_BOUND_S)
+    bound_s = case._recovery_bound_s
     for one in incidents:
         why = f" while {one.reason}" if one.reason else ""
         if one.is_doubtful:

@@ -11,7 +11,6 @@ from typing import Final
 from swarmproof.judge._accounting import Accounting
 from swarmproof.judge.case import NS_PER_S, Case
 from swarmproof.judge.verdict import VALID, Check
-from swarmproof.outages.impact import RECOVERY_BOUND_S
 from swarmproof.records._observations import Observation
 from swarmproof.records._service_kinds import (
     EXIT,
@@ -71,7 +70,7 @@ def _with_deadline(case: Case, accounting: Accounting, observation: Observation)
     if from_ns is None or load_end_ns is None or accounting.explanation(observation):
         return observation
     to_ns = load_end_ns if observation.kind == EXIT else min(observation.to_ns or from_ns, load_end_ns)
-    within_s, windows = case.required("recovery_within_s", RECOVERY_BOUND_S), accounting.windows
+    within_s, windows = case._recovery_bound_s, accounting.windows
     # What was broken before a fault is not that fault's doing.
     missed = [title for begin, end, title in windows if begin <= from_ns <= end < to_ns]
     if observation.kind == UNHEALTHY_AT_END and windows and windows[-1][1] < to_ns:

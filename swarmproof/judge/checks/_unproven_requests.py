@@ -3,13 +3,11 @@
 from collections.abc import Iterator
 from typing import Final
 
-from swarmproof.judge._accounting import Accounting
 from swarmproof.judge._rules import FAILED_REQUESTS, OPEN_OUTAGE, UNANSWERED_REQUESTS
 from swarmproof.judge.case import NS_PER_S, Case
 from swarmproof.judge.verdict import grouped, plural
 from swarmproof.outages._detection import RELAPSE_S
 from swarmproof.outages.affected import is_connection_attempt
-from swarmproof.outages.impact import RECOVERY_BOUND_S
 from swarmproof.records._observations import Observation
 from swarmproof.records.latency import LatencyStore
 
@@ -26,7 +24,7 @@ def unanswered(case: Case, latency: LatencyStore) -> Iterator[Observation]:
     waited_s, end_s = waits[name][1] / 1e6, latency.span().end_s
     others = f" and {plural(len(waits) - 1, 'other name')}" if len(waits) > 1 else ""
     text = f"{name}{others} had no response when the load ended, after up to {waited_s:.1f} s"
-    bound_s = case.required("recovery_within_s", RECOVERY_BOUND_S)
+    bound_s = case._recovery_bound_s
     is_total = waited_s > bound_s and not latency.outcomes(None, int(end_s - bound_s))[0]
     # After a fault, the check `liveness` decides.
     kind = OPEN_OUTAGE if is_total and not case.fault_periods else UNANSWERED_REQUESTS
@@ -36,7 +34,7 @@ def unanswered(case: Case, latency: LatencyStore) -> Iterator[Observation]:
 def never_worked(case: Case, latency: LatencyStore, names: list[str]) -> Iterator[Observation]:
     """Report those of `names` that only failed, also at the end and after the last heal, which no fault explains."""
     healed = [fault.healed_ns for fault in case.fault_periods]
-    if not Accounting(case).windows or None in healed:
+    if not healed or None in healed:
         return  # without a fault, they are among the failed requests
     since_s = max(int(latency.span().end_s) - 2, *((at_ns or 0) // NS_PER_S + RELAPSE_S for at_ns in healed))
     for name in names:

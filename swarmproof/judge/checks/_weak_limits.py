@@ -17,12 +17,11 @@ from swarmproof.judge.checks.limits import (
     find_operation,
     measure,
 )
+from swarmproof.judge.verdict import _name_some
 from swarmproof.records.latency import LatencyStore
 
 _CERTAIN: Final = "could not have been missed"
 _UNIT_HINTS: Final = {None: "; a time without a unit is in seconds", "m": "; m means minutes"}
-#: A sentence lists so many request names.
-_NAMED: Final = 3
 
 
 def why_weak(limit: Limit, whole: LatencyStore, store: LatencyStore, stretches: Sequence[Stretch]) -> str:
@@ -78,11 +77,6 @@ def _why_weak_rate(limit: Limit, store: LatencyStore, stretches: Sequence[Stretc
     if limit.holds(rate):
         return ""
     return (
-        f"passed only by counting {name_some(_untimed_names(store))}, whose events have no response time; "
+        f"passed only by counting {_name_some(_untimed_names(store))}, whose events have no response time; "
         f"the other requests had {rate:.4g}/s"
     )
-
-
-def name_some(names: Sequence[str]) -> str:
-    """List the first few names."""
-    return ", ".join(names[:_NAMED]) + (f" and {len(names) - _NAMED} more" if len(names) > _NAMED else "")

@@ -19,6 +19,12 @@ def checks(case: Case, workload: str | None = None) -> list[Check]:
     """`workload`: one of `case.workloads`, but not the keys; by default all of those."""
     if workload is None:
         return [check for one in case.workloads if one != KEYS for check in checks(case, one)]
+    if workload not in case._workload_checks:
+        case._workload_checks[workload] = _run_checker(case, workload)
+    return list(case._workload_checks[workload])
+
+
+def _run_checker(case: Case, workload: str) -> list[Check]:
     try:
         checker = checker_of(workload)
     except PluginError as error:

@@ -15,12 +15,10 @@ from swarmproof.judge.counterexamples.store_terms import explain_losses
 from swarmproof.judge.findings import LOST, Finding
 from swarmproof.judge.history import APPEND, NONE, STATUS_OK, Ints
 from swarmproof.judge.lost_writes import final_reads, in_place_before, keys_without_order, lost_writes
-from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, grouped, plural, share
+from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, _name_some, grouped, plural, share
 
 NAME = "durability"
 
-#: Keys named in a sentence; the evidence has the number of all.
-_KEYS_NAMED = 3
 #: Keys among which the plainest counterexample is looked for.
 _KEYS_TRIED = 8
 #: No counterexample has fewer operations: a write and the read that lacks it.
@@ -92,9 +90,8 @@ def _answer(case: Case, acknowledged: Ints) -> Check:
     if why := case.read_back.why_incomplete:
         return Check(NAME, UNKNOWN, why, evidence)
     if missing:
-        named = ", ".join(history.keys[key] for key in missing[:_KEYS_NAMED])
-        more = f" and {len(missing) - _KEYS_NAMED} more" if len(missing) > _KEYS_NAMED else ""
-        reason = f"the final read of {named}{more} did not complete at every node"
+        named = _name_some([history.keys[key] for key in missing])
+        reason = f"the final read of {named} did not complete at every node"
         return Check(NAME, UNKNOWN, reason, evidence)
     if uncovered:
         reason = f"{plural(uncovered, 'write')} ended after the final read of the same key began"

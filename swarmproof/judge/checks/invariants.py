@@ -31,8 +31,9 @@ def checks(case: Case) -> list[Check]:
 def _stalled_ledgers(case: Case) -> list[str]:
     if LEDGER not in case.workloads:
         return []
+    accounting = Accounting(case)
     observed = (one for check in beside_keys.checks(case, LEDGER) for one in check.observations)
-    return [one.subject for one in observed if one.kind == _STALLED_LEDGER and not Accounting(case).explanation(one)]
+    return [one.subject for one in observed if one.kind == _STALLED_LEDGER and not accounting.explanation(one)]
 
 
 def _with_load(check: Check, case: Case, stalled: list[str]) -> Check:

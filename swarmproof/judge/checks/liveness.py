@@ -19,10 +19,10 @@ from swarmproof.judge.case import NS_PER_S, Case
 from swarmproof.judge.checks import _outages
 from swarmproof.judge.history import NEVER, STATUS_OK
 from swarmproof.judge.run_events import Activity, Ints
-from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, plural
+from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, _name_some, plural
 from swarmproof.outages._detection import MISSING_REQUESTS, ON_START_REQUESTS, RELAPSE_S
 from swarmproof.outages.affected import WITH_HISTORY
-from swarmproof.outages.impact import RECOVERY_BOUND_S, Impact, Outage, State
+from swarmproof.outages.impact import Impact, Outage, State
 from swarmproof.records._observations import Observation
 from swarmproof.records.latency import LatencyStore
 from swarmproof.records.ledgers import LEDGER
@@ -63,7 +63,7 @@ def check(case: Case) -> Check:
 def _check_faults(case: Case, impacts: Sequence[Impact]) -> Check:
     """Check that every request name, and the users' writes, recovered from each fault."""
     accounting = Accounting(case)
-    bound_s = case.required("recovery_within_s", RECOVERY_BOUND_S)
+    bound_s = case._recovery_bound_s
     by_name: dict[str, list[Outage]] = defaultdict(list)
     for impact in impacts:
         for name, outage in impact.outages.items():
@@ -180,8 +180,7 @@ def _longest_outage(impacts: Sequence[Impact], requests: Sequence[dict[str, Any]
 
 
 def _listed(names: Sequence[str]) -> str:
-    more = f" and {len(names) - NAMES_SHOWN} more" if len(names) > NAMES_SHOWN else ""
-    return ", ".join(names[:NAMES_SHOWN]) + more
+    return _name_some(names, NAMES_SHOWN)
 
 
 def _check_writes(case: Case, bound_s: float) -> Check | None:

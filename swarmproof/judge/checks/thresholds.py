@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 from swarmproof.judge._rules import WEAK_THRESHOLD
-from swarmproof.judge.checks._weak_limits import allows_any_share, name_some, why_weak
+from swarmproof.judge.checks._weak_limits import allows_any_share, why_weak
 from swarmproof.judge.checks.hidden_waits import hidden_wait, why_undecided
 from swarmproof.judge.checks.limits import (
     _NOT_TIMES,
@@ -28,7 +28,7 @@ from swarmproof.judge.checks.limits import (
     find_operation,
     measure,
 )
-from swarmproof.judge.verdict import MISSED, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined
+from swarmproof.judge.verdict import MISSED, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, _name_some
 from swarmproof.records._observations import Observation
 from swarmproof.records._run_info import RunInfo
 from swarmproof.records.faults import FaultRecord
@@ -125,7 +125,7 @@ def _left_out(case: "Case", limit: Limit) -> str:
     if store is None or limit.operation is not None or limit.metric in _NOT_TIMES or None in _timed_names(store):
         return ""
     zeros = [name for name in _untimed_names(store) if store.histogram(name).total]
-    return f" (without {name_some(zeros)}, whose response times are all 0)" if zeros else ""
+    return f" (without {_name_some(zeros)}, whose response times are all 0)" if zeros else ""
 
 
 def _recovery(case: "Case", limit: Limit) -> tuple[float | None, bool, str]:

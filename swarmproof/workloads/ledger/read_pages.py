@@ -31,33 +31,30 @@ class Sample(NamedTuple):
 
 def next_page_hint(response: Any) -> str:
     """What, in the last response that a reader fetched, announces a further page."""
+    return "" if response is None else _next_page(response, _paging_fields(response))
+
+
+def _end_of_list(response: Any, rows: int, *, has_paged: bool) -> tuple[str, bool]:
+    """Return what in the last response of a list of `rows` values suggests more, and whether the list is whole."""
     if response is None:
-        return ""
+        return "", has_paged
+    fields = _paging_fields(response)
+    if hint := _next_page(response, fields):
+        return hint, False
+    if has_paged:
+        return "", True
+    given = [response.headers.get("X-Total-Count"), *(fields[name][1] for name in _TOTAL_FIELDS & fields.keys())]
+    totals = [int(text) for text in map(str, given) if text.isdecimal() and len(text) < 20]
+    if totals and min(totals) > rows:
+        return f"a total of {min(totals)}", False
+    return "", rows in totals or any(not fields[name][1] for name in _NEXT_FIELDS & fields.keys())
+
+
+def _next_page(response: Any, fields: dict[str, tuple[str, Any]]) -> str:
     if "next" in response.links:
         return 'a Link header with rel="next"'
-    fields = _paging_fields(response)
     hints = [fields[name] for name in sorted(_NEXT_FIELDS & fields.keys())]
     return f"the field {hints[0][0]!r}" if hints and all(value for _, value in hints) else ""
-
-
-def _announces_end(response: Any, rows: int) -> bool:
-    """Return whether the last response of a list of `rows` values says that there are no more."""
-    if response is None:
-        return False
-    fields = _paging_fields(response)
-    return rows in _totals(response) or any(not fields[name][1] for name in _NEXT_FIELDS & fields.keys())
-
-
-def _larger_total(response: Any, rows: int) -> str:
-    """Return a hint like that of `next_page_hint` if the response counts more than the reader's `rows` values."""
-    totals = _totals(response) if response is not None else []
-    return f"a total of {min(totals)}" if totals and min(totals) > rows else ""
-
-
-def _totals(response: Any) -> list[int]:
-    fields = _paging_fields(response)
-    totals = [response.headers.get("X-Total-Count"), *(fields[name][1] for name in _TOTAL_FIELDS & fields.keys())]
-    return [int(text) for text in map(str, totals) if text.isdecimal() and len(text) < 20]
 
 
 def _paging_fields(response: Any) -> dict[str, tuple[str, Any]]:

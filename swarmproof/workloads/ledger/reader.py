@@ -16,13 +16,7 @@ import gevent
 from swarmproof.records.ledgers import as_text
 from swarmproof.redaction import redact
 from swarmproof.workloads.ledger.read_client import STALL_S, BrokenReader, ReadClient, ReadError, describe, time_limit
-from swarmproof.workloads.ledger.read_pages import (
-    MAX_SAMPLED_ROWS,
-    Sample,
-    _announces_end,
-    _larger_total,
-    next_page_hint,
-)
+from swarmproof.workloads.ledger.read_pages import MAX_SAMPLED_ROWS, Sample, _end_of_list
 from swarmproof.workloads.ledger.read_trace import Trace
 from swarmproof.workloads.ledger.read_writes import _REF_PREFIX, Write, cooperatively
 
@@ -129,10 +123,9 @@ class Reader:
                 elif until_found and (snapshot.found or not wanted):
                     return snapshot
             if not until_found:
-                last, has_paged = client.last_response, self.trace.has_turned_page
-                snapshot.next_page = next_page_hint(last) or ("" if has_paged else _larger_total(last, snapshot.rows))
-                has_ended = has_paged or _announces_end(last, snapshot.rows)
-                snapshot.is_whole = has_ended and not snapshot.next_page
+                snapshot.next_page, snapshot.is_whole = _end_of_list(
+                    client.last_response, snapshot.rows, has_paged=self.trace.has_turned_page
+                )
         return snapshot
 
     def _count_foreign(self, value: str, snapshot: Snapshot) -> None:
