@@ -121,6 +121,11 @@ RULES: Final[dict[str, Rule]] = {
     ledgers._DISAGREEING_READS: Rule(
         "A duplicate or an unacknowledged write was in some final reads only", UNKNOWN, tolerances=("stale",)
     ),
+    ledgers._LATE_ENTRIES: Rule(
+        "Outside the faults, a read lacked a write that was older than `within`, and arrived later",
+        INVALID,
+        tolerances=("late", "stale", OVERLOAD),
+    ),
     ledgers._ORPHAN_ENTRIES: Rule(
         "A ledger has an entry that the ledger it `follows` lacks", INVALID, tolerances=("orphans",)
     ),
@@ -130,7 +135,7 @@ RULES: Final[dict[str, Rule]] = {
         "A list has a value that resembles this test's refs, such as a shortened one", NOTED, tolerances=("altered",)
     ),
     ledgers._UNDECIDED_WRITES: Rule(
-        "A write is missing, and its block had an unobserved client, or ambiguous or skipped steps", UNKNOWN
+        "Only the script can know whether a missing write was acknowledged, or an existing one refused", UNKNOWN
     ),
     ledgers._INDETERMINATE_WRITES: Rule(
         "Writes were indeterminate outside the faults",

@@ -41,10 +41,14 @@ _AMBIGUOUS: Final = "ambiguous"
 _DECLINED: Final = "declined"
 #: A request that may have stored it succeeded, but another step failed, or the script raised or failed a 201 or 204.
 _CONFIRMED: Final = "confirmed"
+#: A request succeeded, and the last one got a status in `refused`. The second: it is also `PARTIAL` or `_AMBIGUOUS`.
+_REFUSED_LAST: Final = "refused last"
+_CONTRADICTED: Final = "contradicted"
 
 #: The kinds of observation that the checks of ledgers report.
 _VANISHED_WRITES: Final = "vanished writes"
 _DISAGREEING_READS: Final = "disagreeing reads"
+_LATE_ENTRIES: Final = "late entries"
 _ORPHAN_ENTRIES: Final = "orphan entries"
 _REFUSED_ENTRIES: Final = "refused entries"
 _UNWRITTEN_ENTRIES: Final = "unwritten entries"
@@ -58,6 +62,17 @@ _BY_SCRIPT: Final = "acknowledged by the script"
 
 MAX_REQUEST_LENGTH: Final = 300
 _CHUNK: Final = 5000
+
+
+class _LateRead(NamedTuple):
+    """A read that lacked writes which were due, and arrived later."""
+
+    #: They were acknowledged before `from_ns`, and the read began at `to_ns`.
+    from_ns: int
+    to_ns: int
+    writes: int
+    oldest_ref: str
+    oldest_ns: int
 
 
 class Reading(NamedTuple):
@@ -86,6 +101,10 @@ class Reading(NamedTuple):
     #: How many rows of a list belong to no write, and whether its length before the load is known.
     unmatched: int | None = None
     has_baseline: bool = False
+    #: The fields of each `_LateRead`, during the load and after it.
+    late: Sequence[Sequence[Any]] = ()
+    #: Whether the lookups were given refs although the writes have ids.
+    ignores_ids: bool = False
 
 
 def as_text(value: object) -> str:

@@ -11,16 +11,13 @@ from swarmproof.judge.foreign.events import LARGEST
 from swarmproof.judge.run_events import Bools
 from swarmproof.judge.verdict import grouped, plural
 from swarmproof.records._observations import Observation
-from swarmproof.records.ledgers import _BY_SCRIPT, _DECLINED, _INDETERMINATE_WRITES, _STALLED_LEDGER, STOPPED
+from swarmproof.records.ledgers import _DECLINED, _INDETERMINATE_WRITES, _STALLED_LEDGER, STOPPED
 from swarmproof.workloads.ledger.history import INDETERMINATE, Writes
 
 #: A ledger has stopped working if so many writes at its end came to nothing, and chance is less likely than this.
 _MIN_STALLED: Final = 5
 _CHANCE: Final = 0.001
 _REDIRECT: Final = re.compile(r"-> 30\d\b")
-#: The results in the description of a write, and the parts of its paths that may be ids.
-_VARYING: Final = re.compile(r" -> [^;]*|[^\s/;]*\d[^\s/;]*")
-_CREATED: Final = re.compile(r"(?:->|,) 201\b")
 
 
 def outside_faults(writes: Writes, asked: Asked) -> Bools:
@@ -31,27 +28,6 @@ def outside_faults(writes: Writes, asked: Asked) -> Bools:
         for first, last in asked._fault_windows:
             outside &= (end < first) | (call > last)
     return outside
-
-
-def left_early(writes: Writes, is_lost: Bools, is_found: Bools) -> list[int]:
-    """Return the missing writes whose blocks made only the first steps of the stored ones, and so may not have written.
-
-    A 201, or a stored write with the same steps, shows that those steps do write.
-    """
-    lost = [row for row in np.flatnonzero(is_lost).tolist() if not _CREATED.search(writes.requests[row] or "")]
-    if not lost:
-        return []
-    described = {writes.requests[row] for row in np.flatnonzero(is_found).tolist()}
-    stored = set(map(_steps, described))
-    beginnings = {steps[:count] for steps in stored for count in range(1, len(steps))} - stored
-    return [row for row in lost if _steps(writes.requests[row]) in beginnings]
-
-
-def _steps(description: str | None) -> tuple[str, ...]:
-    parts = (description or "").split("; ")
-    if _BY_SCRIPT in parts:  # the block is complete, however few its steps
-        return ()
-    return tuple(_VARYING.sub("", part) for part in parts if " -> " in part)
 
 
 def observations(name: str, writes: Writes, is_found: Bools, asked: Asked) -> Iterator[Observation]:

@@ -65,6 +65,15 @@ class Attempt:
     def _operation(self) -> bytes:
         return _VARYING.sub(b"", self.query.encode(errors="replace") + b" " + self.body)
 
+    @property
+    def _destination(self) -> str:
+        """The path that a redirect leads to, as it may be recorded."""
+        try:
+            path = urlsplit(urljoin(self.path, self.location.strip())).path if self.location else ""
+        except ValueError:
+            return ""
+        return redact(re.split(r"[;,\s]", path)[0])[:_MAX_SHOWN_PATH]
+
     def _is_continued_by(self, method: str, path: str) -> bool:
         """Return whether a request repeats this one, as its response demanded."""
         if self.status not in _REPEATING or not self.location or method != self.method:
@@ -91,6 +100,8 @@ class Attempt:
             return "not observed"
         if self.unsent:
             return "not sent"
+        if self.is_redirect and not self.failed and self.status not in _REPEATING and self._destination:
+            return f"{self.status} to {self._destination}"
         if self.status is not None:
             return f"{self.status} (failed)" if self.failed and self.status < 400 else str(self.status)
         if self.is_http:

@@ -18,9 +18,12 @@ from swarmproof.records.ledgers import (
     _ALTERED_ENTRIES,
     _AMBIGUOUS,
     _CONFIRMED,
+    _CONTRADICTED,
     _DISAGREEING_READS,
+    _LATE_ENTRIES,
     _ORPHAN_ENTRIES,
     _REFUSED_ENTRIES,
+    _REFUSED_LAST,
     _UNDECIDED_WRITES,
     _UNOBSERVED,
     _UNWRITTEN_ENTRIES,
@@ -31,8 +34,10 @@ from swarmproof.records.ledgers import (
     PROOF,
     STOPPED,
     Reading,
+    _LateRead,
 )
 from swarmproof.workloads.ledger import _indeterminate
+from swarmproof.workloads.ledger._doubts import doubtful_losses
 from swarmproof.workloads.ledger.attempts import had_success
 from swarmproof.workloads.ledger.evidence import MAX_REFS, OUTCOME_NAMES, at_risk, violations
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, LedgerHistory, Writes, ledgers_in
@@ -51,6 +56,10 @@ _UNDECIDED: Final = {
     _CONFIRMED: (
         "a request succeeded, but another failed, or the script raised or failed the response",
         "call ref.acknowledge() as soon as the write is confirmed, and ref.unknown() if it is not",
+    ),
+    _CONTRADICTED: (
+        "a request succeeded, and a later one was refused",
+        "call ref.acknowledge() if the first stores the write, and otherwise ref.refuse()",
     ),
     _UNOBSERVED: (
         "the block used a client whose response swarmproof cannot see",
@@ -130,16 +139,25 @@ class _Audit:
             self.gap = f"the final read began before the acknowledgement of {plural(int(late.sum()), 'missing write')}"
         if asked.lost_workers:
             self.gap = f"{plural(len(asked.lost_workers), 'worker')} died with unrecorded writes"
-        count, why = self._undecided_among(counted.absent_indeterminate.tolist())
-        if not leader and (early := _indeterminate.left_early(self.writes, counted.lost, counted.copies > 0)):
-            counted.visible[early] = False
-            count += len(early)
-            why = (
-                f"the block made only the first steps of those that were stored ({self.writes.requests[early[0]]}); "
-                "call ref.refuse() when leaving it without writing, or else ref.acknowledge()"
-            )
-        self._undecided = f"{plural(count, 'missing write')} may be lost: {why}" if count else ""
+        self._undecided = self._why_undecided(counted)
         self.gap = self.gap or self._undecided
+
+    def _why_undecided(self, counted: Tally) -> str:
+        """Describe the writes that only the script could judge, and keep them from being counted as lost."""
+        if self.ledger.follows:
+            return ""
+        count, why = self._undecided_among(counted.absent_indeterminate.tolist())
+        doubtful, doubt = doubtful_losses(self.writes, counted.lost, counted.copies > 0)
+        counted.visible[doubtful] = False
+        if count or doubtful:
+            return f"{plural(count + len(doubtful), 'missing write')} may be lost: {doubt or why}"
+        refused = {ref for ref, cause in self.writes.causes.items() if cause in (_REFUSED_LAST, _CONTRADICTED)}
+        rows = [row for row, ref in enumerate(self.writes.refs if refused else ()) if ref in refused]
+        if not (rows := [row for row in rows if counted.copies[row]]):
+            return ""
+        cause, remedy = _UNDECIDED[_CONTRADICTED]
+        what = plural(len(rows), "existing write")
+        return f"{what} may have been refused: {cause} ({self.writes.requests[rows[0]]}); {remedy}"
 
     def _completed(self, rows: Iterable[int]) -> list[int]:
         """Leave out the writes whose user was stopped or killed in its block, and may have had a step left to make."""
@@ -198,10 +216,24 @@ class _Audit:
                 count, example, *_ = counted
                 entries = f"{grouped(count)} entries, such as {example}, were" if count > 1 else f"{example} was"
                 yield Observation(kind, name, f"{name}: {entries} {what}")
+        yield from self._late_entries()
         if self._undecided:
             yield Observation(_UNDECIDED_WRITES, name, f"{name}: {self._undecided}")
         elif not self.ledger.follows and facts["acknowledged"]:
             yield from _indeterminate.observations(name, self.writes, self.tally.copies > 0, self.asked)
+
+    def _late_entries(self) -> Iterator[Observation]:
+        """A fault and its recovery stop the clock, so only a wait that lies wholly outside them counts."""
+        windows = self.asked._fault_windows
+        reads = [] if windows is None else [_LateRead(*fields) for fields in self.how.late]
+        reads = [one for one in reads if all(one.to_ns < first or one.from_ns > last for first, last in windows or ())]
+        if reads:
+            worst = max(reads, key=lambda one: one.writes)
+            text = (
+                f"{self.name}: at least {plural(worst.writes, 'write')} took longer than {self.ledger.within_s:g} s; "
+                f"{worst.oldest_ref} was still missing after {(worst.to_ns - worst.oldest_ns) / 1e9:.1f} s"
+            )
+            yield Observation(_LATE_ENTRIES, self.name, text, reads[0].to_ns, reads[-1].to_ns)
 
     def as_check(self) -> Check:
         facts = self._evidence()
@@ -318,6 +350,8 @@ class _Audit:
             yield f"duplicates in {name} that got another id: the reader uses ids, not refs"
         elif self.ledger.within_s:
             yield f"duplicates in {name} that appear later: it was watched for {self.how.watched_s:.1f} s"
+        if self.ledger.within_s:
+            yield f"the delay of each write of {name}: it is only seen at the times of the reads"
         if unseen := int((~counted.visible & (counted.copies == 0) & (self.outcomes != ACKNOWLEDGED)).sum()):
             reuse = ", and whether one reused the id of a lost write" if by_own_id and not read.stored else ""
             yield f"{plural(unseen, 'unacknowledged write')} of {name} without an id{reuse}"

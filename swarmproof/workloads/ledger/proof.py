@@ -104,26 +104,41 @@ class Proof:
 
     def _prove(self, reader: Reader, writes: list[Write]) -> bool:
         """Whether no further attempt is needed."""
-        name = reader.ledger.name
-        try:
-            writes = [write for write in writes if write.status == OK]
-            if reader.ledger.lookup is not None:
-                writes = list(dict.fromkeys(writes[:_LOOKUPS] + writes[-_LOOKUPS:]))
+        writes = [write for write in writes if write.status == OK]
+        if reader.ledger.lookup is None:
+            return self._try(reader, writes)
+        writes = list(dict.fromkeys(writes[:_LOOKUPS] + writes[-_LOOKUPS:]))
+        is_done = self._try(reader, writes)
+        if not reader.is_proved and any(write.server_id is not None for write in writes):
+            # The ids may be meant for another ledger, or for the script.
+            with contextlib.suppress(Exception):
                 reader.answers.clear()
+                snapshot = self._read(reader, without_ids := [write._replace(server_id=None) for write in writes])
+                reader._ignores_ids = self._accept(reader, without_ids, snapshot)
+        return is_done or reader.is_proved
+
+    def _try(self, reader: Reader, writes: list[Write]) -> bool:
+        reader.answers.clear()
+        try:
             snapshot = self._read(reader, writes) if writes else Snapshot()
         except BrokenReader as error:
-            self._phase.say(f"ledger {name}: {describe(error)}")
+            self._phase.say(f"ledger {reader.ledger.name}: {describe(error)}")
             return True
         except Exception as error:
             self._problems[reader] = describe(error)
             return False
+        if not self._accept(reader, writes, snapshot):
+            self._problems[reader] = why_unproved(writes, snapshot)
+            reader.close()  # its login may have come before the account existed
+        return reader.is_proved
+
+    def _accept(self, reader: Reader, writes: list[Write], snapshot: Snapshot) -> bool:
+        """Record the proof, if the read has found one of the writes."""
+        name = reader.ledger.name
         if write := next(filter(snapshot.has, writes), None):
             reader.is_proved, reader.usual_redirects = True, reader.trace.redirects
             LedgerLog(self._log, name).proof(write.ref)
             self._phase.say(f"ledger {name}: the reader found an acknowledged write")
-        else:
-            self._problems[reader] = why_unproved(writes, snapshot)
-            reader.close()  # its login may have come before the account existed
         return reader.is_proved
 
     def _sample(self, reader: Reader) -> bool:
@@ -137,5 +152,7 @@ class Proof:
         at_ns = time.monotonic_ns()
         snapshot = reader.read(writes, until_found=True)
         if snapshot.rows <= MAX_SAMPLED_ROWS:
-            reader.samples.append(Sample(at_ns, snapshot.rows, frozenset(snapshot.first_rows)))
+            doubt = reader.trace.why_incomplete(reader.usual_redirects, is_list=True)
+            pages = 0 if doubt or reader.ledger.read is None else max(1, reader.trace.responses)
+            reader.samples.append(Sample(at_ns, snapshot.rows, frozenset(snapshot.first_rows), pages))
         return snapshot

@@ -27,6 +27,8 @@ class Sample(NamedTuple):
     at_ns: int
     rows: int
     values: Collection[str]
+    #: The number of responses, or 0 if the last suggests that the list is incomplete.
+    pages: int = 0
 
 
 def next_page_hint(response: Any) -> str:

@@ -69,6 +69,8 @@ class Reader:
         #: The ledger that has the writes.
         self.origin = origin.name
         self.is_proved = False
+        #: Its lookup finds refs, although the writes have ids.
+        self._ignores_ids = False
         #: Values that were listed before the users started.
         self.baseline: set[str] = set()
         #: How many rows that were, if the whole list was read in time.

@@ -1,5 +1,6 @@
 """The final read of the ledgers: each is polled until its result is settled, and what the reads showed is recorded."""
 
+import functools
 import time
 from collections.abc import Collection, Sequence
 from typing import TYPE_CHECKING, ClassVar, Final
@@ -12,6 +13,7 @@ from swarmproof.records.faults import read_faults
 from swarmproof.records.ledgers import LedgerLog, Reading
 from swarmproof.records.operations import OK
 from swarmproof.redaction import redact
+from swarmproof.workloads.ledger._lateness import Lateness
 from swarmproof.workloads.ledger._read_series import ReadSeries
 from swarmproof.workloads.ledger.proof import Proof, why_unproved
 from swarmproof.workloads.ledger.read_client import RECOVERY_S, BrokenReader, describe
@@ -49,7 +51,10 @@ class FinalRead:
     def __init__(
         self, reader: Reader, writes: Sequence[Write], parent: "FinalRead | None", faults_ns: Sequence[int]
     ) -> None:
-        self.reader, self._writes, self._parent, self._faults_ns = reader, writes, parent, faults_ns
+        self.reader, self._parent, self._faults_ns = reader, parent, faults_ns
+        self._writes = writes
+        if reader._ignores_ids:
+            self._writes = list({one.ref: one._replace(server_id=None) for one in reversed(writes)}.values())[::-1]
         self.snapshot = Snapshot()
         self.error = ""
         #: Settled: no further read is needed. Closed: none is allowed, because it failed or its time is up.
@@ -58,6 +63,9 @@ class FinalRead:
         self._expected: list[Write] = []
         self._missing = 0
         self._series = ReadSeries()
+        self._lateness = Lateness(reader.ledger)
+        for sample in (one for one in reader.samples if one.pages):
+            self._lateness.add(sample.at_ns, (one for one in writes if not one.is_in(sample.values)), sample.pages)
         self._most_rows = reader.baseline_rows or 0
         #: The keys that some read lacked, and how many reads in a row have had the present result.
         self._lacked: set[str] = set()
@@ -121,8 +129,11 @@ class FinalRead:
         if not is_list:
             self._lacked.update(write.key for write in self._writes if not snapshot.has(write))
         if not reader.trace.why_incomplete(reader.usual_redirects, is_list=is_list):
-            snapshot = self._series.add(snapshot, reader.trace.responses if is_list else 1)
-        expected = [one for one in self._writes if (parent.snapshot.has(one) if parent else one.status == OK)]
+            pages = max(1, reader.trace.responses) if is_list else 1
+            snapshot = self._series.add(snapshot, pages)
+            if is_list or not self.error:  # after a failed read, some lookups are older
+                self._lateness.add(int(began * 1e9), (one for one in self._writes if not snapshot.has(one)), pages)
+        expected = [one for one in self._writes if (parent._has(one) if parent else one.status == OK)]
         if not self._first_at or len(expected) > len(self._expected):
             self._deadline = began + (self._within_s or SETTLE_S)
         is_first, self._first_at = not self._first_at, self._first_at or began
@@ -144,13 +155,21 @@ class FinalRead:
             quiet_s = CONFIRM_S if self._missing or has_orphans else DRAIN_S if self._may_be_queued else _QUIET_S
             self.is_settled = began - self._changed_at > quiet_s
 
+    def _has(self, write: Write) -> bool:
+        """Return whether the latest read shows a write of a follower, which may know it by its ref alone."""
+        return self.snapshot.has(self._by_ref.get(write.ref, write) if write.server_id is None else write)
+
+    @functools.cached_property
+    def _by_ref(self) -> dict[str, Write]:
+        return {one.ref: one for one in reversed(self._writes)}
+
     def _has_orphans(self) -> bool:
         """Return whether a follower has an entry whose write the other ledger lacks, and could show."""
         if self._parent is None:
             return False
-        leader = self._parent.snapshot
-        uses_ids = any(one.server_id in leader.found or one.server_id in leader.stored for one in self._writes)
-        visible = (one for one in self._writes if one.server_id is not None or not uses_ids)
+        leader, writes = self._parent.snapshot, self._parent._writes
+        uses_ids = any(one.server_id in leader.found or one.server_id in leader.stored for one in writes)
+        visible = (one for one in writes if one.server_id is not None or not uses_ids)
         return any(self.snapshot.has(one) and not leader.has(one) for one in visible)
 
     def progress(self) -> str:
@@ -202,6 +221,8 @@ class FinalRead:
             foreign=0 if old_rows is None else max(0, snapshot.foreign_rows - len(snapshot.lookalikes) - old_rows),
             unmatched=None if how.lookup else snapshot.foreign_rows,
             has_baseline=old_rows is not None,
+            late=() if series.vanished else self._lateness.findings(snapshot.has),  # a stale copy proves no delay
+            ignores_ids=self.reader._ignores_ids,
         )
 
     def _doubt(self) -> str:

@@ -55,6 +55,8 @@ class Tally:
 def tally(writes: Writes, outcomes: Ints, read: FinalRead) -> Tally:
     """Values that belong to no write, such as rows from before the run, are ignored."""
     has_id = np.fromiter(map(is_not, writes.ids, repeat(None)), np.bool_, len(outcomes))
+    if read.how.ignores_ids:
+        has_id[:] = False
     if read.how.lookup and has_id.any():
         return _by_id(writes, outcomes, read, has_id)
     by_ref = Tally(outcomes, _copies(writes.refs, read), np.ones(len(outcomes), np.bool_))

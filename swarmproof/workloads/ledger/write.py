@@ -15,7 +15,9 @@ from swarmproof.records.ledgers import (
     _AMBIGUOUS,
     _BY_SCRIPT,
     _CONFIRMED,
+    _CONTRADICTED,
     _DECLINED,
+    _REFUSED_LAST,
     _UNOBSERVED,
     PARTIAL,
     STOPPED,
@@ -195,7 +197,8 @@ class Write:
             block.on_late_request = self._retract
             block.watch()
         parts = [describe(writing or block.attempts), f"ended by {kind.__name__}" if kind else ""]
-        parts.append(_BY_SCRIPT if self._override == OK and writing else "")
+        is_declared = status == OK and any(one.status == 207 in self._writer.statuses.acknowledged for one in writing)
+        parts.append(_BY_SCRIPT if writing and (self._override == OK or is_declared) else "")
         request = as_text("; ".join(filter(None, parts)))
         if log := self._writer.log:
             attempts = times_sent(writing)
@@ -263,10 +266,13 @@ class Write:
             return _UNOBSERVED
         if is_stopped and writing and writing[-1].status is None:  # it was interrupted, and has not failed
             writing = writing[:-1]
+        is_refused = any(map(statuses.acknowledges, writing)) and writing[-1].status in statuses.refused
         if outcome([one for one in writing if one.refs], statuses) == OK and outcome(writing, statuses) != OK:
-            return PARTIAL
+            return _CONTRADICTED if is_refused else PARTIAL
         if outcome(writing, statuses) == OK and _is_ambiguous(writing, statuses):
-            return _AMBIGUOUS
+            return _CONTRADICTED if is_refused else _AMBIGUOUS
+        if is_refused:
+            return _REFUSED_LAST
         if is_stopped:
             return STOPPED
         if any(one._is_rejected and one.status == 200 and not one.previous_hop for one in writing):

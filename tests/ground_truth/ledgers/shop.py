@@ -34,6 +34,8 @@ class Shop:
         if behaviour == "moved-lossy":
             return 308, f"/lossy/{table}"
         ref = body.get("ref") or body["variables"]["ref"]
+        if behaviour == "cart":
+            return 200, {}
         if behaviour == "auth" or body.get("method") == "show" or body.get("query", "").startswith("query"):
             return 200, {"data": {}}
         self._calls[table] += 1
@@ -44,6 +46,8 @@ class Shop:
             return 503, {}
         if is_third and behaviour == "declines":
             return 200, {"errors": [{"message": "declined"}]}
+        if behaviour.startswith(("form", "multi", "rejects")):
+            return self._write_with_status(*behaviour.split("-"), table, ref, is_third)
         if behaviour == "closed":
             return 403, {}
         if is_third and behaviour == "late-order":
@@ -56,11 +60,20 @@ class Shop:
             self._insert(table, {"invents": f"{ref[:13]}f{ref[14:]}", "alters": ref[:-1], "shared": "other"}[behaviour])
         return 201, {}
 
+    def _write_with_status(self, kind: str, third: str, table: str, ref: str, is_third: bool) -> tuple[int, Any]:
+        """Every third write is `declined` or `lost`, or else stored."""
+        if not (is_third and third in ("declined", "lost")):
+            self._insert(table, ref)
+        if kind == "form":
+            return 303, "/auth/login?next=secret" if is_third and third == "declined" else f"/plain/{table}/{ref}"
+        return 207 if kind == "multi" else 422 if is_third else 200, {}
+
     def read(self, behaviour: str, table: str, key: str = "", page: int | None = None) -> Any:
         waited_s = 0.0
         if self._ending.exists():
             self._calls[f"read {table}"] += 1
-            waited_s = time.monotonic() - self._first_read.setdefault(table, time.monotonic())
+            now = time.monotonic()
+            waited_s = now - self._first_read.setdefault(table, now)
         refs = [ref for (ref,) in self._sql("SELECT ref FROM rows WHERE name = ? AND delay <= ?", (table, waited_s))]
         turn = self._calls[f"read {table}"]
         if turn and {"stale": turn % 5 == 0, "stale-first": turn % 3 == 1, "stale-once": turn == 3}.get(behaviour):
@@ -101,7 +114,7 @@ class Handler(BaseHTTPRequestHandler):
 
     def _answer(self, status: int, answer: Any) -> None:
         content = json.dumps(answer).encode()
-        location = f"Location: {answer}\r\n" if status in (307, 308) else ""
+        location = f"Location: {answer}\r\n" if status in (303, 307, 308) else ""
         head = f"HTTP/1.1 {status} X\r\n{location}Content-Type: application/json\r\nContent-Length: {len(content)}"
         self.wfile.write(f"{head}\r\n\r\n".encode() + content)
 

@@ -7,6 +7,8 @@ from typing import NamedTuple
 from tests.ground_truth.ledgers.cases import INVALID, UNKNOWN, VALID
 
 WRITES = 12
+#: The load lasts longer than this, and queued writes appear sooner than this after it.
+LATE_S = 4
 
 
 class Case(NamedTuple):
@@ -22,9 +24,10 @@ class Case(NamedTuple):
     follows: str | None = None
     #: Whether its writes are acknowledged exactly if the shop confirmed them. Otherwise none is.
     is_seen: bool = True
+    acknowledged: tuple[int, ...] = ()
 
 
-VANISHED, UNDECIDED = ("vanished writes",), ("undecided writes",)
+VANISHED, UNDECIDED, LATE = ("vanished writes",), ("undecided writes",), ("late entries",)
 
 CASES = {
     "stale": Case(INVALID, VANISHED, reads="stale"),
@@ -35,7 +38,20 @@ CASES = {
     "stale-lookup-within": Case(INVALID, VANISHED, reads="stale", reader="lookup", within=20),
     "stale-tolerated": Case(VALID, VANISHED, reads="stale-first"),
     "doubles-once": Case(UNKNOWN, ("disagreeing reads",), reads="doubles-once"),
-    **{f"queued-{how}": Case(VALID, writes="queued", reader=how, within=20) for how in ("list", "lookup", "pages")},
+    **{f"queued-{how}": Case(VALID, writes="queued", reader=how, within=90) for how in ("list", "lookup", "pages")},
+    **{f"late-{how}": Case(INVALID, LATE, "queued", reader=how, within=LATE_S) for how in ("list", "lookup")},
+    "late-tolerated": Case(VALID, LATE, "queued", within=LATE_S),
+    "prompt": Case(VALID, within=1),
+    "form": Case(VALID, writes="form-stored", acknowledged=(303,)),
+    "form-to-login": Case(UNKNOWN, UNDECIDED, "form-declined", acknowledged=(303,)),
+    "form-loses": Case(INVALID, writes="form-lost", acknowledged=(303,)),
+    "multi": Case(VALID, writes="multi-stored"),
+    "multi-declines": Case(UNKNOWN, UNDECIDED, "multi-declined"),
+    "multi-loses": Case(INVALID, writes="multi-lost", acknowledged=(207,)),
+    "second-step-refused": Case(VALID, writes="rejects-declined", client="cart"),
+    "second-step-refused-but-stored": Case(UNKNOWN, UNDECIDED, "rejects-stored", client="cart"),
+    "ids-and-refs": Case(VALID, reader="lookup", client="assigns"),
+    "ids-and-refs-loses": Case(INVALID, writes="lossy", reader="lookup", client="assigns"),
     "half-done": Case(VALID, writes="half-done"),
     "half-done-payments": Case(INVALID, ("orphan entries",), follows="half-done"),
     "checkout": Case(VALID, writes="checkout"),

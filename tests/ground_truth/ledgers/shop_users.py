@@ -24,7 +24,7 @@ from locust.contrib.fasthttp import FastHttpSession
 import swarmproof
 from swarmproof import Ledger
 from tests.ground_truth.ledgers.shop import PAGE
-from tests.ground_truth.ledgers.shop_cases import CASES, WRITES, Case
+from tests.ground_truth.ledgers.shop_cases import CASES, LATE_S, WRITES, Case
 
 PACKAGES = {
     name: import_module(name)
@@ -54,7 +54,8 @@ def reader_of(name: str, case: Case) -> dict[str, Callable[..., Any]]:
 LEDGERS: dict[str, Ledger] = {}
 for _name, _case in CASES.items():
     _follows = LEDGERS[_case.follows] if _case.follows else None
-    LEDGERS[_name] = Ledger(_name, within=_case.within, follows=_follows, **reader_of(_name, _case))
+    _statuses = {"acknowledged": _case.acknowledged, "refused": [422] * (_case.client == "cart")}
+    LEDGERS[_name] = Ledger(_name, within=_case.within, follows=_follows, **_statuses, **reader_of(_name, _case))
 
 
 async def with_asyncio(url: str, body: Any) -> None:
@@ -152,6 +153,7 @@ class Customer(locust.HttpUser):
     @locust.task
     def shop(self) -> None:
         gevent.spawn(work)
+        long_enough = gevent.spawn_later(LATE_S + 2, bool)
         own = type("Own", (swarmproof.FastHttpUser,), {"host": self.host})(self.environment)
         fast = FastHttpSession(base_url=self.host, request_event=self.environment.events.request, user=self)
         self.clients = {"http": self.client, "fast": fast, "own": own.client}
@@ -159,6 +161,7 @@ class Customer(locust.HttpUser):
             if not case.follows:
                 with LEDGERS[name].write() as ref:
                     self.order(case.client, f"{self.host}/{case.writes}/{name}", ref)
+        long_enough.join()
         Path("ending").touch()
         self.environment.runner.quit()
 
@@ -171,6 +174,12 @@ class Customer(locust.HttpUser):
         elif client.startswith("checked-graphql"):
             for query in ("mutation { order }", "query { order }"):
                 self.checked(kind, url, {"query": query, "variables": {"ref": ref}})
+        elif client == "cart":
+            for step in (f"{self.host}/cart/items", url):
+                self.client.post(step, json={"ref": ref}, name="order")
+        elif client == "assigns":
+            self.client.post(url, json={"ref": ref}, name="order")
+            ref.assign(int(ref[-4:], 16))
         elif client == "rpc":
             for method in ("order", "show"):
                 self.checked("http", url, {"method": method, "ref": ref})

@@ -54,7 +54,8 @@ def kinds_in(verdict: dict[str, Any], subject: str) -> tuple[str, ...]:
 
 @pytest.fixture(scope="module")
 def ledgers(tmp_path_factory: pytest.TempPathFactory) -> Outcome:
-    return run(tmp_path_factory.mktemp("shop"), "shop_users.py", "--tolerate", "stale{stale-tolerated}")
+    tolerances = ["--tolerate=stale{stale-tolerated}", "--tolerate=late{late-tolerated}"]
+    return run(tmp_path_factory.mktemp("shop"), "shop_users.py", *tolerances)
 
 
 def test_a_larger_total_shows_a_page_whatever_the_order_of_the_writes(ledgers: Outcome) -> None:
@@ -74,11 +75,15 @@ def test_a_ledger_agrees_with_its_table(ledgers: Outcome, name: str) -> None:
     elif not case.is_seen:
         assert (evidence["acknowledged"], evidence["indeterminate"]) == (0, WRITES)
         assert "ref.acknowledge()" in check["reason"] or name == "expired"
-    elif case.writes in ("lossy", "moved-lossy", "keeps-ten"):
+    elif case.writes in ("lossy", "moved-lossy", "keeps-ten", "form-lost", "multi-lost"):
         assert (evidence["acknowledged"], evidence["lost"]) == (WRITES, WRITES - len(rows))
     elif case.writes in ("plain", "busy", "moved", "declines", "queued", "auth"):
         assert (evidence["acknowledged"], evidence["retries"]) == (len(rows), WRITES * (case.client == "rpc"))
         assert not evidence["lost"]
+
+
+def test_only_the_path_of_a_redirect_is_recorded(ledgers: Outcome) -> None:
+    assert "(POST /form-declined/form-to-login -> 303 to /auth/login)" in json.dumps(ledgers[0])
 
 
 def test_rows_of_others_are_only_mentioned(ledgers: Outcome) -> None:

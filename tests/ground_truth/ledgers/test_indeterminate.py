@@ -129,3 +129,34 @@ def test_a_block_that_skips_a_step_is_not_accused(
         shop.write(ref, request=request)
     shop.read("ab"[: len(stored)])
     assert result(shop)[0] == expected
+
+
+@pytest.mark.parametrize(
+    ("missing", "stored", "expected"),
+    [
+        ("/orders/7", ["/orders/1", "/orders/2"], "invalid"),
+        ("/orders/new", ["/orders/1", "/orders/2"], "unknown"),
+        ("/login", ["/login"], "invalid"),
+        ("/fig", ["/ash", "/elm", "/oak", "/yew"], "invalid"),
+        ("/login", ["/ash", "/elm", "/oak", "/yew"], "unknown"),
+    ],
+)
+def test_a_redirect_elsewhere_is_not_accused(tmp_path: Path, missing: str, stored: list[str], expected: str) -> None:
+    shop: Any = Shop(tmp_path)
+    for ref, path in zip("mabcd", [missing, *stored], strict=False):
+        shop.write(ref, request=f"POST /form -> 302 to {path}")
+    shop.read("abcd"[: len(stored)])
+    assert result(shop)[0] == expected
+
+
+@pytest.mark.parametrize(("healed_s_before", "expected"), [(11, PLAIN), (13, ("invalid", ["late entries"]))])
+def test_a_fault_and_its_recovery_stop_the_clock_of_within(
+    tmp_path: Path, healed_s_before: int, expected: object
+) -> None:
+    shop: Any = Shop(tmp_path)
+    shop.write("a")
+    read_ns = time.monotonic_ns() + 100 * 10**9
+    add_fault(shop, read_ns - 50 * 10**9, read_ns - healed_s_before * 10**9)
+    shop.read("a", late=[[read_ns - 2 * 10**9, read_ns, 1, "a", read_ns - 60 * 10**9]])
+    shop.orders.declare(within_s=2)
+    assert result(shop) == expected

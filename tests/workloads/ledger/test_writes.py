@@ -78,7 +78,7 @@ def test_no_greenlet_is_kept_after_its_block(results):
         ("failed_update", ["confirmed"]),
         ("failover", ["confirmed"]),
         ("raises", ["confirmed"]),
-        ("refused_step", []),
+        ("refused_step", ["refused last"]),
         ("rejected", ["declined", "confirmed"]),
     ],
 )
