@@ -92,6 +92,14 @@ class LedgerResult:
     lost_refs: tuple[str, ...] = field(default=(), repr=False)
     duplicated_refs: tuple[str, ...] = field(default=(), repr=False)
     refused_present_refs: tuple[str, ...] = field(default=(), repr=False)
+    #: The acknowledged changes and deletions. The other counts are None for a ledger without values or deletions.
+    changes: int = 0
+    deletions: int = 0
+    lost_edits: int | None = None
+    came_back: int | None = None
+    wrong_contents: int | None = None
+    refused_edits: int | None = None
+    stale_reads: int | None = None
 
 
 @dataclass(frozen=True)

@@ -116,11 +116,17 @@ RULES: Final[dict[str, Rule]] = {
     load.BLOCKED_USERS: Rule("Users waited in an unknown client until they were stopped", NOTED, False, (OVERLOAD,)),
     # Final reads.
     ledgers._VANISHED_WRITES: Rule(
-        "A final read lacked a required write that an earlier one had shown", INVALID, tolerances=("stale",)
+        "A final read lacked a required write, edit or deletion that an earlier one had shown",
+        INVALID,
+        tolerances=("stale",),
     ),
     ledgers._DISAGREEING_READS: Rule(
         "A duplicate or an unacknowledged write was in some final reads only", UNKNOWN, tolerances=("stale",)
     ),
+    ledgers._STALE_READS: Rule(
+        "A read that was passed to `saw` lacked an edit that had been acknowledged", INVALID, tolerances=("stale",)
+    ),
+    ledgers._STALE_RESPONSES: Rule("The same, in a response that a `Resource` observed", NOTED, tolerances=("stale",)),
     ledgers._LATE_ENTRIES: Rule(
         "Outside the faults, a read lacked a write that was older than `within`, and arrived later",
         INVALID,

@@ -36,6 +36,7 @@ _REPLIES: Final = ("violations", "latency")
 #: Evidence that reports show as proven. An undecided check drops the former, and has None for the latter.
 _ACCUSATIONS: Final = frozenset({"lost_writes", "duplicated_writes", "losses", "examples", "marks"})
 _LEDGER_COUNTS: Final = frozenset({"lost", "duplicated", "refused_present"})
+_EDIT_COUNTS: Final = frozenset({"lost_edits", "came_back", "wrong_contents", "refused_edits", "stale_reads"})
 
 
 def softened(check: Check, case: Case) -> Check:
@@ -82,7 +83,7 @@ def _undecided(check: Check) -> Check:
         return check
     evidence = {name: value for name, value in check.evidence.items() if name not in _ACCUSATIONS}
     if LEDGER in evidence:
-        evidence |= dict.fromkeys(_LEDGER_COUNTS)
+        evidence |= dict.fromkeys(_LEDGER_COUNTS | (_EDIT_COUNTS & evidence.keys()))
     if check.name == "thresholds":
         evidence["results"] = [{**one, "holds": None} for one in evidence.get("results", ())]
     return replace(

@@ -8,12 +8,14 @@ is the loss and not a stale read.
 Only keys that are not linearizable have any. Where their values cannot be told apart, only what is sure is counted.
 """
 
+from bisect import bisect_right
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
+from itertools import accumulate
 
 import numpy as np
 
-from swarmproof.judge.history import APPEND, NEVER, NONE, PUT, STATUS_OK, Bools, History, Ints, as_bytes
+from swarmproof.judge.history import APPEND, NEVER, NONE, PUT, STATUS_FAIL, STATUS_OK, Bools, History, Ints, as_bytes
 from swarmproof.judge.order.versions import Lineage
 
 
@@ -212,3 +214,39 @@ def _common(one: bytes, other: bytes) -> int:
         else:
             high = middle - 1
     return low
+
+
+# -- by time alone ---------------------------------------------------------------------------------------------------
+
+
+def _overwritten_reads(history: History, rows: Ints) -> list[tuple[int, int]]:
+    """Return (read, newer) for the stale reads among the rows of one key that has only puts. Values may repeat.
+
+    `newer` is the first acknowledged put that began after every put of the value that was read had taken effect.
+    """
+    puts = sorted(rows[history.is_write[rows] & (history.status[rows] != STATUS_FAIL)].tolist(), key=history.call.item)
+    reads = rows[history.is_read[rows]].tolist()
+    first_seen: dict[int, int] = {}
+    for row in sorted(reads, key=history.ret.item):
+        first_seen.setdefault(history.before.item(row), history.ret.item(row))
+    # By version, the calls of its puts, and by when all up to each had taken effect.
+    calls: dict[int, list[int]] = {}
+    ends: dict[int, list[int]] = {}
+    for row in puts:
+        version = history.wrote.item(row)
+        calls.setdefault(version, []).append(history.call.item(row))
+        ends[version] = before = ends.get(version, [])
+        before.append(max([history.ret.item(row), *before[-1:]]))
+    for version, seen_ns in first_seen.items():
+        if len(ends.get(version, ())) == 1:
+            ends[version][0] = min(ends[version][0], max(seen_ns, calls[version][0]))
+    acknowledged = [row for row in puts if history.status.item(row) == STATUS_OK]
+    first_done = list(accumulate(reversed(acknowledged), lambda *two: min(two, key=history.ret.item)))[::-1]
+    pairs = []
+    for row in reads:
+        version = history.before.item(row)
+        if begun := bisect_right(calls.get(version, ()), history.ret.item(row)):
+            later = bisect_right(acknowledged, ends[version][begun - 1], key=history.call.item)
+            if later < len(acknowledged) and history.ret.item(first_done[later]) < history.call.item(row):
+                pairs.append((row, first_done[later]))
+    return pairs

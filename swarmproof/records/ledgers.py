@@ -1,11 +1,16 @@
 """Ledgers in the event history (events.py): the model is "ledger" and the key is the ledger's name.
 
     declare  {"format": 1, "within_s": 30.0, "follows": "orders"}; any process may repeat it
-    write    the ref, or [ref, id, attempts] once acknowledged; `error` describes the request and its response
+    write    the ref, or [ref, id, attempts] once acknowledged; `error` describes the request and its response;
+             a fourth item is the entry's value (`_entry_values.py`)
+    change   [ref or id, value]; a third item, true, says that an earlier attempt may still take effect
+    delete   the same, with null as the value
+    saw      [ref or id, value, how many nanoseconds ago the read began or null, the name of its request]
     detail   [ref, id, attempts] of a write that was not acknowledged, or whose id was assigned later;
              a fourth item, such as `PARTIAL` or `STOPPED`, says why it is indeterminate
     proof    the ref that the reader found; if it failed, `error` is the cause
     found    [number of the read, a chunk of its result]
+    values   [number of the read, a chunk of pairs of a ref or id and its value]
     read     how that result was obtained (`Reading`); if it failed, `error` is the cause
 
 Refs and ids are recorded as text (`as_text`).
@@ -15,7 +20,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import islice
 from typing import Any, Final, NamedTuple
 
-from swarmproof.records._formats import LEDGER_FORMAT
+from swarmproof.records._entry_values import Values
+from swarmproof.records._formats import FORMAT_KEY, LEDGER_FORMAT
 from swarmproof.records.events import EventLog, RecordedEvent
 from swarmproof.records.operations import FAIL, INFO, OK
 
@@ -26,8 +32,12 @@ DETAIL: Final = "detail"
 PROOF: Final = "proof"
 FOUND: Final = "found"
 READ: Final = "read"
+_CHANGE: Final = "change"
+_DELETE: Final = "delete"
+_SAW: Final = "saw"
+_VALUES: Final = "values"
 #: For `WorkloadSpec.reads`.
-NOT_WRITES: Final = (DECLARE, DETAIL, PROOF, FOUND, READ)
+NOT_WRITES: Final = (DECLARE, DETAIL, PROOF, FOUND, READ, _SAW, _VALUES)
 
 #: Every step that carried the ref succeeded, and another one failed.
 PARTIAL: Final = "partial"
@@ -35,6 +45,8 @@ PARTIAL: Final = "partial"
 STOPPED: Final = "stopped"
 #: Its block used an HTTP client whose response could not be seen. It can be noted after an acknowledgement.
 _UNOBSERVED: Final = "unobserved"
+#: The same for a change or deletion of this entry, whose request was sent after its block had ended.
+_UNOBSERVED_EDIT: Final = "unobserved edit"
 #: Of different requests to one path, some succeeded and some failed: they may be retries or separate operations.
 _AMBIGUOUS: Final = "ambiguous"
 #: The script failed a response with status 200, as for an error in its body.
@@ -48,6 +60,8 @@ _CONTRADICTED: Final = "contradicted"
 #: The kinds of observation that the checks of ledgers report.
 _VANISHED_WRITES: Final = "vanished writes"
 _DISAGREEING_READS: Final = "disagreeing reads"
+_STALE_READS: Final = "stale reads"
+_STALE_RESPONSES: Final = "stale responses"
 _LATE_ENTRIES: Final = "late entries"
 _ORPHAN_ENTRIES: Final = "orphan entries"
 _REFUSED_ENTRIES: Final = "refused entries"
@@ -105,6 +119,15 @@ class Reading(NamedTuple):
     late: Sequence[Sequence[Any]] = ()
     #: Whether the lookups were given refs although the writes have ids.
     ignores_ids: bool = False
+    #: Whether the reader returns values, and the fields that it showed as written before the first fault.
+    has_values: bool = False
+    proved_fields: Sequence[str] = ()
+    #: A count followed by examples: entries whose edit or deletion a read lacked after an earlier one had shown it.
+    reverted: Sequence[Any] = ()
+    #: Each request name of the load that may have deleted or changed something, with its number of successes.
+    edit_requests: Sequence[Sequence[Any]] = ()
+    #: How often the `listen` function was called again.
+    reconnections: int = 0
 
 
 def as_text(value: object) -> str:
@@ -128,11 +151,15 @@ class LedgerLog(NamedTuple):
     name: str
 
     def declare(self, *, within_s: float | None = None, follows: str | None = None) -> None:
-        self._note(DECLARE, LEDGER_FORMAT.stamp({"within_s": within_s, "follows": follows}))
+        self._note(DECLARE, {FORMAT_KEY: 1, "within_s": within_s, "follows": follows})
 
-    def begin_write(self, client: int, ref: str) -> int:
+    def _declare_edits(self, *, reads_may_be_stale: bool = False) -> None:
+        """Call it before the first value, change or deletion."""
+        self._note(DECLARE, LEDGER_FORMAT.stamp({"edits": True, "reads_may_be_stale": reads_may_be_stale}))
+
+    def begin_write(self, client: int, ref: str, values: Values | None = None) -> int:
         """The write is on disk when this returns. Returns the number for `end_write`."""
-        return self.log.invoke(client, LEDGER, WRITE, self.name, ref)
+        return self.log.invoke(client, LEDGER, WRITE, self.name, ref if values is None else [ref, None, 1, values])
 
     def end_write(
         self,
@@ -144,21 +171,36 @@ class LedgerLog(NamedTuple):
         attempts: int = 1,
         request: str = "",
         cause: str = "",
+        values: Values | None = None,
     ) -> None:
         """`status`: OK is acknowledged, FAIL refused, INFO indeterminate. `request` must hold no secret."""
         detail = None if server_id is None and attempts <= 1 else [ref, server_id, attempts]
-        self.log.complete(number, status, value=detail, attempts=attempts, error=request[:MAX_REQUEST_LENGTH])
+        value = [*detail, values] if detail and values is not None else detail
+        self.log.complete(number, status, value=value, attempts=attempts, error=request[:MAX_REQUEST_LENGTH])
         # The history keeps no result of an unsuccessful event, and no end time of an indeterminate one.
         if status == INFO or (detail and status == FAIL):
             self._note(DETAIL, [ref, server_id, attempts, *([cause] if cause else [])])
+
+    def _begin_edit(self, client: int, key: str, values: Values | None) -> int:
+        """Record a change or, without `values`, a deletion. Returns the number for `_end_edit`."""
+        return self.log.invoke(client, LEDGER, _DELETE if values is None else _CHANGE, self.name, [key, values])
+
+    def _end_edit(
+        self, number: int, key: str, values: Values | None, status: str, request: str = "", *, may_repeat: bool = False
+    ) -> None:
+        value = [key, values, True] if may_repeat else None
+        self.log.complete(number, status, value=value, error=request[:MAX_REQUEST_LENGTH])
+
+    def _saw(self, key: str, values: Values, age_ns: int | None, request: str = "") -> None:
+        self._note(_SAW, [key, values, age_ns, request[:MAX_REQUEST_LENGTH]])
 
     def assign(self, ref: str, server_id: str) -> None:
         """For an id that becomes known after `end_write`."""
         self._note(DETAIL, [ref, server_id, 1])
 
-    def _retract(self, ref: str) -> None:
+    def _retract(self, ref: str, cause: str = _UNOBSERVED) -> None:
         """Make an acknowledged write indeterminate: its request was sent after its block had ended."""
-        self._note(DETAIL, [ref, None, 1, _UNOBSERVED])
+        self._note(DETAIL, [ref, None, 1, cause])
 
     def proof(self, ref: str | None, *, error: str = "") -> None:
         """The reader found this write or, with `error`, did not. One success proves it."""
@@ -169,16 +211,24 @@ class LedgerLog(NamedTuple):
         return self.log.invoke(0, LEDGER, READ, self.name, final=True)
 
     def end_read(
-        self, number: int, found: Iterable[str], how: Reading, *, stored: Mapping[str, str] | None = None
+        self,
+        number: int,
+        found: Iterable[str],
+        how: Reading,
+        *,
+        stored: Mapping[str, str] | None = None,
+        values: Mapping[str, Values] | None = None,
     ) -> None:
         """`found`: the refs or ids that exist, with repetitions. `stored`: by id, the ref that a lookup returned.
 
         Only a ledger's last record is judged; `how` has what the earlier reads showed.
         """
         total = 0
-        for values in (iter(found), iter((stored or {}).items())):
-            while chunk := list(islice(values, _CHUNK)):
-                self._note(FOUND, [number, chunk])
+        parts = (FOUND, found), (FOUND, (stored or {}).items()), (_VALUES, (values or {}).items())
+        for what, part in parts:
+            items = iter(part)
+            while chunk := list(islice(items, _CHUNK)):
+                self._note(what, [number, chunk])
                 total += len(chunk)
         self.log.complete(number, OK, value={**how._asdict(), "number": number, "total": total})
         self.log.flush()

@@ -8,6 +8,22 @@ from swarmproof.report.json_values import is_number, mapping, objects
 from swarmproof.report.numbers import count
 
 _KINDS: Final = {"lost": "lost", "duplicated": "duplicated", "refused_present": "refused but present"}
+#: What only a ledger with values or deletions has, with the label of its count and of one example.
+_EDIT_KINDS: Final = {
+    "lost_edits": ("lost edits", "lost edit"),
+    "came_back": ("came back", "came back"),
+    "wrong_contents": ("wrong contents", "wrong contents"),
+    "refused_edits": ("refused edits present", "refused edit"),
+    "stale_reads": ("stale reads", "stale read"),
+}
+_EDITS: Final = {
+    "changes": "edits",
+    "deletions": "deletions",
+    "indeterminate_edits": "indeterminate",
+    "reads_of_users": "reads",
+}
+_EDIT_LABELS: Final = {kind: labels[0] for kind, labels in _EDIT_KINDS.items()}
+_EDIT_COLUMNS: Final = ("ledger", *_EDITS.values(), *_EDIT_LABELS.values())
 _OBSERVED: Final = {"vanished": "missing from some reads", "orphans": "without a write to follow"}
 _COUNTS: Final = ("acknowledged", "indeterminate", "refused", "retries", "found", *_KINDS)
 _FOUND: Final = {
@@ -36,6 +52,14 @@ def ledger_rows(verdict: Mapping[str, Any]) -> list[list[str]]:
     ]
 
 
+def _edit_rows(verdict: Mapping[str, Any]) -> list[list[str]]:
+    return [
+        [_title(name, ledger), *(_count(ledger.get(column)) for column in (*_EDITS, *_EDIT_KINDS))]
+        for name, ledger in ledgers_of(verdict).items()
+        if "changes" in ledger
+    ]
+
+
 def ledger_lines(verdict: Mapping[str, Any]) -> list[str]:
     """The counts of each ledger."""
     lines = []
@@ -48,6 +72,12 @@ def ledger_lines(verdict: Mapping[str, Any]) -> list[str]:
             in_flight = sum(risk[one] for risk in risks for one in _AT_RISK[1:] if is_number(risk.get(one)))
             parts.append(f"in flight during faults: {_count(in_flight)}, retries: {_count(ledger.get('retries'))}")
         lines.append(f"{_title(name, ledger)}: {'; '.join(parts)}")
+        if any(ledger.get(one) for one in (*_EDITS, *_EDIT_KINDS)):
+            done = ", ".join(f"{label}: {_count(ledger[one])}" for one, label in _EDITS.items() if ledger.get(one))
+            found = ", ".join(
+                f"{label}: {_count(ledger[one])}" for one, label in _EDIT_LABELS.items() if ledger.get(one)
+            )
+            lines.append(f"{name}: {'; '.join(filter(None, [done, found]))}")
         lines += [f"{name}: {note}" for note in _indeterminate_note(ledger)]
     return lines
 
@@ -86,9 +116,13 @@ def follower_losses(verdict: Mapping[str, Any]) -> list[str]:
 def compared_ledgers(a: Mapping[str, Any], b: Mapping[str, Any]) -> list[list[str]]:
     sides = ledgers_of(a), ledgers_of(b)
     return [
-        [f"{name} {column}", *(_count(side[name].get(column)) if name in side else "–" for side in sides)]
+        [
+            f"{name} {_EDIT_LABELS.get(column, column)}",
+            *(_count(side[name].get(column)) if name in side else "–" for side in sides),
+        ]
         for name in sides[0] | sides[1]
-        for column in ("acknowledged", "lost", "duplicated")
+        for column in ("acknowledged", "lost", "duplicated", *_EDIT_KINDS)
+        if column not in _EDIT_KINDS or any(side.get(name, {}).get(column) for side in sides)
     ]
 
 
@@ -98,6 +132,8 @@ def ledger_section(verdict: Mapping[str, Any]) -> dict[str, Any]:
     return {
         "columns": LEDGER_COLUMNS,
         "rows": ledger_rows(verdict),
+        "edit_columns": _EDIT_COLUMNS,
+        "edit_rows": _edit_rows(verdict),
         "notes": [
             "; ".join([f"{name}: {_outcomes(ledger)}", *_indeterminate_note(ledger)]) for name, ledger in ledgers
         ],
@@ -116,7 +152,7 @@ def ledger_marks(verdict: Mapping[str, Any]) -> list[dict[str, Any]]:
     return [
         {"name": f"{name}: {label}", "kind": kind, "marks": marks}
         for name, ledger in ledgers_of(verdict).items()
-        for kind, label in _KINDS.items()
+        for kind, label in (_KINDS | _EDIT_LABELS).items()
         if (marks := [mark for mark in objects(ledger.get("marks")) if mark.get("kind") == kind])
     ]
 
@@ -124,6 +160,8 @@ def ledger_marks(verdict: Mapping[str, Any]) -> list[dict[str, Any]]:
 def _example(name: str, example: Mapping[str, Any]) -> list[str]:
     get = example.get
     finding = f"{get('copies')} copies" if get("kind") == "duplicated" else _KINDS.get(str(get("kind")))
+    if labels := _EDIT_KINDS.get(str(get("kind"))):
+        finding = f"{labels[1]}: {get('sentence')}"
     return [
         f"{name}: {finding}",
         f"{get('ref')}" + ("" if get("id") is None else f" (id {get('id')})"),

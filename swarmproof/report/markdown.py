@@ -12,7 +12,7 @@ from swarmproof.report.comparing import HONESTY, Comparison
 from swarmproof.report.console import report_lines
 from swarmproof.report.contents import Contents
 from swarmproof.report.gate import FAILED, UNKNOWN, Outcome
-from swarmproof.report.ledgers import LEDGER_COLUMNS, ledger_rows
+from swarmproof.report.ledgers import _EDIT_COLUMNS, LEDGER_COLUMNS, _edit_rows, ledger_rows
 from swarmproof.report.several_text import pair_rows
 from swarmproof.report.table import COLUMNS, cells
 from swarmproof.report.terminal import printable
@@ -37,6 +37,7 @@ def run_markdown(contents: Contents) -> str:
         table(COLUMNS, rows),
         _left_out(len(summaries)),
         table(LEDGER_COLUMNS, ledger_rows(contents.verdict)),
+        table(_EDIT_COLUMNS, _edit_rows(contents.verdict)),
         fenced(below),
     ]
     return _joined(parts)

@@ -88,7 +88,7 @@ function drawLedgers(seconds) {
     return {x: row.marks.map(m => m.at_s), y: row.marks.map(() => -place), mode: "markers",
       text: row.marks.map(m => plain(m.ref + (m.count > 1 ? ` and ${m.count - 1} more` : ""))),
       hovertemplate: "%{text}, sent at %{x:.3f} s<extra></extra>",
-      marker: {symbol: symbols[row.kind], size: row.marks.map(m => Math.min(14, 8 + Math.log2(m.count))),
+      marker: {symbol: symbols[row.kind] || "x-thin", size: row.marks.map(m => Math.min(14, 8 + Math.log2(m.count))),
         color: css("--invalid"), line: {color: css("--invalid"), width: 1.5}}};
   });
   Plotly.react("ledger-marks", rows, layout({...marks, xaxis: seconds, showlegend: false, hovermode: "closest",

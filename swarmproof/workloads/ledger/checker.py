@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import Any, Final
+from typing import Any
 
 import numpy as np
 
@@ -16,56 +16,31 @@ from swarmproof.judge.verdict import INVALID, UNKNOWN, Check, grouped, plural, s
 from swarmproof.records._observations import Observation
 from swarmproof.records.ledgers import (
     _ALTERED_ENTRIES,
-    _AMBIGUOUS,
-    _CONFIRMED,
-    _CONTRADICTED,
     _DISAGREEING_READS,
     _LATE_ENTRIES,
     _ORPHAN_ENTRIES,
     _REFUSED_ENTRIES,
-    _REFUSED_LAST,
+    _SAW,
     _UNDECIDED_WRITES,
-    _UNOBSERVED,
     _UNWRITTEN_ENTRIES,
     _VANISHED_WRITES,
     DECLARE,
     LEDGER,
-    PARTIAL,
     PROOF,
     STOPPED,
     Reading,
     _LateRead,
 )
-from swarmproof.workloads.ledger import _indeterminate
-from swarmproof.workloads.ledger._doubts import doubtful_losses
+from swarmproof.workloads.ledger import _entry_evidence, _indeterminate
+from swarmproof.workloads.ledger._doubts import undecided_among, why_undecided
+from swarmproof.workloads.ledger._entries import Entry, entries_of
+from swarmproof.workloads.ledger._entry_audit import EntryAudit, release_deleted, step_counts
+from swarmproof.workloads.ledger._excuses import Excuses
+from swarmproof.workloads.ledger._value_check import CAME_BACK, LOST_EDITS, WRONG_CONTENTS
 from swarmproof.workloads.ledger.attempts import had_success
 from swarmproof.workloads.ledger.evidence import MAX_REFS, OUTCOME_NAMES, at_risk, violations
-from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, LedgerHistory, Writes, ledgers_in
+from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, LedgerHistory, Writes, _Step, ledgers_in
 from swarmproof.workloads.ledger.tally import Tally, tally
-
-#: By cause, why only the script can know whether a write was acknowledged, and what it should do.
-_UNDECIDED: Final = {
-    PARTIAL: (
-        "the request with the ref succeeded and another failed",
-        "call ref.acknowledge() or ref.unknown() in that case",
-    ),
-    _AMBIGUOUS: (
-        "different requests to one path had different results, and may be retries or separate operations",
-        "call ref.acknowledge() when the one that writes succeeds, and otherwise ref.unknown()",
-    ),
-    _CONFIRMED: (
-        "a request succeeded, but another failed, or the script raised or failed the response",
-        "call ref.acknowledge() as soon as the write is confirmed, and ref.unknown() if it is not",
-    ),
-    _CONTRADICTED: (
-        "a request succeeded, and a later one was refused",
-        "call ref.acknowledge() if the first stores the write, and otherwise ref.refuse()",
-    ),
-    _UNOBSERVED: (
-        "the block used a client whose response swarmproof cannot see",
-        "check the response in the block, and call ref.acknowledge() or ref.unknown()",
-    ),
-}
 
 
 class LedgerChecker(Checker):
@@ -112,6 +87,9 @@ class _Audit:
         self._undecided, self._interrupted = "", 0
         #: The number of a follower's entries whose writes cannot be looked for in the other ledger, for lack of an id.
         self._unmatched = 0
+        self._entries: Sequence[Entry] = leader._entries if leader else entries_of(ledger)
+        self._steps: Sequence[_Step] = leader._steps if leader else ledger._steps
+        self._edits: EntryAudit | None = None
         if leader and leader.tally:
             self.outcomes = leader.tally.outcomes_of_follower()
         elif ledger.follows:
@@ -120,7 +98,10 @@ class _Audit:
             self.gap = f"the ref {Counter(self.writes.refs).most_common(1)[0][0]!r} was used for several writes"
         if self.gap or ledger.read is None:
             return
-        counted = tally(self.writes, self.outcomes, ledger.read)
+        required = self.outcomes.copy()
+        released = release_deleted(self._entries, required) if not leader or self.how.has_values else []
+        counted = tally(self.writes, required, ledger.read)
+        counted.released = released
         if counted.is_ambiguous:
             self.gap = "the reader's values match both refs and ids; use refs that cannot be mistaken for ids"
             return
@@ -139,25 +120,19 @@ class _Audit:
             self.gap = f"the final read began before the acknowledgement of {plural(int(late.sum()), 'missing write')}"
         if asked.lost_workers:
             self.gap = f"{plural(len(asked.lost_workers), 'worker')} died with unrecorded writes"
-        self._undecided = self._why_undecided(counted)
+        if asked.lost_workers and any(step.kind != _SAW for step in self._steps):
+            self.tally = None  # any entry may have been changed or deleted
+            return
+        if self.how.has_values or (self._entries and not leader):
+            self._edits = EntryAudit(self._entries, self.writes, ledger, counted, asked)
+        self._undecided = "" if ledger.follows else why_undecided(self.writes, counted, asked)
         self.gap = self.gap or self._undecided
-
-    def _why_undecided(self, counted: Tally) -> str:
-        """Describe the writes that only the script could judge, and keep them from being counted as lost."""
-        if self.ledger.follows:
-            return ""
-        count, why = self._undecided_among(counted.absent_indeterminate.tolist())
-        doubtful, doubt = doubtful_losses(self.writes, counted.lost, counted.copies > 0)
-        counted.visible[doubtful] = False
-        if count or doubtful:
-            return f"{plural(count + len(doubtful), 'missing write')} may be lost: {doubt or why}"
-        refused = {ref for ref, cause in self.writes.causes.items() if cause in (_REFUSED_LAST, _CONTRADICTED)}
-        rows = [row for row, ref in enumerate(self.writes.refs if refused else ()) if ref in refused]
-        if not (rows := [row for row in rows if counted.copies[row]]):
-            return ""
-        cause, remedy = _UNDECIDED[_CONTRADICTED]
-        what = plural(len(rows), "existing write")
-        return f"{what} may have been refused: {cause} ({self.writes.requests[rows[0]]}); {remedy}"
+        if not leader:
+            excuses = Excuses(self.writes, self._steps, self.how, self._edits)
+            reasons = excuses.for_missing_writes(counted, asked), excuses.for_other_contents(), self.gap
+            self.gap = next(filter(None, reasons), "")
+        if self._edits:
+            self.gap = self.gap or self._edits.gap
 
     def _completed(self, rows: Iterable[int]) -> list[int]:
         """Leave out the writes whose user was stopped or killed in its block, and may have had a step left to make."""
@@ -182,19 +157,6 @@ class _Audit:
                 f"{plural(room, 'new row')} for them; have the reader of {leader.name} return refs"
             )
 
-    def _undecided_among(self, rows: Iterable[int]) -> tuple[int, str]:
-        """Count the writes whose outcome only the script could know, and give the cause and remedy of the first."""
-        causes, refs = self.ledger.writes.causes, self.writes.refs
-        undecided = [row for row in rows if causes.get(refs[row]) in _UNDECIDED]
-        if _CONFIRMED in causes.values():  # a fault is expected to break blocks off between their steps
-            outside = _indeterminate.outside_faults(self.writes, self.asked)
-            undecided = [row for row in undecided if outside[row] or causes[refs[row]] != _CONFIRMED]
-        if not undecided:
-            return 0, ""
-        cause, remedy = _UNDECIDED[causes[refs[undecided[0]]]]
-        request = self.writes.requests[undecided[0]] or "its request was sent after the block had ended"
-        return len(undecided), f"{cause} ({request}); {remedy}"
-
     def _observations(self, facts: Mapping[str, Any]) -> Iterator[Observation]:
         if self.tally is None:
             return
@@ -206,6 +168,7 @@ class _Audit:
         )
         for kind, counted, what in (
             (_VANISHED_WRITES, how.vanished, f"found and later missing; {sizes}"),
+            (_VANISHED_WRITES, how.reverted, "as last edited in one final read, but not in a later one"),
             (_DISAGREEING_READS, how.unsteady, f"not the same in every read; {sizes}"),
             (_ORPHAN_ENTRIES, orphans, f"present here but not in {self.ledger.follows}"),
             (_REFUSED_ENTRIES, refused, "present although refused"),
@@ -217,10 +180,13 @@ class _Audit:
                 entries = f"{grouped(count)} entries, such as {example}, were" if count > 1 else f"{example} was"
                 yield Observation(kind, name, f"{name}: {entries} {what}")
         yield from self._late_entries()
+        yield from _entry_evidence.observations(name, self.ledger, self._edits, self.asked)
         if self._undecided:
             yield Observation(_UNDECIDED_WRITES, name, f"{name}: {self._undecided}")
         elif not self.ledger.follows and facts["acknowledged"]:
-            yield from _indeterminate.observations(name, self.writes, self.tally.copies > 0, self.asked)
+            existed = self.tally.copies > 0
+            existed[list(self.tally.released)] = True
+            yield from _indeterminate.observations(name, self.writes, existed, self.asked)
 
     def _late_entries(self) -> Iterator[Observation]:
         """A fault and its recovery stop the clock, so only a wait that lies wholly outside them counts."""
@@ -237,7 +203,9 @@ class _Audit:
 
     def as_check(self) -> Check:
         facts = self._evidence()
-        losses = Losses("write", facts["acknowledged"], facts["lost"] or 0, facts["duplicated"] or 0)
+        total = sum(facts.get(kind, 0) for kind in ("acknowledged", "changes", "deletions"))
+        lost = sum(facts.get(kind) or 0 for kind in ("lost", LOST_EDITS, CAME_BACK, WRONG_CONTENTS))
+        losses = Losses("write", total, lost, facts["duplicated"] or 0)
         losses.undecided, losses.evidence = self.gap, facts
         check = losses.as_check()
         if wrong := list(self._violations(facts)):
@@ -255,7 +223,7 @@ class _Audit:
             check,
             name=f"{LEDGER} {self.name}",
             reason=f"{self.name}: {reason}",
-            examined=examined_of(facts["acknowledged"], what, (), period, self.asked),
+            examined=examined_of(total, what, (), period, self.asked),
             not_checked=tuple(self._not_checked(facts)),
             observations=tuple(self._observations(facts)),
         )
@@ -273,6 +241,8 @@ class _Audit:
             "at_risk": [] if ledger.follows else at_risk(self.writes, self.asked),
             **dict.fromkeys(("found", "lost", "duplicated", "refused_present")),
         }
+        if self.how.has_values or (self._steps and not ledger.follows):
+            facts |= step_counts(self._steps)
         if counted is None:
             return facts
         masks = {"lost": counted.lost, "duplicated": counted.duplicated, "refused_present": counted.refused_present}
@@ -286,7 +256,10 @@ class _Audit:
             facts["orphan_refs"] = [self.writes.refs[row] for row in self.orphans[:MAX_REFS]]
         if self.how.reads:
             facts |= {"reads": self.how.reads, "vanished": next(iter(self.how.vanished), 0)}
-        return facts | {"found": counted.found} | violations(self.writes, counted.copies, rows, self.asked)
+        facts |= {"found": counted.found} | violations(self.writes, counted.copies, rows, self.asked)
+        if self._edits:
+            _entry_evidence.add_evidence(facts, self._edits.findings, self.writes, self.asked)
+        return facts
 
     @property
     def _missing(self) -> str:
@@ -303,25 +276,32 @@ class _Audit:
             yield f"{plural(facts['duplicated'], 'write')} took effect more than once"
         if facts["refused_present"]:
             yield f"{plural(facts['refused_present'], 'refused write')} took effect"
+        yield from _entry_evidence.violations(facts)
 
     def _why_unknown(self, facts: Mapping[str, Any]) -> str:
-        if facts["acknowledged"] or self.ledger.follows:
+        if facts["acknowledged"] or facts.get("changes") or facts.get("deletions") or self.ledger.follows:
             return self.gap or f"nothing was found in {self.ledger.follows}, so nothing had to follow"
         if not self.writes.refs:
             return "no write was recorded; wrap the requests in the ledger's write()"
         counts = f"{grouped(facts['indeterminate'])} indeterminate, {grouped(facts['refused'])} refused"
-        if why := self._undecided_among(range(len(self.writes.refs)))[1]:
+        if why := undecided_among(self.writes, range(len(self.writes.refs)), self.asked)[1]:
             return f"no write was acknowledged ({counts}): {why}"
         example = next(filter(None, self.writes.requests), "")
         return f"no write was acknowledged ({counts}){f', for example {example}' if example else ''}"
 
     def _why_valid(self, facts: Mapping[str, Any]) -> str:
         once = " exactly once" if self.how.counts and self.tally and not self.tally.by_id else ""
+        values = self._edits and self._edits.values.compared
         if self.ledger.follows:
-            return f"found{once} for each of {plural(facts['acknowledged'], 'write')} in {self.ledger.follows}"
-        return f"{plural(facts['acknowledged'], 'acknowledged write')} all found{once}"
+            same = ", with the same values" if values else ""
+            return f"found{once} for each of {plural(facts['acknowledged'], 'write')} in {self.ledger.follows}{same}"
+        if not (values or self._steps):
+            return f"{plural(facts['acknowledged'], 'acknowledged write')} all found{once}"
+        return _entry_evidence.why_valid(facts, values or 0)
 
     def _counterexample(self, example: Mapping[str, Any]) -> dict[str, Any]:
+        if kind := _entry_evidence.VIOLATIONS.get(example["kind"]):
+            return {"kind": kind, LEDGER: self.name, "sentence": example["sentence"], "operations": []}
         kind, fate = {
             "lost": ("lost write", "missing"),
             "duplicated": ("applied twice", f"present {example['copies']} times"),
@@ -343,6 +323,7 @@ class _Audit:
             return
         if self.gap:
             yield f"some writes of {name}: {self.gap}"
+        yield from _entry_evidence.not_checked(name, self.ledger, self._edits)
         by_own_id = counted.by_id and not self.ledger.follows
         if not self.how.counts:
             yield f"duplicates in {name}: the reader shows only whether a write exists"

@@ -1,6 +1,6 @@
 """The bounded details of a ledger's check: what each fault put at risk, and which writes went wrong when."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 import numpy as np
@@ -46,15 +46,20 @@ def violations(writes: Writes, copies: Ints, by_kind: Mapping[str, Ints], asked:
         rows = unordered[np.argsort(call[unordered], kind="stable")]
         evidence[f"{kind}_refs"] = [writes.refs[row] for row in rows[:MAX_REFS]]
         evidence["examples"] += [_example(writes, row, kind, int(copies[row]), asked) for row in rows[:MAX_EXAMPLES]]
-        periods = np.arange(len(rows))
-        if len(rows) > MAX_MARKS:
-            periods = (call[rows] - call[rows[0]]) // (np.ptp(call[rows]) // MAX_MARKS + 1)
-        _, firsts, counts = np.unique(periods, return_index=True, return_counts=True)
-        evidence["marks"] += [
-            {"kind": kind, "at_s": _seconds(writes.call_ns[row], asked), "ref": writes.refs[row], "count": int(count)}
-            for row, count in zip(rows[firsts], counts, strict=True)
-        ]
+        evidence["marks"] += _marks(kind, call[rows], [writes.refs[row] for row in rows.tolist()], asked)
     return evidence
+
+
+def _marks(kind: str, call: Ints, refs: Sequence[str], asked: Asked) -> list[dict[str, Any]]:
+    """`call` is ascending."""
+    periods = np.arange(len(call))
+    if len(call) > MAX_MARKS:
+        periods = (call - call[0]) // (np.ptp(call) // MAX_MARKS + 1)
+    _, firsts, counts = np.unique(periods, return_index=True, return_counts=True)
+    return [
+        {"kind": kind, "at_s": _seconds(int(call[first]), asked), "ref": refs[first], "count": count}
+        for first, count in zip(firsts.tolist(), counts.tolist(), strict=True)
+    ]
 
 
 def _example(writes: Writes, row: int, kind: str, copies: int, asked: Asked) -> dict[str, Any]:

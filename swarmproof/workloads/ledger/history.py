@@ -4,20 +4,55 @@ from array import array
 from collections import Counter, defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass, field
-from typing import Any, Final
+from sys import intern
+from typing import Any, Final, NamedTuple
 
 import numpy as np
 
 from swarmproof.judge.foreign.events import LARGEST, Event
 from swarmproof.judge.run_events import Ints
+from swarmproof.records._entry_values import Values
 from swarmproof.records._formats import LEDGER_FORMAT
-from swarmproof.records.ledgers import _UNOBSERVED, DECLARE, DETAIL, FOUND, PROOF, READ, WRITE, Reading, as_text
+from swarmproof.records.ledgers import (
+    _CHANGE,
+    _DELETE,
+    _SAW,
+    _UNOBSERVED,
+    _UNOBSERVED_EDIT,
+    _VALUES,
+    DECLARE,
+    DETAIL,
+    FOUND,
+    PROOF,
+    READ,
+    WRITE,
+    Reading,
+    as_text,
+)
 from swarmproof.records.operations import FAIL, INFO, OK, HistoryError
 
 ACKNOWLEDGED: Final = 0
 INDETERMINATE: Final = 1
 REFUSED: Final = 2
 _OUTCOMES: Final = {OK: ACKNOWLEDGED, INFO: INDETERMINATE, FAIL: REFUSED}
+_STEPS: Final = {kind: kind for kind in (_CHANGE, _DELETE, _SAW)}
+
+
+class _Step(NamedTuple):
+    """One thing that was done to an entry: `kind` is the name of its event."""
+
+    kind: str
+    #: The entry's ref or id.
+    key: str
+    #: None for a deletion, a write without a value, and a read that found nothing.
+    values: Values | None
+    call_ns: int
+    #: `LARGEST` if it is indeterminate.
+    return_ns: int
+    outcome: int
+    request: str
+    #: It was retried, and an earlier attempt may still take effect.
+    may_repeat: bool = False
 
 
 @dataclass(slots=True)
@@ -37,6 +72,8 @@ class Writes:
     waited_until_ns: dict[str, int] = field(default_factory=dict)
     #: By ref, why a write is indeterminate, such as `PARTIAL` or `STOPPED`.
     causes: dict[str, str] = field(default_factory=dict)
+    #: By row, for the writes that have a value.
+    _values: dict[int, Values] = field(default_factory=dict)
 
     def ends(self) -> Ints:
         """When the client stopped waiting for each; `LARGEST` if it never did."""
@@ -58,6 +95,8 @@ class FinalRead:
     counts: Counter[str] = field(default_factory=Counter)
     #: By id, the ref that a lookup returned.
     stored: dict[str, str] = field(default_factory=dict)
+    #: By ref or id.
+    _values: dict[str, Values] = field(default_factory=dict)
 
 
 @dataclass(slots=True)
@@ -68,6 +107,9 @@ class LedgerHistory:
     read: FinalRead | None = None
     #: Why the read is missing or cannot be trusted.
     problem: str = ""
+    #: The changes, the deletions and what was passed to `saw`.
+    _steps: list[_Step] = field(default_factory=list)
+    _reads_may_be_stale: bool = False
 
 
 def ledgers_in(events: Iterable[Event]) -> dict[str, LedgerHistory]:
@@ -77,6 +119,9 @@ def ledgers_in(events: Iterable[Event]) -> dict[str, LedgerHistory]:
     try:
         for event in events:
             _, what, ref, call_ns, return_ns, status, _, name, request, _, _ = event[:]  # a plain tuple is faster
+            if what in _STEPS:
+                ledgers[name]._steps.append(_step(event))
+                continue
             if what != WRITE:
                 if what == DECLARE:  # before the writes that follow it are misread as damaged
                     LEDGER_FORMAT.check(ref, f"the ledger {name!r}", HistoryError)
@@ -84,7 +129,9 @@ def ledgers_in(events: Iterable[Event]) -> dict[str, LedgerHistory]:
                 continue
             writes, server_id = ledgers[name].writes, None
             if type(ref) is list:
-                ref, server_id, attempts = ref
+                ref, server_id, attempts, *values = ref
+                if values:
+                    writes._values[len(writes.refs)] = _checked(*values)
                 if attempts > 1:
                     writes.attempts[ref] = attempts
             if type(ref) is not str or not (server_id is None or type(server_id) is str):
@@ -104,17 +151,42 @@ def ledgers_in(events: Iterable[Event]) -> dict[str, LedgerHistory]:
     return dict(sorted(ledgers.items()))
 
 
+def _step(event: Event) -> _Step:
+    _, what, (key, values, *rest), call_ns, return_ns, status, _, _, request, _, _ = event[:]
+    values = None if what == _DELETE else _checked(values)
+    if return_ns is None:
+        return_ns = LARGEST
+    if what == _SAW:
+        age_ns, request = rest
+        call_ns = 0 if age_ns is None else call_ns - int(age_ns)
+        return _Step(_SAW, intern(key), values, call_ns, return_ns, ACKNOWLEDGED, intern(request))
+    return _Step(_STEPS[what], intern(key), values, call_ns, return_ns, _OUTCOMES[status], request or "", bool(rest))
+
+
+def _checked(values: Any) -> Values:
+    """`intern` refuses what is no string, and saves memory where values repeat."""
+    return intern(values) if type(values) is str else {intern(name): intern(one) for name, one in values.items()}
+
+
 def _complete(ledger: LedgerHistory, events: list[Event]) -> None:
-    by_kind: dict[str, list[Event]] = {what: [] for what in (DECLARE, DETAIL, PROOF, FOUND, READ)}
+    by_kind: dict[str, list[Event]] = {what: [] for what in (DECLARE, DETAIL, PROOF, FOUND, _VALUES, READ)}
     for event in events:
         if event.what not in by_kind:
             raise ValueError(f"unknown operation {event.what!r}")
         by_kind[event.what].append(event)
     for event in by_kind[DECLARE]:
+        if event.value.get("edits"):
+            ledger._reads_may_be_stale = bool(event.value.get("reads_may_be_stale"))
+            continue
         within_s, follows = event.value.get("within_s"), event.value.get("follows")
         ledger.within_s = None if within_s is None else float(within_s)
         ledger.follows = None if follows is None else str(follows)
-    _add_details(ledger.writes, by_kind[DETAIL])
+    if retracted := {one.value[0] for one in by_kind[DETAIL] if _UNOBSERVED_EDIT in one.value[3:]}:
+        ledger._steps = [
+            one._replace(outcome=INDETERMINATE, return_ns=LARGEST) if one.key in retracted and one.kind != _SAW else one
+            for one in ledger._steps
+        ]
+    _add_details(ledger.writes, [one for one in by_kind[DETAIL] if _UNOBSERVED_EDIT not in one.value[3:]])
     proofs, reads = by_kind[PROOF], by_kind[READ]
     is_proved = any(proof.status == OK for proof in proofs)
     if proofs and not is_proved:
@@ -125,7 +197,7 @@ def _complete(ledger: LedgerHistory, events: list[Event]) -> None:
         ledger.problem = f"the final read failed: {reads[-1].error or 'it did not finish'}"
     elif not is_proved:
         ledger.problem = "the reader was not proved on an acknowledged write"
-    elif read := _final_read(reads[-1], by_kind[FOUND]):
+    elif read := _final_read(reads[-1], by_kind[FOUND] + by_kind[_VALUES]):
         ledger.read, ledger.problem = read, str(read.how.doubt)
     else:
         ledger.problem = "the record of the final read is incomplete"
@@ -161,7 +233,9 @@ def _final_read(event: Event, chunks: list[Event]) -> FinalRead | None:
         if (chunk.client, number) != (event.client, fields["number"]):
             continue
         total += len(values)
-        if set(map(type, values)) == {str}:
+        if chunk.what == _VALUES:
+            read._values.update((key, _checked(one)) for key, one in values)
+        elif set(map(type, values)) == {str}:
             read.counts.update(values)
         else:
             read.stored.update(values)

@@ -2,18 +2,25 @@
 
 import inspect
 import sys
+import time
 from collections.abc import Callable, Iterable
 from datetime import timedelta
 from typing import Any, Final
 
 from swarmproof.fleet import extension  # noqa: F401  (attaches itself, so plain `locust` records and judges)
 from swarmproof.locust_adapter.frames import is_rerun
+from swarmproof.records._entry_values import Values, values_of
 from swarmproof.records.durations import parse_duration_s
+from swarmproof.records.recorder import recorder
+from swarmproof.redaction import redact
+from swarmproof.workloads.ledger._edits import Edit
+from swarmproof.workloads.ledger._read_times import follow_requests, read_began
 from swarmproof.workloads.ledger.attempts import Statuses
-from swarmproof.workloads.ledger.reading import register
-from swarmproof.workloads.ledger.write import Write, Writer
+from swarmproof.workloads.ledger.reading import LedgerFinalReader, register
+from swarmproof.workloads.ledger.write import Write, Writer, _key_text
 
 MAX_NAME_LENGTH: Final = 64
+_NO_VALUE: Final[Any] = object()
 
 #: By name, in the order of declaration: a ledger comes after the one that it follows.
 LEDGERS: Final[dict[str, "Ledger"]] = {}
@@ -27,9 +34,11 @@ class Ledger:
         with orders.write() as ref:  # in a task
             self.client.post("/orders", json={"ref": ref})
 
-    Pass one of two readers. `read(client)` returns or yields the refs or ids that exist. `lookup(client, key)` returns
-    the ref stored under an id or ref, None if there is none, or the number of matches. `client` is a requests session
-    for the users' host, or for `host`; `login(client)` runs first.
+    Pass one reader. `read(client)` returns or yields the refs or ids that exist. `lookup(client, key)` returns the ref
+    stored under an id or ref, None if there is none, or the number of matches. To check values too, pass
+    `entries(client)`, which gives pairs of a ref or id and its value, or `entry(client, key)`, which returns one value
+    or None. `listen(client)` runs throughout the test and yields each ref or id that arrives, as in a notification.
+    `client` is a requests session for the users' host, or for `host`; `login(client)` runs first.
 
     `within` is the time allowed for asynchronous work: seconds, a text such as "30s", or a timedelta. `follows`
     requires one entry for each entry found in another ledger. `acknowledged` and `refused` list HTTP statuses that mean
@@ -50,9 +59,18 @@ class Ledger:
         follows: "Ledger | None" = None,
         acknowledged: int | Iterable[int] = (),
         refused: int | Iterable[int] = (),
+        entries: Callable[[Any], Iterable[Any]] | None = None,
+        entry: Callable[[Any, Any], Any] | None = None,
+        listen: Callable[[Any], Iterable[Any]] | None = None,
     ) -> None:
         self.name = name
-        self.read, self.lookup, self.login = read, lookup, login
+        readers = {"read": read, "lookup": lookup, "entries": entries, "entry": entry, "listen": listen}
+        self._readers: dict[str, Any] = {argument: one for argument, one in readers.items() if one is not None}
+        self.read = next((one for one in (read, entries, listen) if one is not None), None)
+        self.lookup, self.login = entry if lookup is None else lookup, login
+        self._has_values = entries is not None or entry is not None
+        #: Whether a stale read is only noted.
+        self._reads_may_be_stale = False
         self.host = host
         self.follows = follows
         self._module = sys._getframe(1).f_globals
@@ -66,19 +84,62 @@ class Ledger:
             raise type(error)(f"{self!r}: {error}") from None
         LEDGERS[name] = self
         register(self)
+        if self._has_values:
+            follow_requests()
 
-    def write(self, ref: object = None) -> Write:
+    def write(self, ref: object = None, *, value: object = _NO_VALUE) -> Write:
         """`with ledger.write() as ref:` records all attempts in the block as one write.
 
-        Pass `ref` to use a unique value of your own instead of a generated one. Errors: TypeError, ValueError.
+        Pass `ref` to use a unique value of your own instead of a generated one. `value` is what the entry must hold
+        until it is changed; each key of a dict is a field of its own. Errors: TypeError, ValueError.
         """
+        values = None if value is _NO_VALUE else self._values_of(value, "write(value=)")
+        return Write(self._writer_for("write", is_edit=values is not None), ref, _caller(), values)
+
+    def change(self, ref: object, value: object) -> Write:
+        """`with ledger.change(ref, value):` records all attempts in the block as one edit of that entry.
+
+        `ref` may be the entry's assigned id. A dict changes only its own fields. Errors: TypeError, ValueError.
+        """
+        values = self._values_of(value, "change()")
+        return Edit(self._writer_for("change", is_edit=True), ref, _caller(), values)
+
+    def delete(self, ref: object) -> Write:
+        """`with ledger.delete(ref):` records all attempts in the block as one deletion of that entry."""
+        return Edit(self._writer_for("delete", is_edit=True), ref, _caller(), None)
+
+    def saw(self, ref: object, value: object, *, since: float | None = None) -> None:
+        """Record the value that a read returned for an entry; None if the entry was absent.
+
+        The read must include every edit that was acknowledged before it began. That is taken to be when the user's
+        latest reading request began, unless `since` gives it as `time.monotonic()`. Errors: TypeError, ValueError.
+        """
+        values, key = self._values_of(value, "saw()"), _key_text(self.name, "a ref or id", ref)
+        if since is not None and not 0 <= since <= time.monotonic():
+            raise ValueError(f"{self!r}: since= must be an earlier result of time.monotonic()")
+        began_ns, request = read_began(self.name, key) if since is None else (int(since * 1e9), "")
+        # A `listen` function runs in the master, which has no users' records.
+        has_users = recorder.events is not None or self.follows is not None
+        if log := self._writer_for("saw", is_edit=True).log if has_users else LedgerFinalReader._log_of(self.name):
+            log._saw(key, values, time.monotonic_ns() - began_ns if began_ns else None, redact(request))
+
+    def _values_of(self, value: object, call: str) -> Values:
+        if not self._has_values:
+            raise TypeError(f"{self!r}: {call} needs a reader that returns values; pass entries= or entry=")
+        try:
+            return values_of(value)
+        except (TypeError, ValueError) as error:
+            raise type(error)(f"{self!r}: {error}") from None
+
+    def _writer_for(self, call: str, *, is_edit: bool) -> Writer:
         if self.follows is not None:
-            raise TypeError(f"{self!r} has no writes of its own; call write() on {self.follows!r}, which it follows")
+            raise TypeError(f"{self!r} has no writes of its own; call {call}() on {self.follows!r}, which it follows")
         if self._writer is None or not self._writer.is_current:
             statuses = Statuses(self.acknowledged, self.refused, self.within_s is not None)
             self._writer = Writer(self.name, statuses, self.within_s)
-        caller = sys._getframe(1)
-        return Write(self._writer, ref, (caller.f_code.co_filename, caller.f_lineno))
+        if is_edit:
+            self._writer._declare_edits(reads_may_be_stale=self._reads_may_be_stale)
+        return self._writer
 
     def __repr__(self) -> str:
         return f"Ledger({self.name!r})"
@@ -90,12 +151,15 @@ class Ledger:
             raise ValueError(f"the name must have 1 to {MAX_NAME_LENGTH} printable characters")
         if self.name in LEDGERS and not is_rerun(LEDGERS[self.name]._module, self._module):
             raise ValueError("this name is already in use; declare each ledger once, at the top level of a module")
-        if self.read is None and self.lookup is None:
+        if not self._readers:
             raise TypeError("pass read=, which lists the refs that exist, or lookup=, which looks for one")
-        if self.read is not None and self.lookup is not None:
-            raise TypeError("pass either read= or lookup=, not both")
-        _check_function("read", self.read, "client")
-        _check_function("lookup", self.lookup, "client", "key")
+        if len(self._readers) > 1:
+            first, second, *_ = self._readers
+            raise TypeError(f"pass either {first}= or {second}=, not both")
+        for argument, function in self._readers.items():
+            _check_function(argument, function, "client", *(["key"] if self.read is None else []))
+        if "listen" in self._readers and self.within_s is None:
+            raise ValueError('listen= needs the time in which a message must arrive, such as within="3s"')
         _check_function("login", self.login, "client")
         if self.host is not None and not (isinstance(self.host, str) and self.host.startswith(("http://", "https://"))):
             raise ValueError("host= must be a URL that starts with http:// or https://")
@@ -105,6 +169,11 @@ class Ledger:
             raise ValueError("a ledger with follows= has no writes, so acknowledged= and refused= do not apply")
         if both := self.acknowledged & self.refused:
             raise ValueError(f"status {min(both)} is in both acknowledged= and refused=")
+
+
+def _caller() -> tuple[str, int]:
+    frame = sys._getframe(2)
+    return frame.f_code.co_filename, frame.f_lineno
 
 
 def _seconds(within: str | float | timedelta | None) -> float | None:

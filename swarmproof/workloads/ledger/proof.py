@@ -9,7 +9,8 @@ import gevent
 from gevent.event import Event
 
 from swarmproof.fleet._final_reads.phase import FinalReadPhase
-from swarmproof.records.events import EventLog
+from swarmproof.records._entry_values import digest_of, fields_of
+from swarmproof.records.events import EventLog, RecordedEvent
 from swarmproof.records.faults import read_faults
 from swarmproof.records.ledgers import LedgerLog
 from swarmproof.records.operations import OK, HistoryError
@@ -96,18 +97,26 @@ class Proof:
 
     def _prove_all(self, readers: list[Reader]) -> list[Reader]:
         """Returns those that need another attempt."""
+        edited: dict[str, dict[str, RecordedEvent]] = {}
         try:
-            writes = writes_of(self._phase.run, {one.origin for one in readers}, max_acknowledged=_CANDIDATES)
+            origins = {one.origin for one in readers}
+            writes = writes_of(self._phase.run, origins, max_acknowledged=_CANDIDATES, edited=edited)
         except HistoryError:  # the final read reports it
             return []
+        for name, events in edited.items():  # a script may only change entries that were there before
+            changes = (one for one in events.values() if one.value[1] is not None)
+            writes[name] = writes[name] or [
+                Write(one.value[0], None, one.status, one.call_ns, one.value[1]) for one in changes
+            ]
         return [reader for reader in readers if not self._prove(reader, writes[reader.origin])]
 
     def _prove(self, reader: Reader, writes: list[Write]) -> bool:
         """Whether no further attempt is needed."""
         writes = [write for write in writes if write.status == OK]
+        reader._fields.update(name for write in writes for name, _ in fields_of(write.values))
         if reader.ledger.lookup is None:
             return self._try(reader, writes)
-        writes = list(dict.fromkeys(writes[:_LOOKUPS] + writes[-_LOOKUPS:]))
+        writes = list({one[:2]: one for one in writes[:_LOOKUPS] + writes[-_LOOKUPS:]}.values())
         is_done = self._try(reader, writes)
         if not reader.is_proved and any(write.server_id is not None for write in writes):
             # The ids may be meant for another ledger, or for the script.
@@ -137,6 +146,14 @@ class Proof:
         name = reader.ledger.name
         if write := next(filter(snapshot.has, writes), None):
             reader.is_proved, reader.usual_redirects = True, reader.trace.redirects
+            for one in writes:
+                shown = dict(fields_of(snapshot._values.get(one.key, snapshot._values.get(one.ref))))
+                same = (
+                    field
+                    for field, token in fields_of(one.values)
+                    if digest_of(shown.get(field, "")) == digest_of(token)
+                )
+                reader._proved_fields.update(same)
             LedgerLog(self._log, name).proof(write.ref)
             self._phase.say(f"ledger {name}: the reader found an acknowledged write")
         return reader.is_proved

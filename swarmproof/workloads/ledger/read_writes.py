@@ -7,8 +7,9 @@ from typing import Final, NamedTuple, TypeVar
 
 import gevent
 
-from swarmproof.records.events import read_events
-from swarmproof.records.ledgers import _UNOBSERVED, DETAIL, LEDGER, WRITE, ref_and_id
+from swarmproof.records._entry_values import Values
+from swarmproof.records.events import RecordedEvent, read_events
+from swarmproof.records.ledgers import _CHANGE, _DELETE, _UNOBSERVED, DETAIL, LEDGER, WRITE, ref_and_id
 from swarmproof.records.operations import INFO, OK
 from swarmproof.records.run_directory import RunDirectory
 
@@ -26,6 +27,7 @@ class Write(NamedTuple):
     status: str
     #: When it returned or, if it did not, began.
     at_ns: int
+    values: Values | None = None
 
     @property
     def key(self) -> str:
@@ -43,8 +45,14 @@ def cooperatively(items: Iterable[T]) -> Iterator[T]:
             gevent.sleep(1e-6)  # sleep(0) would not poll the sockets
 
 
-def writes_of(run: RunDirectory, ledgers: Set[str], *, max_acknowledged: int | None = None) -> dict[str, list[Write]]:
-    """By ledger. Errors: HistoryError."""
+def writes_of(
+    run: RunDirectory,
+    ledgers: Set[str],
+    *,
+    max_acknowledged: int | None = None,
+    edited: dict[str, dict[str, RecordedEvent]] | None = None,
+) -> dict[str, list[Write]]:
+    """By ledger. `edited` receives, by ledger and key, the first change or deletion. Errors: HistoryError."""
     writes: dict[str, list[Write]] = {name: [] for name in ledgers}
     ids: dict[str, dict[str, list[str]]] = {name: {} for name in ledgers}
     retracted: set[str] = set()
@@ -60,8 +68,12 @@ def writes_of(run: RunDirectory, ledgers: Set[str], *, max_acknowledged: int | N
                 ids[name].setdefault(ref, []).append(server_id)
             if _UNOBSERVED in event.value[3:]:
                 retracted.add(ref)
+        elif event.what in (_CHANGE, _DELETE):
+            if edited is not None:
+                edited.setdefault(name, {}).setdefault(event.value[0], event)
         elif event.what == WRITE and name in acknowledged:
-            writes[name].append(Write(*ref_and_id(event), event.status, event.return_ns or event.call_ns))
+            values = None if isinstance(event.value, str) else next(iter(event.value[3:]), None)
+            writes[name].append(Write(*ref_and_id(event), event.status, event.return_ns or event.call_ns, values))
             acknowledged[name] += event.status == OK
             if acknowledged[name] == max_acknowledged:
                 del acknowledged[name]

@@ -13,8 +13,10 @@ from typing import TYPE_CHECKING, Any, Final
 
 import gevent
 
+from swarmproof.records._entry_values import Values, selected
 from swarmproof.records.ledgers import as_text
 from swarmproof.redaction import redact
+from swarmproof.workloads.ledger._listener import Listener
 from swarmproof.workloads.ledger.read_client import STALL_S, BrokenReader, ReadClient, ReadError, describe, time_limit
 from swarmproof.workloads.ledger.read_pages import MAX_SAMPLED_ROWS, Sample, _end_of_list
 from swarmproof.workloads.ledger.read_trace import Trace
@@ -36,7 +38,10 @@ _MAX_LOOKALIKES: Final = 1000
 
 _EXAMPLE: Final = 'return the refs or ids, such as [row["ref"] for row in client.get("/orders").json()]'
 
-Answer = bool | int | str
+_PAIRS: Final = 'return pairs, such as [(row["ref"], row["state"]) for row in client.get("/orders").json()]'
+
+#: A tuple holds the value that `entry` returned.
+Answer = bool | int | str | tuple[Values]
 
 
 @dataclass
@@ -54,6 +59,8 @@ class Snapshot:
     lookalikes: set[str] = field(default_factory=set, compare=False)
     #: Whether the application's responses show that the list has no further page.
     is_whole: bool = field(default=False, compare=False)
+    #: By ref or id, if the reader returns values.
+    _values: dict[str, Values] = field(default_factory=dict)
 
     def has(self, write: Write) -> bool:
         return write.is_in(self.found) or self.stored.get(write.key) == write.ref
@@ -83,6 +90,12 @@ class Reader:
         #: Of the latest read, and the redirects of the read that proved the reader.
         self.trace = Trace()
         self.usual_redirects: set[str] = set()
+        #: The fields that the users have written, and those that the proof has read as they were written.
+        self._fields: set[str] = set()
+        self._proved_fields: set[str] = set()
+        self._listener = (
+            Listener(ledger._readers["listen"], ledger, environment) if "listen" in ledger._readers else None
+        )
         self._environment = environment
         self._client: ReadClient | None = None
 
@@ -96,7 +109,7 @@ class Reader:
         """Collect what the list shows until `deadline`, when the users start."""
         with self._session(READ_S) as client:
             snapshot = Snapshot()
-            for value in self._values(client, snapshot):
+            for value, _ in self._values(client, snapshot):
                 if time.monotonic() >= deadline or snapshot.rows > MAX_BASELINE_ROWS:
                     return
                 self.baseline.add(value)
@@ -110,12 +123,14 @@ class Reader:
         wanted = {value for write in writes for value in (write.ref, write.key)}
         snapshot, previous = Snapshot(), ""
         with self._session(READ_S + PER_LISTED_S * len(writes)) as client:
-            for value in self._values(client, snapshot):
+            for value, content in self._values(client, snapshot):
                 if value and value == previous and len(self.trace.repeats) <= self.trace.responses:
                     self.trace.repeats.append(snapshot.rows - 1)
                 previous = value
                 if value in wanted:
                     snapshot.found[value] += 1
+                    if self.ledger._has_values and self._fields:
+                        snapshot._values[value] = self._selected(content)
                 else:
                     self._count_foreign(value, snapshot)
                 if snapshot.found.get(value, 0) > MAX_REPETITIONS or snapshot.rows > MAX_FOREIGN_ROWS + len(wanted):
@@ -149,7 +164,7 @@ class Reader:
 
         try:
             with time_limit(why_overdue):
-                if is_new and self.ledger.login is not None:
+                if is_new and self.ledger.login is not None and self._listener is None:
                     self.ledger.login(client)
                 client.error = client.last_response = None
                 client.trace = self.trace = Trace()
@@ -164,25 +179,35 @@ class Reader:
         finally:
             client.close()  # an idle connection would occupy a server thread; cookies and headers remain
 
-    def _values(self, client: ReadClient, snapshot: Snapshot) -> Iterator[str]:
+    def _values(self, client: ReadClient, snapshot: Snapshot) -> Iterator[tuple[str, object]]:
+        """Yield each ref or id, with its value if the reader returns values."""
         assert self.ledger.read is not None
-        result: Any = self.ledger.read(client)
+        result: Any = (self._listener.received if self._listener else self.ledger.read)(client)
+        has_values, (argument,) = self.ledger._has_values, self.ledger._readers
+        if has_values and isinstance(result, Mapping):
+            result = result.items()
         is_response = hasattr(result, "status_code")
         if is_response or isinstance(result, str | bytes | Mapping) or not isinstance(result, Iterable):
             _require_success(client)
-            raise BrokenReader(f"read= returned {_kind(result)}; {_EXAMPLE}")
+            raise BrokenReader(f"{argument}= returned {_kind(result)}; {_PAIRS if has_values else _EXAMPLE}")
         snapshot.shows_duplicates = not isinstance(result, Set | KeysView)
-        for value in cooperatively(result):
+        for item in cooperatively(result):
             client.active_at = time.monotonic()
             snapshot.rows += 1
+            value, content = _pair(item) if has_values else (item, None)
             if type(value) is not str and value is not None and (isinstance(value, bool) or not _is_scalar(value)):
                 advice = "return one column, such as [row[0] for row in rows], or use `yield from` for a page"
-                raise BrokenReader(
-                    f"read= returned {_kind(value)} as an item; {advice if isinstance(value, Sequence) else _EXAMPLE}"
-                )
-            yield "" if value is None else as_text(value)
+                advice = _PAIRS if has_values else advice if isinstance(value, Sequence) else _EXAMPLE
+                raise BrokenReader(f"{argument}= returned {_kind(value)} as an item; {advice}")
+            yield "" if value is None else as_text(value), content
         if not snapshot.rows:
             _require_success(client)
+
+    def _selected(self, content: object) -> Values:
+        try:
+            return selected(content, self._fields)
+        except TypeError as error:
+            raise BrokenReader(f"{next(iter(self.ledger._readers))}=: {error}") from None
 
     def _look_up(self, client: ReadClient, writes: Sequence[Write]) -> Snapshot:
         writes = [write for write in writes if write.server_id is not None] or writes
@@ -219,6 +244,8 @@ class Reader:
         answer = self.ledger.lookup(client, key)
         client.raise_caught_error()
         client.active_at = time.monotonic()
+        if self.ledger._has_values and answer is not None:
+            return (self._selected(answer),)
         if answer is None or isinstance(answer, bool):
             return bool(answer)
         if not _is_scalar(answer):
@@ -240,7 +267,10 @@ class Reader:
                 client.error = None
                 return
             except (LookupError, TypeError, ValueError) as error:
-                raise ReadError(f"lookup= must return False for a missing key, but raised {describe(error)}") from error
+                must = "entry= must return None" if self.ledger._has_values else "lookup= must return False"
+                raise ReadError(f"{must} for a missing key, but raised {describe(error)}") from error
+        if self.ledger._has_values:
+            raise BrokenReader(f"entry= returned a value for {key!r}, which was never written; it must return None")
         raise BrokenReader(
             f"lookup= returned {redact(repr(answer)):.60} for {key!r}, which was never written; "
             "it must return False, None or 0"
@@ -277,7 +307,10 @@ def _interpret(answers: Mapping[str, Answer], writes: Sequence[Write]) -> Snapsh
             snapshot.found[write.key] = answer
             continue
         snapshot.shows_duplicates = False
-        if answer is True or str(answer) == write.key:
+        if isinstance(answer, tuple):
+            snapshot.found[write.key] = 1
+            (snapshot._values[write.key],) = answer
+        elif answer is True or str(answer) == write.key:
             snapshot.found[write.key] = 1
         elif write.server_id is None:
             raise BrokenReader(
@@ -286,6 +319,12 @@ def _interpret(answers: Mapping[str, Answer], writes: Sequence[Write]) -> Snapsh
         else:
             snapshot.stored[write.key] = str(answer)
     return snapshot
+
+
+def _pair(item: Any) -> tuple[Any, object]:
+    if isinstance(item, str | bytes | Mapping) or not hasattr(item, "__getitem__") or len(item) != 2:
+        raise BrokenReader(f"entries= returned {_kind(item)} as an item, not a ref or id with its value; {_PAIRS}")
+    return item[0], item[1]
 
 
 def _exchange(response: Any) -> str:

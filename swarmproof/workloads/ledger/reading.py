@@ -8,13 +8,15 @@ from typing import TYPE_CHECKING, ClassVar, Final
 import gevent
 
 from swarmproof.fleet._final_reads.phase import READERS, FinalReader, FinalReadPhase
-from swarmproof.records.events import EventLog
+from swarmproof.records.events import EventLog, RecordedEvent
 from swarmproof.records.faults import read_faults
 from swarmproof.records.ledgers import LedgerLog, Reading
 from swarmproof.records.operations import OK
 from swarmproof.redaction import redact
+from swarmproof.workloads.ledger._expectations import Expectations, ValueSeries, expectations_of
 from swarmproof.workloads.ledger._lateness import Lateness
 from swarmproof.workloads.ledger._read_series import ReadSeries
+from swarmproof.workloads.ledger._untracked import successes
 from swarmproof.workloads.ledger.proof import Proof, why_unproved
 from swarmproof.workloads.ledger.read_client import RECOVERY_S, BrokenReader, describe
 from swarmproof.workloads.ledger.read_pages import why_truncated
@@ -43,14 +45,24 @@ _REPEATS: Final = 12
 _FEW_REPEATS: Final = 3
 _SLOW_REPEATS_S: Final = 1.5
 _EXAMPLES: Final = 3
+#: Messages about concurrent writes may overtake each other by so much.
+_REORDERED_NS: Final = 50_000_000
 
 
 class FinalRead:
     """The state of polling one ledger. `parent` is that of the ledger which it follows."""
 
     def __init__(
-        self, reader: Reader, writes: Sequence[Write], parent: "FinalRead | None", faults_ns: Sequence[int]
+        self,
+        reader: Reader,
+        writes: Sequence[Write],
+        parent: "FinalRead | None",
+        faults_ns: Sequence[int],
+        expected: Expectations | None = None,
     ) -> None:
+        self._edits = expected or Expectations()
+        reader._fields = self._edits.fields
+        writes = self._edits.applied_to(writes)
         self.reader, self._parent, self._faults_ns = reader, parent, faults_ns
         self._writes = writes
         if reader._ignores_ids:
@@ -63,6 +75,7 @@ class FinalRead:
         self._expected: list[Write] = []
         self._missing = 0
         self._series = ReadSeries()
+        self._values = ValueSeries(self._edits, self._writes, with_deletions=not parent or reader.ledger._has_values)
         self._lateness = Lateness(reader.ledger)
         for sample in (one for one in reader.samples if one.pages):
             self._lateness.add(sample.at_ns, (one for one in writes if not one.is_in(sample.values)), sample.pages)
@@ -131,6 +144,7 @@ class FinalRead:
         if not reader.trace.why_incomplete(reader.usual_redirects, is_list=is_list):
             pages = max(1, reader.trace.responses) if is_list else 1
             snapshot = self._series.add(snapshot, pages)
+            self._values.add(snapshot)
             if is_list or not self.error:  # after a failed read, some lookups are older
                 self._lateness.add(int(began * 1e9), (one for one in self._writes if not snapshot.has(one)), pages)
         expected = [one for one in self._writes if (parent._has(one) if parent else one.status == OK)]
@@ -142,17 +156,17 @@ class FinalRead:
         self._agreeing += 1
         self.snapshot, self.error, self._expected, self._last_at = snapshot, "", expected, began
         self._missing = sum(not snapshot.has(write) for write in expected)
-        has_orphans = self._has_orphans()
+        has_orphans, is_behind = self._has_orphans(), bool(self._missing or self._values.behind)
         if has_orphans and parent and began < parent._deadline and parent._within_s:
             self.is_settled = False  # their entries in the other ledger may still arrive
         elif began >= self._deadline:
-            self.is_settled, self.is_closed = True, bool(self._missing)
+            self.is_settled, self.is_closed = True, is_behind
         elif self._within_s and (
-            self._missing or has_orphans or (expected and self._faults_ns and snapshot.shows_duplicates)
+            is_behind or has_orphans or (expected and self._faults_ns and snapshot.shows_duplicates)
         ):
             self.is_settled = False  # after a fault, a job may be delivered again long after all are done
         else:
-            quiet_s = CONFIRM_S if self._missing or has_orphans else DRAIN_S if self._may_be_queued else _QUIET_S
+            quiet_s = CONFIRM_S if is_behind or has_orphans else DRAIN_S if self._may_be_queued else _QUIET_S
             self.is_settled = began - self._changed_at > quiet_s
 
     def _has(self, write: Write) -> bool:
@@ -169,23 +183,30 @@ class FinalRead:
             return False
         leader, writes = self._parent.snapshot, self._parent._writes
         uses_ids = any(one.server_id in leader.found or one.server_id in leader.stored for one in writes)
-        visible = (one for one in writes if one.server_id is not None or not uses_ids)
+        kept = (one for one in writes if one.ref not in self._edits.optional)
+        visible = (one for one in kept if one.server_id is not None or not uses_ids)
         return any(self.snapshot.has(one) and not leader.has(one) for one in visible)
 
     def progress(self) -> str:
         if self.error:
             return f"no final read: {self.error}" if self.is_settled else f"retrying the final read: {self.error}"
         text = f"found {len(self._expected) - self._missing} of {len(self._expected)} required writes"
+        if behind := len(self._values.behind):
+            text += f", and {behind} not as last edited"
         if self.is_settled:
             return f"final read {text}"
         if not self._within_s:
             return f"{text}; reading again"
         left = f"{max(self._deadline - time.monotonic(), 0):.0f} s"
-        return f"{text}; waiting up to {left}" if self._missing else f"{text}; watching for duplicates for up to {left}"
+        return (
+            f"{text}; waiting up to {left}"
+            if self._missing or behind
+            else f"{text}; watching for duplicates for up to {left}"
+        )
 
     def record(self, log: LedgerLog, number: int) -> None:
         snapshot = self.snapshot
-        if old := self.reader.baseline & snapshot.found.keys():
+        if old := (self.reader.baseline & snapshot.found.keys()) - {one.ref for one in self._edits.adopted}:
             self.error = (
                 f"the reader listed {len(old)} of this test's refs or ids, such as {redact(repr(min(old))):.60}, "
                 "before the load began, so old rows cannot be told from new ones; use the refs that write() generates"
@@ -200,13 +221,15 @@ class FinalRead:
             return
         is_lookup = self.reader.ledger.lookup is not None
         how = Reading(is_lookup, snapshot.shows_duplicates, self._last_at - self._first_at, self._doubt())
-        log.end_read(number, snapshot.found.elements(), self._with_findings(how), stored=snapshot.stored)
+        how = self._with_findings(how)._replace(edit_requests=successes(self.reader._environment.stats))
+        log.end_read(number, snapshot.found.elements(), how, stored=snapshot.stored, values=snapshot._values)
 
     def _with_findings(self, how: Reading) -> Reading:
         """Add what only the reader knows: how the reads differed, and the rows that belong to no write."""
         series, snapshot, old_rows = self._series, self.snapshot, self.reader.baseline_rows
         required = series.vanished & {value for write in self._expected for value in (write.ref, write.key)}
-        others = series.vanished - required
+        deleted = (one for one in self._writes if one.ref in self._edits.optional)
+        others = series.vanished - required - {value for write in deleted for value in (write.ref, write.key)}
         if self._parent and self._within_s:  # undoing half-done work, such as by a refund, is work too
             others &= series.returned
         unsteady = (others | series.unsteady) - required
@@ -223,6 +246,10 @@ class FinalRead:
             has_baseline=old_rows is not None,
             late=() if series.vanished else self._lateness.findings(snapshot.has),  # a stale copy proves no delay
             ignores_ids=self.reader._ignores_ids,
+            has_values=self.reader.ledger._has_values,
+            proved_fields=sorted(self.reader._proved_fields),
+            reverted=_counted(self._values.reverted),
+            reconnections=self.reader._listener.reconnections if self.reader._listener else 0,
         )
 
     def _doubt(self) -> str:
@@ -232,12 +259,13 @@ class FinalRead:
         if is_list and (why := reader.trace.why_repeated(duplicates)):
             return why
         if not self._missing:
-            return ""
+            return self._why_still_changing() if self._values.behind else ""
+        if reader._listener:
+            return reader._listener.doubt
         if why := reader.trace.why_incomplete(reader.usual_redirects, is_list=is_list):
             return why
-        is_changing = self._first_at < self._changed_at > self._last_at - CONFIRM_S
-        if is_changing and not self._within_s:
-            return f"the result was still changing after {SETTLE_S:g} s; set within= if the work is asynchronous"
+        if why := self._why_still_changing() or self._why_cut_off():
+            return why
         if self._first_at < self._changed_at == self._last_at:
             return ""  # a list that still grows has reached no limit
         return why_truncated(
@@ -253,6 +281,22 @@ class FinalRead:
             is_whole=self.snapshot.is_whole,
         )
 
+    def _why_still_changing(self) -> str:
+        if self._first_at < self._changed_at > self._last_at - CONFIRM_S and not self._within_s:
+            return f"the result was still changing after {SETTLE_S:g} s; set within= if the work is asynchronous"
+        return ""
+
+    def _why_cut_off(self) -> str:
+        """Recognize a list that a user fills, and so ends with the load."""
+        is_fixed = self._changed_at == self._first_at and not self.reader.trace.responses
+        if not (self._parent and self._within_s and is_fixed) or self._faults_ns:
+            return ""
+        missing = [one.at_ns for one in self._expected if not self.snapshot.has(one)]
+        arrived = [one.at_ns for one in self._expected if self.snapshot.has(one)]
+        if not arrived or min(missing) < max(max(missing) - self._within_s * 1e9, max(arrived) - _REORDERED_NS):
+            return ""
+        return "only the last writes are missing, and none came after the load; if a user receives them, use listen="
+
 
 def _counted(values: Collection[str]) -> list[int | str]:
     return [len(values), *(redact(value)[:60] for value in sorted(values)[:_EXAMPLES])] if values else []
@@ -263,6 +307,8 @@ class LedgerFinalReader(FinalReader):
 
     kind = "ledgers"
     ledgers: ClassVar[dict[str, "Ledger"]] = {}
+    #: The log of the current test, until its final read has ended.
+    _open_log: ClassVar[EventLog | None] = None
 
     def __init__(self, phase: FinalReadPhase) -> None:
         super().__init__(phase)
@@ -271,6 +317,9 @@ class LedgerFinalReader(FinalReader):
         for name, ledger in self.ledgers.items():
             follows = ledger.follows.name if ledger.follows else None
             LedgerLog(self._log, name).declare(within_s=ledger.within_s, follows=follows)
+        LedgerFinalReader._open_log = self._log
+        self._listeners = [one._listener for one in self._readers.values() if one._listener]
+        gevent.joinall([gevent.spawn(one.wait_until_connected) for one in self._listeners])
         self._proof = Proof(phase, list(self._readers.values()), self._log)
 
     @classmethod
@@ -278,24 +327,33 @@ class LedgerFinalReader(FinalReader):
         """Return the names of the ledgers."""
         return list(cls.ledgers)
 
+    @classmethod
+    def _log_of(cls, name: str) -> LedgerLog | None:
+        return LedgerLog(cls._open_log, name) if cls._open_log else None
+
     def read(self) -> None:
         """Poll every ledger until its result is settled, and record that."""
         try:
             self._proof.stop()
             self._poll(self._final_reads())
         finally:
+            for listener in self._listeners:
+                listener.stop()
+            LedgerFinalReader._open_log = None
             self._log.close()
 
     def _final_reads(self) -> dict[str, FinalRead]:
         run = self.phase.run
         faults_ns = [fault.effect_ns for fault in read_faults(run) if fault.effect_ns is not None]
-        writes = writes_of(run, {reader.origin for reader in self._readers.values()})
+        edited: dict[str, dict[str, RecordedEvent]] = {}
+        writes = writes_of(run, {reader.origin for reader in self._readers.values()}, edited=edited)
+        expected = expectations_of(run, {name for name in writes if name in edited or self.ledgers[name]._has_values})
         reads: dict[str, FinalRead] = {}
         prefixes = _own_prefixes(writes)
         for name, reader in self._readers.items():
             reader.prefixes = prefixes[reader.origin]
             parent = reads[reader.ledger.follows.name] if reader.ledger.follows else None
-            reads[name] = FinalRead(reader, writes[reader.origin], parent, faults_ns)
+            reads[name] = FinalRead(reader, writes[reader.origin], parent, faults_ns, expected.get(reader.origin))
         return reads
 
     def _poll(self, reads: dict[str, FinalRead]) -> None:

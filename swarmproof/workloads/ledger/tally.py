@@ -1,6 +1,7 @@
 """Matches a ledger's writes with its final read: how many copies of each write exist."""
 
 from collections import Counter
+from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import repeat
 from operator import is_not
@@ -21,6 +22,8 @@ class Tally:
     by_id: bool = False
     #: The values match both refs and ids, with different results.
     is_ambiguous: bool = False
+    #: The rows whose entries a user may have deleted.
+    released: Sequence[int] = ()
 
     @property
     def missing(self) -> Bools:
@@ -33,7 +36,9 @@ class Tally:
     @property
     def absent_indeterminate(self) -> Ints:
         """Row numbers."""
-        return np.flatnonzero(self.visible & (self.copies == 0) & (self.outcomes == INDETERMINATE))
+        is_absent = self.visible & (self.copies == 0) & (self.outcomes == INDETERMINATE)
+        is_absent[list(self.released)] = False
+        return np.flatnonzero(is_absent)
 
     @property
     def duplicated(self) -> Bools:

@@ -4,12 +4,13 @@ import itertools
 import logging
 import secrets
 from collections import defaultdict
-from collections.abc import Hashable
+from collections.abc import Hashable, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
 from gevent import GreenletExit, getcurrent
 
+from swarmproof.records._entry_values import Values
 from swarmproof.records._traffic import address_of
 from swarmproof.records.ledgers import (
     _AMBIGUOUS,
@@ -27,6 +28,7 @@ from swarmproof.records.ledgers import (
 from swarmproof.records.operations import FAIL, INFO, OK
 from swarmproof.records.recorder import recorder
 from swarmproof.workloads.ledger._opaque_clients import CALLS, imported_packages, note_use, notice_opaque_clients
+from swarmproof.workloads.ledger._read_times import note_block
 from swarmproof.workloads.ledger._wire import observe_sockets
 from swarmproof.workloads.ledger.attempts import (
     _REPEATING,
@@ -67,6 +69,16 @@ class Usual:
     unobserved: str = ""
 
 
+def _key_text(ledger: str, what: str, value: object) -> str:
+    has_text = isinstance(value, int | float) or type(value).__str__ is not object.__str__
+    if isinstance(value, bool) or not has_text:
+        raise TypeError(f"Ledger({ledger!r}): {what} must be a str, int or UUID, not {type(value).__name__}")
+    text = as_text(value)
+    if not 0 < len(text) <= MAX_KEY_LENGTH:
+        raise ValueError(f"Ledger({ledger!r}): {what} must have 1 to {MAX_KEY_LENGTH} characters")
+    return text
+
+
 class Writer:
     """What the writes of one ledger share in one process and one test."""
 
@@ -79,6 +91,8 @@ class Writer:
         self._numbers = itertools.count()
         self._given: set[str] = set()
         self._warnings: set[str] = set()
+        #: Whether it has recorded a value, a change or a deletion.
+        self._has_edits = False
         self.usual: defaultdict[Hashable, Usual] = defaultdict(Usual)
         follow_spawned_work()
         observe_sockets()
@@ -97,6 +111,11 @@ class Writer:
         """None once its test has ended: Locust does not stop the greenlets that tasks have spawned."""
         return LedgerLog(self._events, self.name) if self._events and self.is_current else None
 
+    def _declare_edits(self, *, reads_may_be_stale: bool) -> None:
+        if not self._has_edits and (log := self.log):
+            log._declare_edits(reads_may_be_stale=reads_may_be_stale)
+        self._has_edits = True
+
     def new_ref(self, given: object) -> str:
         if given is None:
             return f"{self._prefix}{next(self._numbers):07x}"
@@ -107,13 +126,7 @@ class Writer:
         return ref
 
     def key_text(self, what: str, value: object) -> str:
-        has_text = isinstance(value, int | float) or type(value).__str__ is not object.__str__
-        if isinstance(value, bool) or not has_text:
-            raise TypeError(f"Ledger({self.name!r}): {what} must be a str, int or UUID, not {type(value).__name__}")
-        text = as_text(value)
-        if not 0 < len(text) <= MAX_KEY_LENGTH:
-            raise ValueError(f"Ledger({self.name!r}): {what} must have 1 to {MAX_KEY_LENGTH} characters")
-        return text
+        return _key_text(self.name, what, value)
 
     def warn(self, message: str) -> None:
         if message not in self._warnings:
@@ -151,9 +164,9 @@ class Ref(str):
 class Write:
     """The context manager that `Ledger.write` returns. It never suppresses an exception."""
 
-    def __init__(self, writer: Writer, given: object, place: Hashable) -> None:
-        self._writer = writer
-        self._ref = writer.new_ref(given)
+    def __init__(self, writer: Writer, given: object, place: Hashable, values: Values | None = None) -> None:
+        self._writer, self._statuses, self._values = writer, writer.statuses, values
+        self._ref = self._key(given)
         self._usual = writer.usual[place, len(self._ref) >= MIN_SEARCHED_LENGTH]
         self._id: str | None = None
         self._override: str | None = None
@@ -163,12 +176,33 @@ class Write:
     def __str__(self) -> str:
         raise TypeError("write() does not return the ref; use `with ledger.write() as ref:`")
 
+    def _key(self, given: object) -> str:
+        return self._writer.new_ref(given)
+
+    def _log_begin(self, log: LedgerLog, client: int) -> int:
+        return log.begin_write(client, self._ref, self._values)
+
+    def _log_end(
+        self, log: LedgerLog, status: str, request: str, writing: Sequence[Attempt], raised: type[BaseException] | None
+    ) -> None:
+        assert self._number is not None
+        log.end_write(
+            self._number,
+            self._ref,
+            status,
+            server_id=self._id,
+            attempts=times_sent(writing),
+            request=request,
+            cause=self._cause(list(writing), raised) if status == INFO and not self._override else "",
+            values=self._values,
+        )
+
     def __enter__(self) -> Ref:
         if self._number is not None:
-            raise RuntimeError(f"Ledger({self._writer.name!r}): call write() again for each with-block")
+            raise RuntimeError(f"Ledger({self._writer.name!r}): each with-block needs a new call")
         self._unobserved = observe_imported_clients()
         log = self._writer.log
-        self._number = log.begin_write(getattr(getcurrent(), "minimal_ident", 0), self._ref) if log else 0
+        self._number = self._log_begin(log, getattr(getcurrent(), "minimal_ident", 0)) if log else 0
         self._block = Block(self._ref)
         self._packages = imported_packages()
         usual = self._usual
@@ -197,17 +231,15 @@ class Write:
             block.on_late_request = self._retract
             block.watch()
         parts = [describe(writing or block.attempts), f"ended by {kind.__name__}" if kind else ""]
-        is_declared = status == OK and any(one.status == 207 in self._writer.statuses.acknowledged for one in writing)
+        is_declared = status == OK and any(one.status == 207 in self._statuses.acknowledged for one in writing)
         parts.append(_BY_SCRIPT if writing and (self._override == OK or is_declared) else "")
         request = as_text("; ".join(filter(None, parts)))
         if log := self._writer.log:
-            attempts = times_sent(writing)
-            cause = self._cause(writing, kind) if status == INFO and not self._override else ""
-            log.end_write(
-                self._number, self._ref, status, server_id=self._id, attempts=attempts, request=request, cause=cause
-            )
+            self._log_end(log, status, request, writing, kind)
             if status == OK:
                 self._note_servers(writing)
+        if self._writer._has_edits:
+            note_block(self._writer.name, self._ref, self._id)
 
     def assign(self, server_id: object) -> None:
         text = self._writer.key_text("an id", server_id)
@@ -246,7 +278,7 @@ class Write:
 
     def _note_servers(self, writing: list[Attempt]) -> None:
         """Where the write was acknowledged, if that is known for every step that may have stored it."""
-        steps = [one for one in writing if self._writer.statuses.acknowledges(one)]
+        steps = [one for one in writing if self._statuses.acknowledges(one)]
         if steps and all(one.peer for one in steps):
             servers = {address_of(*one.peer) for one in steps if one.peer}
             was_redirected = any(one.is_redirect or one.previous_hop for one in writing)
@@ -256,12 +288,12 @@ class Write:
         """A write that was acknowledged on its own does not depend on the writes nested in its block."""
         writing = writing_attempts(block.attempts, self._ref)
         own = [one for one in writing if one.depth <= block.depth]
-        if len(own) < len(writing) and self._identifies(own) and outcome(own, self._writer.statuses) == OK:
+        if len(own) < len(writing) and self._identifies(own) and outcome(own, self._statuses) == OK:
             return own
         return writing
 
     def _cause(self, writing: list[Attempt], raised: type[BaseException] | None) -> str:
-        is_stopped, statuses = raised is GreenletExit, self._writer.statuses
+        is_stopped, statuses = raised is GreenletExit, self._statuses
         if raised is None and any(one.is_unobserved for one in writing):
             return _UNOBSERVED
         if is_stopped and writing and writing[-1].status is None:  # it was interrupted, and has not failed
@@ -281,7 +313,7 @@ class Write:
 
     def _may_be_confirmed(self, writing: list[Attempt], raised: type[BaseException] | None) -> bool:
         """Whether the server may have confirmed an indeterminate write, so that its absence would be a loss."""
-        statuses = self._writer.statuses
+        statuses = self._statuses
         if any(one.status in statuses.refused for one in writing):
             return False
         # Unlike a 200, these statuses cannot wrap an error.
@@ -309,11 +341,11 @@ class Write:
         self._usual.evidence = max(self._usual.evidence, self._evidence(writing))
         if observe_imported_clients() != self._unobserved:  # a client was first imported in this block
             return INFO
-        status = outcome(writing, self._writer.statuses) if block.attempts else OK
+        status = outcome(writing, self._statuses) if block.attempts else OK
         if status == FAIL:
             return INFO if block.has_running_work() else FAIL
         if status == OK:
-            is_certain = not _is_ambiguous(writing, self._writer.statuses)
+            is_certain = not _is_ambiguous(writing, self._statuses)
             return OK if is_certain and self._is_complete(block, writing, raised) else INFO
         if raised is None:
             self._advise(block, writing)
@@ -328,7 +360,7 @@ class Write:
         has_all_steps = identified and steps >= usual.steps
         # A read-back that fails or never ends because the order is lost must not excuse the loss.
         tail = block.attempts[block.attempts.index(writing[-1]) :] if writing else []
-        last_has_failed = len(tail) > 1 and not self._writer.statuses.acknowledges(tail[-1])
+        last_has_failed = len(tail) > 1 and not self._statuses.acknowledges(tail[-1])
         if raised or block.has_failed_work():
             has_moved_on = any(not one.is_redirect for one in tail[:-1])
             is_comparable = usual.steps > 0 or (last_has_failed and issubclass(raised or Exception, Exception))

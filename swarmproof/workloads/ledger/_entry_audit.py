@@ -1,0 +1,204 @@
+"""What became of a ledger's changes and deletions, and whether its users' reads were current."""
+
+import re
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from swarmproof.judge.checker import Asked
+from swarmproof.judge.foreign.events import LARGEST
+from swarmproof.judge.run_events import Ints
+from swarmproof.judge.verdict import plural
+from swarmproof.records._entry_values import WHOLE, Values, digest_of, fields_of, label_of, token_of
+from swarmproof.records.ledgers import _CHANGE, _DELETE, _SAW, READ, WRITE
+from swarmproof.workloads.ledger._entries import Entry
+from swarmproof.workloads.ledger._value_check import (
+    CAME_BACK,
+    LOST_EDITS,
+    REFUSED_EDITS,
+    STALE_READS,
+    WRONG_CONTENTS,
+    Finding,
+    ValueCheck,
+)
+from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, FinalRead, LedgerHistory, Writes, _Step
+from swarmproof.workloads.ledger.tally import Tally
+
+KINDS: Final = (LOST_EDITS, CAME_BACK, WRONG_CONTENTS, REFUSED_EDITS, STALE_READS)
+_NULL: Final = token_of(None)
+_STOPPED: Final = re.compile(r"^$|ended by GreenletExit$")
+#: A step that is in flight when a fault begins has been sent at most so long before.
+_IN_FLIGHT_NS: Final = 1_000_000_000
+
+
+def release_deleted(entries: Sequence[Entry], outcomes: Ints) -> list[int]:
+    """Make the writes optional whose entries may have been deleted. Returns their rows."""
+    rows = [entry.row for entry in entries if entry.row is not None and entry.deletions()]
+    outcomes[[row for row in rows if outcomes[row] == ACKNOWLEDGED]] = INDETERMINATE
+    return rows
+
+
+class EntryAudit:
+    """Compares the entries with one final read. A follower's read is compared with the entries that it follows."""
+
+    def __init__(
+        self, entries: Sequence[Entry], writes: Writes, ledger: LedgerHistory, counted: Tally, asked: Asked
+    ) -> None:
+        assert ledger.read is not None
+        self._writes, self._counted, self._asked = writes, counted, asked
+        self._read: FinalRead = ledger.read
+        self._is_follower = ledger.follows is not None
+        self._within_ns = int((ledger.within_s or 0) * 1e9)
+        self._final = _Step(READ, "", None, ledger.read.call_ns, LARGEST, ACKNOWLEDGED, "the final read")
+        #: Why finding nothing would prove nothing.
+        self.gap = ""
+        #: The acknowledged steps that name neither a write of this test nor an entry of the final read, by kind.
+        self.unmatched = Counter[str]()
+        #: The number of deleted entries whose ids may belong to others now.
+        self.reused_ids = 0
+        self.values = ValueCheck(ledger.read.call_ns, self._within_ns)
+        found = [one for entry in entries for one in self._check(entry)]
+        found += self._proved(self.values.findings())
+        self.findings: dict[str, list[Finding]] = {kind: [] for kind in KINDS}
+        counted_once: set[tuple[str, str, int]] = set()
+        for one in sorted(map(self._lost_in_fault, found), key=lambda one: one.step.call_ns):
+            subject = one.read if one.kind == STALE_READS else one.entry if one.kind == WRONG_CONTENTS else one.step
+            if (key := (one.kind, one.entry.key, getattr(subject, "call_ns", 0))) not in counted_once:
+                counted_once.add(key)
+                self.findings[one.kind].append(one)
+
+    def _check(self, entry: Entry) -> Iterator[Finding]:
+        exists, final = self._state(entry)
+        deletions = entry.deletions()
+        if deletions and exists and self._may_be_another(entry, final):
+            self.reused_ids += 1
+            exists, final = False, None
+        deletion = entry.final_deletion() if deletions else None
+        if deletion and exists:
+            if deletion.return_ns < self._read.call_ns:
+                yield Finding(CAME_BACK, entry, deletion, self._final)
+            final = None
+        elif not exists and entry.row is None:
+            self.unmatched.update(one.kind for one in entry.steps if one.kind != _SAW and one.outcome == ACKNOWLEDGED)
+        elif not (exists or deletions) and self._is_optional(entry):  # but a change shows that it existed
+            done = (one for one in entry.steps if one.kind == _CHANGE and one.outcome == ACKNOWLEDGED)
+            yield from (Finding(LOST_EDITS, entry, one, self._final) for one in done)
+        if not self._is_follower and any(step.kind == _SAW for step in entry.steps):
+            entry = self._without_absences(entry)
+            yield from self._stale_existence(entry, deletions, deletion, exists)
+        self.values.add(entry, final, with_reads=not self._is_follower)
+
+    def _is_optional(self, entry: Entry) -> bool:
+        """Return whether the final read could show an entry whose write is indeterminate."""
+        if self._is_follower or entry.row is None:
+            return False
+        return bool(self._counted.visible[entry.row] and self._counted.outcomes[entry.row] == INDETERMINATE)
+
+    def _state(self, entry: Entry) -> tuple[bool, Values | None]:
+        """Return whether the final read has the entry, and its value there."""
+        read = self._read
+        if entry.row is None:
+            return read.counts[entry.key] > 0, read._values.get(entry.key)
+        if not self._counted.copies[entry.row]:
+            return False, None
+        key = self._writes.ids[entry.row] if self._counted.by_id else None
+        return True, read._values.get(key or entry.key)
+
+    def _may_be_another(self, entry: Entry, final: Values | None) -> bool:
+        """Return whether the id of a deleted entry may have been given to one that this test does not know."""
+        if not self._counted.by_id or self._read.stored or entry.row is None:
+            return False
+        written = {(name, digest_of(token)) for one in entry.edits() for name, token in fields_of(one.values)}
+        if written and final is not None:
+            return written.isdisjoint((name, digest_of(token)) for name, token in fields_of(final))
+        deleted_ns = entry.deletions()[0].call_ns
+        writes = self._writes
+        return any(one is None and writes.return_ns[row] > deleted_ns for row, one in enumerate(writes.ids))
+
+    @staticmethod
+    def _without_absences(entry: Entry) -> Entry:
+        """`saw(ref, None)` means that the entry was absent, unless None was written to it."""
+        if not any(step.values == _NULL and step.kind == _SAW for step in entry.steps):
+            return entry
+        if any(step.values == _NULL for step in entry.edits()):
+            return entry
+        steps = [one._replace(values=None) if one.values == _NULL else one for one in entry.steps]
+        return Entry(entry.row, entry.key, steps)
+
+    def _stale_existence(
+        self, entry: Entry, deletions: Sequence[_Step], deletion: _Step | None, exists: bool
+    ) -> Iterator[Finding]:
+        """An entry that is wrong in the final read has been counted as lost, or as come back."""
+        write = entry.steps[0]
+        existed = write.kind == WRITE and write.outcome == ACKNOWLEDGED and (exists or bool(deletions))
+        for read in (step for step in entry.steps if step.kind == _SAW):
+            began_ns = read.call_ns - self._within_ns
+            if read.values is not None:
+                if deletion and not exists and deletion.return_ns < began_ns:
+                    yield Finding(STALE_READS, entry, deletion, read)
+            elif existed and write.return_ns < began_ns and all(one.call_ns > read.return_ns for one in deletions):
+                yield Finding(STALE_READS, entry, write, read)
+
+    def _proved(self, findings: Sequence[Finding]) -> Iterator[Finding]:
+        """A field that was never read as it was written is probably read in another form, and proves nothing."""
+        matched = self.values.matched
+        proved = {READ: matched[READ] | set(self._read.how.proved_fields), _SAW: matched[_SAW]}
+        for one in findings:
+            if one.field in proved[one.read.kind] or one.kind != WRONG_CONTENTS:
+                yield one
+            elif not self.gap:
+                who = "the reader never returned" if one.read.kind == READ else "saw() was never given"
+                what = "a value" if one.field == WHOLE else f"a value of {one.field!r}"
+                self.gap = (
+                    f"{who} {what} that was written; for {one.entry.key} it had {label_of(one.seen)} "
+                    f"instead of {label_of(one.written)}"
+                )
+
+    def _lost_in_fault(self, one: Finding) -> Finding:
+        """An edit that no read has shown since a fault is lost, although a later one may have replaced it."""
+        if one.kind != STALE_READS or one.step.kind != _CHANGE:
+            return one
+        healed = [fault.healed_ns for fault in self._asked.faults if fault.healed_ns]
+        since_ns = max((at for at in healed if one.step.return_ns < at < one.read.call_ns - self._within_ns), default=0)
+        if not since_ns:
+            return one
+        later = [step.values for step in one.entry.steps if step.kind == _SAW and step.call_ns > since_ns]
+        shown = (
+            token
+            for values in (*later, self._state(one.entry)[1])
+            for name, token in fields_of(values)
+            if name == one.field
+        )
+        return one if digest_of(one.written) in map(digest_of, shown) else one._replace(kind=LOST_EDITS)
+
+
+def step_counts(steps: Sequence[_Step]) -> dict[str, int]:
+    """Return the numbers of acknowledged changes and deletions, of indeterminate ones, and of reads."""
+    counts = Counter((step.kind, step.outcome) for step in steps)
+    return {
+        "changes": counts[_CHANGE, ACKNOWLEDGED],
+        "deletions": counts[_DELETE, ACKNOWLEDGED],
+        "indeterminate_edits": counts[_CHANGE, INDETERMINATE] + counts[_DELETE, INDETERMINATE],
+        "reads_of_users": counts[_SAW, ACKNOWLEDGED],
+    }
+
+
+def unexplained_steps(steps: Sequence[_Step], asked: Asked) -> Iterator[tuple[bool, str]]:
+    """Describe the indeterminate changes and deletions outside the faults, and yield whether they are the majority."""
+    if (windows := asked._fault_windows) is None:
+        return
+    for kind, noun in ((_CHANGE, "change"), (_DELETE, "deletion")):
+        ended = [
+            one
+            for one in steps
+            if one.kind == kind and (one.outcome != INDETERMINATE or not _STOPPED.search(one.request))
+        ]
+        open_steps = [
+            one
+            for one in ended
+            if one.outcome == INDETERMINATE
+            and not any(first - _IN_FLIGHT_NS <= one.call_ns <= last for first, last in windows)
+        ]
+        if open_steps:
+            text = f"no fault explains {plural(len(open_steps), f'indeterminate {noun}')} of {len(ended)}"
+            yield 2 * len(open_steps) > len(ended), f"{text} ({open_steps[0].request})"

@@ -1,0 +1,59 @@
+"""Keeps what the script itself deleted or changed, outside a ledger's blocks, from being blamed on the application."""
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+import numpy as np
+
+from swarmproof.judge.checker import Asked
+from swarmproof.judge.verdict import plural
+from swarmproof.records.ledgers import _CHANGE, _DELETE, _SAW, Reading
+from swarmproof.workloads.ledger._entry_audit import EntryAudit
+from swarmproof.workloads.ledger._entry_evidence import entries
+from swarmproof.workloads.ledger._untracked import untracked
+from swarmproof.workloads.ledger._value_check import LOST_EDITS, STALE_READS, WRONG_CONTENTS
+from swarmproof.workloads.ledger.history import Writes, _Step
+from swarmproof.workloads.ledger.tally import Tally
+
+
+class Excuses(NamedTuple):
+    """Each method removes the findings that are in doubt, and returns why the check is then incomplete."""
+
+    writes: Writes
+    steps: Sequence[_Step]
+    how: Reading
+    edits: EntryAudit | None
+
+    def for_missing_writes(self, counted: Tally, asked: Asked) -> str:
+        """Each untracked deletion excuses one, those furthest from a fault first."""
+        rows = np.flatnonzero(counted.lost)
+        count, what = self._untracked(_DELETE) if len(rows) else (0, "")
+        if not count:
+            return ""
+        call = np.asarray(self.writes.call_ns)[rows]
+        distances = [np.abs(call - fault.effect_ns) for fault in asked.faults] or [-call]
+        counted.visible[rows[np.argsort(-np.min(distances, axis=0), kind="stable")[:count]]] = False
+        return f"{plural(min(count, len(rows)), 'missing write')} may have been deleted: {what}"
+
+    def for_other_contents(self) -> str:
+        """The untracked changes excuse all such entries, or none."""
+        if self.edits is None:
+            return ""
+        kinds = LOST_EDITS, WRONG_CONTENTS, STALE_READS
+        keys = {one.entry.key for kind in kinds for one in self.edits.findings[kind]}
+        count, what = self._untracked(_CHANGE) if keys or self.edits.unmatched[_CHANGE] else (0, "")
+        if not count or count < len(keys):
+            return ""
+        for kind in kinds:
+            self.edits.findings[kind].clear()
+        return f"{entries(len(keys))} with other contents may have been changed: {what}" if keys else what
+
+    def _untracked(self, kind: str) -> tuple[int, str]:
+        """Count the changes or deletions that are recorded for no entry, and say what they were."""
+        descriptions = filter(None, self.writes.requests), (one.request for one in self.steps if one.kind != _SAW)
+        count, name = untracked(kind, self.how.edit_requests, *descriptions)
+        unmatched = self.edits.unmatched[kind] if self.edits else 0
+        if count:
+            return count + unmatched, f"{plural(count, 'request')} {name} succeeded outside a {kind}() block"
+        blocks = plural(unmatched, f"{kind}() block")
+        return unmatched, f"{blocks} named no entry that the reader lists; pass the ref, or assign() the id"

@@ -1,0 +1,1 @@
+"""Ledgers with values, against a model and against the tables of an application with planted bugs."""

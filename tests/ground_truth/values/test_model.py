@@ -1,0 +1,214 @@
+"""Simulated histories of edits, judged against what the simulated server really did."""
+
+from collections import Counter
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from swarmproof.judge.checker import Asked
+from swarmproof.judge.foreign.events import made_event
+from swarmproof.records._entry_values import digest_of, label_of, selected, token_of, values_of
+from swarmproof.records.faults import FaultPeriod
+from swarmproof.records.ledgers import Reading
+from swarmproof.workloads.ledger.checker import check_ledgers
+from swarmproof.workloads.ledger.history import ledgers_in
+
+KINDS = ("lost", "lost_edits", "came_back", "wrong_contents", "refused_edits", "stale_reads")
+END = 10**6
+
+
+class Story:
+    """Builds the events of one ledger. Steps follow each other unless times are given."""
+
+    def __init__(self, within_s=None):
+        self.events, self.now = [], 10
+        self.add("declare", {"format": 2, "within_s": within_s})
+        self.add("proof", "a")
+
+    def add(self, what, value, status="ok", request=None, at=None):
+        call, end = at or (self.now, self.now + 5)
+        self.now = max(self.now, end) + 5
+        end = None if status == "info" else end
+        self.events.append(made_event((1, what, value, call, end, status, False, "orders", request, False, None)))
+        return self
+
+    def write(self, ref, value, status="ok", id=None, **more):
+        return self.add("write", [ref, id, 1, values_of(value)], status, **more)
+
+    def change(self, ref, value, status="ok", repeats=False, **more):
+        return self.add("change", [ref, values_of(value), *[True] * repeats], status, **more)
+
+    def delete(self, ref, status="ok", **more):
+        return self.add("delete", [ref, None], status, **more)
+
+    def saw(self, ref, value, **more):
+        return self.add("saw", [ref, values_of(value), 0, "GET /orders"], **more)
+
+    def check(self, table, asked=None, **how):
+        self.now = END
+        found, values = list(table), [[key, values_of(value)] for key, value in table.items()]
+        for what, chunk in (("found", found), ("values", values)) if table else ():
+            self.add(what, [0, chunk])
+        how = Reading(**{"has_values": True, "proved_fields": ["", "a", "b"]} | how)._asdict()
+        self.add("read", how | {"number": 0, "total": 2 * len(table)})
+        (check,) = check_ledgers(ledgers_in(self.events), asked or Asked(start_ns=0, _fault_windows=[]))
+        return check
+
+    def found(self, table, asked=None, **how):
+        evidence = self.check(table, asked, **how).evidence
+        return {kind: evidence[kind] for kind in KINDS if evidence[kind]}
+
+
+OPERATION = st.tuples(
+    st.sampled_from("xy"),
+    st.sampled_from(["change", "change", "saw", "saw", "delete"]),
+    st.sampled_from(["ok", "ok", "ok", "info", "dropped", "fail"]),
+    st.integers(0, 3),
+    st.integers(0, 40),
+    st.integers(0, 40),
+)
+
+
+@settings(max_examples=400, deadline=None, derandomize=True)
+@given(st.lists(OPERATION, max_size=14), st.booleans())
+def test_a_correct_server_is_never_accused(operations, is_unique):
+    """Each operation takes effect at one moment of its interval, or later if it is indeterminate."""
+    story, table = Story().write("x", "first").write("y", "first"), {"x": "first", "y": "first"}
+    for place, (ref, what, outcome, number, before, after) in enumerate(operations):
+        moment, value = 1000 + 10 * place, f"v{place if is_unique else number}"
+        at, status = (moment - before, moment + after), "info" if outcome == "dropped" else outcome
+        if what == "saw":
+            story.saw(ref, table.get(ref), at=at)
+        elif what == "delete":
+            story.delete(ref, status, at=at)
+            if outcome in ("ok", "info"):
+                table.pop(ref, None)
+        elif ref in table:
+            story.change(ref, value, status, at=at)
+            if outcome in ("ok", "info"):
+                table[ref] = value
+    assert story.found(table) == {}
+
+
+FATES = st.sampled_from(["right", "right", "reverts", "garbles", "returns", "deleted", "vanishes", "lags"])
+
+
+@settings(max_examples=150, deadline=None, derandomize=True)
+@given(st.lists(st.tuples(FATES, st.integers(1, 4), st.integers(0, 3)), min_size=1, max_size=6), st.booleans())
+def test_the_counts_are_those_of_the_planted_faults(entries, has_fields):
+    def value(text):
+        return {"a": text, "b": "same"} if has_fields else text
+
+    story, table, truth = Story().write("proof", value("v0")).saw("proof", value("v0")), {"proof": value("v0")}, Counter()
+    for ref, (fate, changes, kept) in zip("uvwxyz", entries, strict=False):
+        story.write(ref, value("v0"))
+        for number in range(1, changes + 1):
+            story.change(ref, {"a": f"v{number}"} if has_fields else f"v{number}")
+        kept %= changes
+        if fate in ("returns", "deleted"):
+            story.delete(ref)
+        if fate == "lags":
+            story.saw(ref, value(f"v{kept}"))
+        if fate not in ("deleted", "vanishes"):
+            table[ref] = value({"reverts": f"v{kept}", "garbles": ""}.get(fate, f"v{changes}"))
+        kinds = {"garbles": "wrong_contents", "returns": "came_back", "vanishes": "lost", "lags": "stale_reads"}
+        truth.update([kinds[fate]] if fate in kinds else ["lost_edits"] * (changes - kept) * (fate == "reverts"))
+    assert story.found(table) == truth
+
+
+def new():
+    return Story().write("x", "new")
+
+
+@pytest.mark.parametrize(
+    ("story", "table", "expected"),
+    [
+        (new().change("x", "paid").change("x", "new").change("x", "paid"), {"x": "new"}, {"lost_edits": 1}),
+        (new().change("x", "paid").change("x", "new").saw("x", "paid"), {"x": "new"}, {"stale_reads": 1}),
+        (new().change("x", "paid", "fail"), {"x": "paid"}, {"refused_edits": 1}),
+        (new().change("x", "paid", repeats=True).change("x", "sent"), {"x": "paid"}, {}),
+        (new().change("x", "paid", "info").saw("x", "paid").change("x", "sent"), {"x": "paid"}, {"lost_edits": 1}),
+        (new().change("x", "paid").saw("x", "new").delete("x"), {}, {"stale_reads": 1}),
+        (new().saw("x", None), {"x": "new"}, {"stale_reads": 1}),
+        (new().change("x", None).saw("x", None), {"x": None}, {}),
+        (new().delete("x").saw("x", "new"), {}, {"stale_reads": 1}),
+        (new().saw("x", "new").saw("x", "ne"), {"x": "new"}, {"wrong_contents": 1}),
+        (new().delete("x", "fail"), {}, {"lost": 1}),
+        (new().delete("x", "info"), {}, {}),
+        (Story().write("x", "new", "info").change("x", "paid"), {}, {"lost_edits": 1}),
+        (Story().write("x", "new", at=(10, 90)).change("x", "paid", at=(40, 50)), {"x": "new"}, {"lost_edits": 1}),
+        (Story().change("old", "paid"), {"old": "seeded"}, {"lost_edits": 1}),
+        (Story().saw("old", "paid").change("old", "sent").change("old", "paid"), {"old": "paid"}, {}),
+        (Story(within_s=1).write("x", "new").change("x", "paid").saw("x", "new"), {"x": "paid"}, {}),
+        (Story(within_s=1).write("x", "new").change("x", "paid"), {"x": "new"}, {"lost_edits": 1}),
+    ],
+)
+def test_edits_are_judged_in_order(story, table, expected):
+    assert story.found(table) == expected
+
+
+@pytest.mark.parametrize(("method", "expected"), [("PATCH", {"came_back": 1}), ("PUT", {})])
+def test_only_a_put_may_undo_a_concurrent_deletion(method, expected):
+    story = new().delete("x", at=(100, 140)).change("x", "paid", at=(101, 145), request=f"{method} /x -> 200")
+    assert story.found({"x": "paid"}) == expected
+
+
+@pytest.mark.parametrize(("successor", "expected"), [("ok", {}), ("info", {}), (None, {"came_back": 1})])
+def test_a_reused_id_is_no_entry_that_came_back(successor, expected):
+    story = Story().write("x", "first", id="7").change("7", "second").delete("7")
+    if successor:
+        story.write("y", "third", successor, id="7" if successor == "ok" else None)
+    assert story.found({"7": "third" if successor else "second"}) == expected
+
+
+@pytest.mark.parametrize(("healed_ns", "kind"), [(150, "lost_edits"), (50, "stale_reads")])
+def test_an_edit_that_a_fault_took_is_lost_although_it_was_replaced(healed_ns, kind):
+    story = new().change("x", "paid", at=(100, 110)).saw("x", "new", at=(200, 210)).change("x", "sent")
+    fault = FaultPeriod("power app", healed_ns - 20, healed_ns - 10, healed_ns)
+    assert story.found({"x": "sent"}, Asked(start_ns=0, faults=[fault])) == {kind: 1}
+
+
+def test_a_reader_that_never_shows_a_written_value_proves_nothing():
+    check = new().write("y", "new").check({"x": "NEW", "y": "NEW"}, proved_fields=[])
+    assert (check.verdict, check.evidence["wrong_contents"]) == ("unknown", 0)
+
+
+def test_a_dead_worker_may_have_made_any_edit():
+    check = new().change("x", "paid").check({"x": "sent"}, Asked(start_ns=0, lost_workers=["w1"]))
+    assert check.verdict == "unknown"
+
+
+@pytest.mark.parametrize(
+    ("name", "count", "verdict", "lost"),
+    [
+        ("DELETE /orders/[id]", 2, "unknown", None),
+        ("DELETE /api/orders/*", 1, "invalid", 1),
+        ("POST /orders/*/delete", 2, "unknown", None),
+        ("DELETE cancel", 2, "unknown", None),
+        ("DELETE /cart/items/*", 2, "invalid", 2),
+        ("PATCH /orders/*", 2, "invalid", 2),
+    ],
+)
+def test_untracked_deletions_excuse_as_many_missing_writes(name, count, verdict, lost):
+    story = Story()
+    for ref in "xyz":
+        story.write(ref, "new", request="POST /orders -> 201")
+    check = story.check({"x": "new"}, edit_requests=[[name, count]])
+    assert (check.verdict, check.evidence["lost"]) == (verdict, lost)
+
+
+@pytest.mark.parametrize(
+    "same", [(7, 7.0, "7", b"7"), (True, 1), (100, 1e2), ([1, ("a",)], ("1", [b"a"])), ({"a", "b"}, ["a", "b"])]
+)
+def test_values_are_compared_as_text(same):
+    assert len({digest_of(token_of(one)) for one in same}) == 1
+    assert len({digest_of(token_of(one)) for one in (same[0], None, "", "null", 70, 10, ["ab"])}) == 7
+
+
+def test_a_token_holds_no_secret_and_no_long_value():
+    row = {"password": "hunter22", "link": "https://u:hunter22@h/", "file": "hunter22" * 1000}
+    tokens = selected(row, [*row, "absent"])
+    assert "hunter22" not in str(tokens)
+    assert label_of(tokens["file"]).startswith("8000 bytes")
+    assert tokens["absent"] == token_of(None)
