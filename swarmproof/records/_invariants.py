@@ -4,6 +4,7 @@ from typing import Final
 
 #: The key of a list of {"name", "outcome", "message"}, and the possible outcomes.
 INVARIANTS: Final = "invariants"
+#: A message says why other instances of the application were not checked.
 HELD: Final = "held"
 VIOLATED: Final = "violated"
 UNDECIDED: Final = "undecided"

@@ -118,6 +118,8 @@ class Evidence:
         self.destinations: Counter[str] = Counter()
         #: The addresses that acknowledged a ledger's write, separated by spaces -> how many writes.
         self.acknowledged_by: Counter[str] = Counter()
+        #: Operation -> how many of its successes were redirects to a login, maintenance or error page.
+        self._diverted: Counter[str] = Counter()
         #: (kind, subject) -> the text of the first such observation, and how many there were in each monotonic second.
         self.observed: dict[tuple[str, str], tuple[str, Counter[int]]] = {}
         #: By the monotonic second in which it was noticed, up to a second late: how many users started and ended, and
@@ -170,6 +172,9 @@ class Evidence:
     def count_acknowledgement(self, servers: Iterable[str], *, was_redirected: bool) -> None:
         _count_bounded(self.acknowledged_by, {" ".join([*sorted(servers), *[REDIRECTED] * was_redirected]): 1})
 
+    def _count_diversion(self, operation: str) -> None:
+        _count_bounded(self._diverted, {operation: 1})
+
     def add_blocked(self, place: str, count: int, longest_s: float) -> None:
         place = place if place in self.blocked or len(self.blocked) < KINDS_KEPT else OTHERS
         before, before_s = self.blocked.get(place, (0, 0.0))
@@ -195,6 +200,8 @@ class Evidence:
             if new := names - self._taken.setdefault(name, set()):
                 taken[name] = sorted(new)
                 self._taken[name] |= new
+        if self._diverted:
+            taken["diverted"], self._diverted = dict(self._diverted), Counter()
         if self.observed:
             taken["observed"] = [[*key, text, dict(seconds)] for key, (text, seconds) in self.observed.items()]
             self.observed = {}
@@ -225,6 +232,7 @@ class Evidence:
         self.idle.update(_counts(taken.get("idle", {})))
         _count_bounded(self.destinations, _counts(taken.get("destinations", {})))
         _count_bounded(self.acknowledged_by, _counts(taken.get("acknowledged_by", {})))
+        _count_bounded(self._diverted, _counts(taken.get("diverted", {})))
         self.heard.update(_names(taken.get("heard", ())))
         self.one_way.update(_names(taken.get("one_way", ())))
         self.intervals.update(_names(taken.get("intervals", ())))

@@ -13,6 +13,7 @@ from locust.runners import MasterRunner
 
 from swarmproof.fleet._recording.blocked_users import note_activity
 from swarmproof.fleet._recording.name_limit import renamed_error
+from swarmproof.locust_adapter._diversions import was_diverted
 from swarmproof.locust_adapter.frames import STATISTICS_LISTENER, caught_by_locust
 from swarmproof.locust_adapter.in_flight import mark_reported, record_request, track_stock_clients
 from swarmproof.locust_adapter.statistics import intercept_logging
@@ -48,6 +49,7 @@ class OthersRequests:
         start_time: Any = None,
         *,
         response: Any = None,
+        url: Any = None,
         **_: Any,
     ) -> None:
         if isinstance(start_time, Recorded):
@@ -72,6 +74,8 @@ class OthersRequests:
         note_loss(getcurrent(), now_ns if exception else None)
         if isinstance(exception, BaseException) and (shortage := shortage_in(exception)):
             recorder.evidence.refused[shortage] += 1
+        if not exception and response is not None and was_diverted(url or name, response):
+            recorder.evidence._count_diversion(operation)
         record_request(operation, took_ns, _returned_ns(start_time, took_ns, now_ns), FAILED if exception else OK)
 
 

@@ -43,7 +43,8 @@ def _with_load(check: Check, case: Case, stalled: list[str]) -> Check:
     writes = {name: counts for name, counts in outcomes.items() if not _NO_WRITE.search(name)}
     # A load that only reads has been tested if a read succeeded.
     tried = {name: counts for name, counts in (writes or outcomes).items() if any(counts[:3])}
-    failing = [name for name, (ok, *_) in tried.items() if not ok]
+    diverted = latency.evidence._diverted if latency is not None else {}
+    failing = [name for name, (ok, *_) in tried.items() if ok <= diverted.get(name, 0)]
     changes_keys = (history.kind != GET) & (history.kind != FAILED_CAS) & (history.status == STATUS_OK)
     title = check.evidence["invariant"]
     if stalled:
@@ -53,11 +54,14 @@ def _with_load(check: Check, case: Case, stalled: list[str]) -> Check:
         return check
     if len(failing) < len(tried) or changes_keys.any() or (activity.changes & activity.is_ok).any():
         omission = f"invariants under {', '.join(failing[:3])}, which never succeeded"
-        return replace(check, not_checked=(omission,)) if writes else check
+        return replace(check, not_checked=(*check.not_checked, omission)) if writes else check
     failed = grouped(sum(sum(counts[:3]) for counts in tried.values()))
+    how = (
+        "failed or were redirected to a login or error page" if any(name in diverted for name in failing) else "failed"
+    )
     text = (
         f"the invariant {title!r} was not put to the test: no {'write' if writes else 'request'} succeeded "
-        f"({failed} failed, such as {failing[0]})"
+        f"({failed} {how}, such as {failing[0]})"
     )
     return replace(check, observations=(Observation(_UNTESTED_INVARIANTS, title, text),))
 
@@ -67,7 +71,9 @@ def _check(entry: InvariantOutcome) -> Check:
     name, evidence = f"invariant {title}", {"invariant": title, "message": message}
     examined = Examined(1, "final states")
     if entry.outcome == HELD:
-        return Check(name, VALID, f"the invariant {title!r} held after the load", evidence, examined=examined)
+        omitted = (f"the invariant {title!r} on other instances: {message}",) if message else ()
+        text = f"the invariant {title!r} held after the load"
+        return Check(name, VALID, text, evidence, examined=examined, not_checked=omitted)
     if entry.outcome == _BLIND:
         text = (
             f"the invariant {title!r} runs in the master, but reads {message}, which only the workers have changed; "
