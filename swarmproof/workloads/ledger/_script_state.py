@@ -10,12 +10,14 @@ import functools
 import hashlib
 import inspect
 import itertools
+import os
 import site
 import sys
 import sysconfig
 import threading
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass
 from datetime import date, timedelta
 from numbers import Number
 from pathlib import Path
@@ -24,6 +26,8 @@ from typing import Any, Final, cast
 from uuid import UUID
 
 from gevent.event import Event
+
+from swarmproof.workloads.ledger._library_state import LibraryObjects, may_write
 
 #: A fingerprint covers so many objects, and the length of each container that it reaches.
 _MAX_OBJECTS: Final = 200_000
@@ -34,12 +38,23 @@ _VALUES: Final = (str, bytes, bytearray, Number, date, timedelta, UUID, itertool
 _HOLDERS: Final = ("queue", "collections", "argparse", "types")
 _LIBRARIES: Final = (sysconfig.get_path("stdlib"), *site.getsitepackages(), str(Path(__file__).parents[2]))
 _LOADS: Final = ("LOAD_GLOBAL", "LOAD_NAME", "LOAD_DEREF", "LOAD_FAST")
+#: Builtins that reach outside the process, or code that is not searched.
+_UNSEEN_EFFECTS: Final = ("open", "exec", "eval", "globals", "__import__")
+_PADDING: Final = ("EXTENDED_ARG", "PRECALL", "PUSH_NULL")
 _MISSING: Final = object()
 #: Begins the fingerprint of a value that can only be read by changing it.
 CONSUMED: Final = "consumed:"
 
-#: An attribute's name, or a key in a tuple.
-_Step = str | tuple[Any]
+
+@dataclass(frozen=True)
+class _Call:
+    """A call whose first argument is a constant."""
+
+    argument: Any
+
+
+#: An attribute's name, a key in a tuple, or a call.
+_Step = str | tuple[Any] | _Call
 
 
 def fingerprints(function: Callable[..., Any]) -> dict[str, str]:
@@ -49,9 +64,17 @@ def fingerprints(function: Callable[..., Any]) -> dict[str, str]:
     return search.found
 
 
+def has_other_effects(function: Callable[..., Any]) -> bool:
+    """Return whether `function` uses a library by which it could write, such as an SQL driver or its own session."""
+    search = _Search()
+    search.follow(function)
+    return search.may_write
+
+
 class _Search:
     def __init__(self) -> None:
         self.found: dict[str, str] = {}
+        self.may_write = False
         self._followed: set[tuple[int, int]] = set()
         self._digests: dict[int, tuple[Any, str]] = {}
 
@@ -79,6 +102,7 @@ class _Search:
         variables = variables | dict(_imports(code))
         for name, is_global, steps in _expressions(code):
             value = (function.__globals__ if is_global else variables).get(name, _MISSING)
+            self.may_write |= is_global and name in _UNSEEN_EFFECTS
             if is_global or name in variables:
                 with contextlib.suppress(Exception):  # a proxy object can raise anything, and must not hide the others
                     self._resolve(f"{function.__qualname__}:{name}", value, steps)
@@ -90,10 +114,12 @@ class _Search:
 
     def _resolve(self, label: str, value: Any, steps: list[_Step]) -> None:
         for step in steps:
-            if isinstance(value, ModuleType) and not _is_script(vars(value).get("__file__")):
-                return
+            if isinstance(step, _Call):
+                if value is os.getenv:
+                    label, value = f"{label}({step.argument!r})", os.environ.get(step.argument, _MISSING)
+                break
             if isinstance(step, tuple):
-                if not isinstance(value, dict):
+                if not (isinstance(value, dict) or value is os.environ):
                     self.follow(inspect.getattr_static(value, "get", None), value)
                     break
                 label, value = f"{label}[{step[0]!r}]", _entries(value).get(step[0], _MISSING)
@@ -102,6 +128,8 @@ class _Search:
             if inspect.ismemberdescriptor(part) and not isinstance(value, type):
                 part = getattr(value, step, _MISSING)
             is_method = isinstance(part, FunctionType | classmethod | staticmethod | property)
+            if part is _MISSING and isinstance(value, ModuleType) and not _is_own(value):
+                break  # it is imported on demand
             if is_method and (isinstance(value, type) or step not in _attributes(value)):
                 self.follow(part, value)
                 if _is_script(getattr(_code_of(part), "co_filename", None)):
@@ -124,29 +152,49 @@ class _Search:
         self.found[label] = self.found.get(label, "") + self._digests[id(value)][1]
 
     def _contents(self, root: Any) -> Iterator[str]:
-        """Describe the data that can be reached from `root`. Objects of libraries are left out."""
-        pending, seen = deque([root]), {}
+        """Describe the data that can be reached from `root`. Clients of data outside the process are left out."""
+        # With each value, whether it is inside an object of a library that is known to be no client.
+        pending, seen, libraries = deque([(root, False)]), {}, LibraryObjects()
         for _ in range(_MAX_OBJECTS):
             if not pending:
                 return
-            value = pending.popleft()
+            value, is_inside = pending.popleft()
             if isinstance(value, _VALUES) and not _is_script_class(type(value)):
+                self.may_write |= isinstance(value, itertools.count)
                 yield repr(value)
             elif id(value) not in seen:
                 seen[id(value)] = value
                 if callable(value) and not isinstance(value, type):
                     self.follow(value)
-                parts = _parts(value)
+                self.may_write |= not (is_inside or _is_own(value) or _is_environment(value)) and may_write(value)
+                if (parts := _parts(value)) is None:
+                    parts, is_inside = libraries.parts(value, is_inside=is_inside), True
                 yield f"{type(value).__name__}({len(parts)})"
                 if _PLAIN.issuperset(map(type, parts)):
                     yield repr(parts)
                 else:
-                    pending.extend(parts[: _MAX_OBJECTS - len(pending)])
+                    pending.extend((part, is_inside) for part in parts[: _MAX_OBJECTS - len(pending)])
 
 
-def _parts(value: Any) -> list[Any]:
+def _is_environment(value: Any) -> bool:
+    return value is os.environ or value is os.getenv
+
+
+def _is_own(value: Any) -> bool:
+    """Return whether a module, function, class or instance is defined by the script."""
+    if isinstance(value, ModuleType):
+        return _is_script(vars(value).get("__file__"))
+    if isinstance(value, FunctionType):
+        return _is_script(value.__code__.co_filename)
+    return _is_script_class(value if isinstance(value, type) else type(value))
+
+
+def _parts(value: Any) -> list[Any] | None:
+    """Return the contents of a container or of an object of the script, and None for other objects."""
     kind = type(value)
-    if isinstance(value, dict):
+    if value is sys.modules or isinstance(value, FunctionType | MethodType):
+        return [os.environ] if value is os.getenv else []
+    if isinstance(value, dict) or value is os.environ:
         entries = _entries(value)
         return [*entries.keys(), *entries.values()]
     if isinstance(value, list | tuple | set | frozenset | deque):
@@ -157,12 +205,8 @@ def _parts(value: Any) -> list[Any]:
         return [value.is_set()]
     if "queue" in kind.__module__ and hasattr(value, "queue"):
         return list(value.queue)
-    if isinstance(value, ModuleType):
-        is_data = _is_script(vars(value).get("__file__"))
-    else:
-        is_data = _is_script_class(value if isinstance(value, type) else kind) or kind.__module__ in _HOLDERS
-    if not is_data:
-        return []
+    if not (_is_own(value) or kind.__module__ in _HOLDERS):
+        return None
     slots = [name for base in kind.__mro__ for name, one in vars(base).items() if inspect.ismemberdescriptor(one)]
     fields = {name: getattr(value, name, None) for name in slots if not name.startswith("__")} | dict(
         _attributes(value)
@@ -171,7 +215,7 @@ def _parts(value: Any) -> list[Any]:
     return [*own, *(base for base in (value if isinstance(value, type) else kind).__mro__ if _is_script_class(base))]
 
 
-def _entries(table: dict[Any, Any]) -> Mapping[Any, Any]:
+def _entries(table: Mapping[Any, Any]) -> Mapping[Any, Any]:
     """Leave out the empty entries of a defaultdict, which are added by reading it."""
     if not isinstance(table, defaultdict):
         return table
@@ -220,8 +264,7 @@ def _imports(code: CodeType) -> Iterator[tuple[str, Any]]:
         if one.opname == "IMPORT_NAME":
             module, value = (sys.modules.get(name, _MISSING) for name in (one.argval, one.argval.partition(".")[0]))
         elif one.opname == "IMPORT_FROM":
-            is_ours = _is_script(_attributes(module).get("__file__"))
-            value = _attributes(module).get(one.argval, _MISSING) if is_ours else _MISSING
+            value = _attributes(module).get(one.argval, _MISSING)
         elif one.opname in ("STORE_FAST", "STORE_DEREF") and value is not _MISSING:
             yield one.argval, value
             value = _MISSING
@@ -229,7 +272,7 @@ def _imports(code: CodeType) -> Iterator[tuple[str, Any]]:
 
 def _expressions(code: CodeType) -> Iterator[tuple[str, bool, list[_Step]]]:
     """Yield each variable that is loaded, whether it is global, and the attributes and keys that follow it."""
-    listed = [one for one in dis.get_instructions(code) if one.opname not in ("EXTENDED_ARG", "PRECALL")]
+    listed = [one for one in dis.get_instructions(code) if one.opname not in _PADDING]
     for place, one in enumerate(listed):
         if one.opname.startswith(_LOADS) or one.opname == "STORE_FAST_LOAD_FAST":
             *others, name = one.argval if isinstance(one.argval, tuple) else [one.argval]
@@ -237,12 +280,21 @@ def _expressions(code: CodeType) -> Iterator[tuple[str, bool, list[_Step]]]:
             yield name, one.opname in _LOADS[:2], list(_steps(listed, place + 1))
 
 
+def _is_call_with_key(listed: list[dis.Instruction]) -> bool:
+    """Return whether the instructions are those of `("key")` or `("key", default)`."""
+    calls = [(place, one.argval) for place, one in enumerate(listed) if one.opname == "CALL"]
+    return listed[0].opname == "LOAD_CONST" and calls[:1] in ([(1, 1)], [(2, 2)])
+
+
 def _steps(listed: list[dis.Instruction], place: int) -> Iterator[_Step]:
     while place + 2 < len(listed):
-        one, second, third = listed[place : place + 3]
+        one, second = listed[place : place + 2]
         is_attribute = one.opname in ("LOAD_ATTR", "LOAD_METHOD")
-        if is_attribute and one.argval == "get" and second.opname == "LOAD_CONST" and third.opname == "CALL":
-            yield (second.argval,) if third.argval == 1 else one.argval
+        if is_attribute and one.argval == "get" and _is_call_with_key(listed[place + 1 : place + 4]):
+            yield (second.argval,)
+            return
+        if _is_call_with_key(listed[place : place + 3]):
+            yield _Call(one.argval)
             return
         if is_attribute:
             yield one.argval

@@ -1,0 +1,106 @@
+"""Tells what the objects of libraries are: data in this process, clients of data elsewhere, or tools without data."""
+
+import contextlib
+import gc
+import io
+import re
+import sys
+from collections import deque
+from collections.abc import Iterator
+from types import BuiltinFunctionType, CodeType, FrameType, FunctionType, ModuleType
+from typing import Any, Final
+from weakref import ReferenceType
+
+#: Using their objects changes them, but they keep no results. Locust and swarmproof inform the master themselves.
+_TOOLS: Final = frozenset(
+    {"asyncio", "concurrent", "faker", "gevent", "greenlet", "jinja2", "locust", "logging", "multiprocessing"}
+    | {"contextvars", "functools", "pathlib", "random", "re", "swarmproof", "thread", "threading"}
+)
+_CODE: Final = (type, ModuleType, FunctionType, BuiltinFunctionType, CodeType, FrameType, ReferenceType)
+#: An object is a client if it holds an instance of such a class.
+_CHANNEL: Final = re.compile(
+    r"(?i)socket|(?:conn|connection|connector|pool|poolmanager|client|transport|channel|fileio)$"
+)
+#: So many objects are searched for one.
+_MAX_SEARCHED: Final = 50_000
+#: Packages and modules by which a function cannot change anything outside its process.
+_HARMLESS: Final = frozenset(
+    {"abc", "base64", "binascii", "bisect", "builtins", "collections", "concurrent", "contextlib", "copy", "csv"}
+    | {"dataclasses", "datetime", "decimal", "enum", "fractions", "functools", "hashlib", "heapq", "hmac", "html"}
+    | {"itertools", "json", "logging", "math", "operator", "pprint", "random", "re", "statistics", "string", "struct"}
+    | {"thread", "threading", "time", "types", "typing", "urllib.parse", "uuid", "xml", "argparse"}
+    | {"bs4", "gevent", "jsonschema", "lxml", "numpy", "pydantic", "pydantic_core", "pytest", "swarmproof"}
+)
+
+
+class LibraryObjects:
+    """Opens the objects of libraries in one variable. The search for clients has one budget for all of them."""
+
+    def __init__(self) -> None:
+        self._searchable = _MAX_SEARCHED
+
+    def parts(self, value: Any, *, is_inside: bool) -> list[Any]:
+        """Return the objects that make up the data in `value`. A client has none, except for in-memory SQLite.
+
+        `is_inside`: it was reached through another object of a library, which was no client.
+        """
+        if isinstance(value, io.StringIO | io.BytesIO):
+            return [] if value.closed else [value.getvalue()]
+        if not is_inside and self._searchable <= 0:
+            return []
+        if not is_inside and (channels := self._channels(value)):
+            return [part for one in channels if _is_sqlite(one) for part in _changes_in_memory(one)]
+        return _referents(value)
+
+    def _channels(self, root: Any) -> list[Any]:
+        """Return the connections, pools and files that an object is or holds."""
+        pending, seen, found = deque([root]), {id(root): root}, []
+        while pending and self._searchable > 0:
+            self._searchable -= 1
+            value = pending.popleft()
+            if _is_sqlite(value) or _CHANNEL.search(type(value).__name__):
+                found.append(value)
+                if _package(type(value).__module__) != "sqlalchemy":  # whose pools may hold SQLite connections
+                    continue
+            new = {id(one): one for one in _referents(value) if id(one) not in seen}
+            seen |= new
+            pending.extend(new.values())
+        return found
+
+
+def may_write(value: Any) -> bool:
+    """Return whether using a library's module, function, class or object may have an effect that is not observed."""
+    if isinstance(value, Iterator):
+        return True
+    if isinstance(value, BuiltinFunctionType) and value.__self__ is not None:
+        value = value.__self__
+    if isinstance(value, ModuleType):
+        module = value.__name__
+    else:
+        module = (value if isinstance(value, type | FunctionType) else type(value)).__module__ or ""
+    return module != "http" and module not in _HARMLESS and _package(module) not in _HARMLESS
+
+
+def _is_sqlite(value: Any) -> bool:
+    return "sqlite3" in sys.modules and isinstance(value, sys.modules["sqlite3"].Connection)
+
+
+def _package(module: str) -> str:
+    return module.partition(".")[0].lstrip("_")
+
+
+def _referents(value: Any) -> list[Any]:
+    if isinstance(value, _CODE) or _package(type(value).__module__) in _TOOLS or value is sys.modules:
+        return []
+    with contextlib.suppress(AttributeError):
+        object.__getattribute__(value, "__dict__")  # Python creates it on demand, which changes the referents
+    return [one for one in gc.get_referents(value) if not isinstance(one, _CODE)]
+
+
+def _changes_in_memory(connection: Any) -> list[Any]:
+    sqlite3 = sys.modules["sqlite3"]  # Python can be built without it
+    try:
+        _, _, file = sqlite3.Cursor(connection).execute("PRAGMA database_list").fetchone()
+        return [] if file else [connection.total_changes]
+    except sqlite3.Error:  # it is closed, or belongs to another thread
+        return []
