@@ -7,6 +7,7 @@ from typing import Any
 from locust.exception import CatchResponseError, LocustError, ResponseError
 
 from swarmproof.locust_adapter._hidden_failures import observe_cut
+from swarmproof.records.recorder import recorder
 from swarmproof.users.http.recording import HttpRecording, epoch_s
 
 _NS_PER_MS = 1_000_000
@@ -79,6 +80,8 @@ class RequestReport:
             return
         name, times, meta = self._name, self._times, self._meta
         extra = None
+        if failure is None and response._is_diverted:
+            recorder.evidence._count_diversion(recording.operation(name if meta is None else meta["name"]))
         if meta is None:
             self._sent = recording, name, times[2], failure is None
             if failure is None and recording.is_quiet:

@@ -86,6 +86,7 @@ class Response:
     error: Exception | None = None
     _headers: Any = None
     _body = NO_BODY  # that was sent
+    _is_diverted = False  # a redirect led to a login, maintenance or error page
 
     # Filled by `of`, or where every call counts (`FastHttpSession`): Python makes objects faster without `__init__`.
     _template: Template

@@ -12,6 +12,7 @@ from typing import Any, Final, NamedTuple
 from geventhttpclient.header import Headers
 
 from swarmproof.load.recording.failures import ConnectFailed, ConnectionLost, RequestFailure
+from swarmproof.locust_adapter._diversions import is_diverted
 from swarmproof.locust_adapter._hidden_failures import observe_resend
 from swarmproof.users.http.checks import judge
 from swarmproof.users.http.connection import NotTaken
@@ -253,12 +254,14 @@ class FastHttpSession(SessionState):
                 )
         else:
             response.error = judge(recording, manner.name, response, trip, manner.expect)
+            if trip.answer and (trip.history or trip.answer.head.location):
+                response._is_diverted = is_diverted(trip.template.url, trip.answer.head.location or response.url)
         return self._tell(manner, (intended_ns, trip.call_ns or intended_ns, return_ns), response)
 
     def _tell(self, manner: Manner, times: tuple[int, int, int], response: Response) -> Any:
         """Record the request and return its response. With `catch_response`, it is recorded when its block ends."""
         recording, name, is_caught, context, _ = manner
-        is_final = not (is_caught or isinstance(response, StreamedResponse))
+        is_final = not (is_caught or response._is_diverted or isinstance(response, StreamedResponse))
         if is_final and response.error is None and recording and recording.count(name, *times, response.length):
             return response
         of_user = self.user.context

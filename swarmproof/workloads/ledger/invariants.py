@@ -1,9 +1,11 @@
-"""`@invariant`: a function of the locustfile that checks the application's state once, after recovery."""
+"""`@invariant`: a function of the locustfile that checks the application's state after recovery."""
 
+import contextlib
 import inspect
 import sys
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from itertools import takewhile
 from typing import Any, Final, NamedTuple, TypeVar, overload
 
 import gevent
@@ -15,8 +17,10 @@ from swarmproof.records._invariants import _BLIND, HELD, UNDECIDED, VIOLATED
 from swarmproof.records._run_info import InvariantOutcome, RunInfo, update_run_info
 from swarmproof.records.durations import parse_duration_s
 from swarmproof.redaction import redact
+from swarmproof.workloads.ledger._invariant_client import InvariantClient
+from swarmproof.workloads.ledger._script_state import fingerprints, has_other_effects
 from swarmproof.workloads.ledger._worker_state import WorkerState
-from swarmproof.workloads.ledger.read_client import RECOVERY_S, ReadClient, describe, time_limit
+from swarmproof.workloads.ledger.read_client import RECOVERY_S, ReadError, describe, time_limit
 from swarmproof.workloads.ledger.reading import DRAIN_S, LedgerFinalReader
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -24,6 +28,11 @@ Login = Callable[[Any], Any]
 
 TIMEOUT_S: Final = 60.0
 _MAX_NAMED: Final = 3
+#: Reads are repeated this often on new connections, so that a load balancer shows each instance. Slow ones are repeated
+#: for so long, but at least a few times.
+_REPEATS: Final = 12
+_REPEATS_S: Final = 3.0
+_FEW_REPEATS: Final = 2
 
 
 class Invariant(NamedTuple):
@@ -48,7 +57,7 @@ def invariant(
 def invariant(
     name: Any = None, *, login: Login | None = None, host: str | None = None, timeout: str | float = TIMEOUT_S
 ) -> Any:
-    """Decorate a function `f(client)` or `f()` to run once, after the faults are healed and the ledgers are read.
+    """Decorate a function `f(client)` or `f()` to run after the faults are healed and the ledgers are read.
 
         @invariant("stock is never negative")
         def stock(client):
@@ -56,7 +65,8 @@ def invariant(
 
     A failed assertion, or returning False, makes the verdict INVALID. Any other exception, or taking longer than
     `timeout` (seconds, or a text such as "2m"), makes it UNKNOWN. So does reading a variable that only workers have
-    changed, or a load in which every write failed. `name` defaults to the function's name.
+    changed, an error page that the function did not expect, or a load in which every write failed. `name` defaults to
+    the function's name. A function that only reads is repeated if new connections get different responses.
 
     `client` is a requests session for the users' host, or for `host`. `login(client)` runs first, and defaults to the
     login of the first ledger on the same host. Raises TypeError or ValueError for invalid arguments.
@@ -95,32 +105,104 @@ def _takes_client(title: str, function: Callable[..., Any]) -> bool:
 
 
 def evaluate(one: Invariant, environment: Any) -> tuple[str, str]:
-    """Run an invariant. Returns its outcome (HELD, VIOLATED or UNDECIDED) and a message."""
-    logins = (ledger.login for ledger in LedgerFinalReader.ledgers.values() if ledger.login and ledger.host == one.host)
-    login = one.login or next(logins, None)
-    deadline, has_started = time.monotonic() + one.timeout_s, False
-    overdue = f"it did not finish within {one.timeout_s:g} s; see timeout="
-    with ReadClient(environment, one.host) as client:
-        client.retry_until = time.monotonic() + min(RECOVERY_S, one.timeout_s / 2)
+    """Run an invariant. Returns its outcome (HELD, VIOLATED or UNDECIDED) and a message.
+
+    With HELD, a message says why other instances of the application could not be checked.
+    """
+    with _Evaluation(one, environment) as first:
+        outcome, message = first.run()
+        if outcome != HELD or not first.sees_other_answers():
+            return outcome, message
+        if not first.is_repeatable():
+            return HELD, "its responses vary, and it is not repeated because it may have side effects"
+        for number in _repetitions():
+            if number > _REPEATS // 2:  # or a balancer that takes turns could give every run the same instance
+                first.client._answers_alike(*first.client._repeatable_reads()[0])
+            with _Evaluation(one, environment) as again:
+                outcome, message = again.run(retries=False)
+                if outcome == UNDECIDED and (again.client.error or not again.has_started):
+                    return HELD, f"when it was repeated, {message}"  # such as a rate limit
+                if outcome != HELD:
+                    return outcome, f"{message} (in run {number + 1} on new connections; do the instances differ?)"
+    return HELD, ""
+
+
+def _repetitions(budget_s: float = _REPEATS_S) -> Iterator[int]:
+    deadline = time.monotonic() + budget_s
+    return takewhile(lambda number: number <= _FEW_REPEATS or time.monotonic() < deadline, range(1, _REPEATS + 1))
+
+
+class _Evaluation(contextlib.AbstractContextManager["_Evaluation"]):
+    """One call of an invariant, with its own session."""
+
+    def __init__(self, one: Invariant, environment: Any) -> None:
+        self._one = one
+        self.client = InvariantClient(environment, one.host)
+        self.has_started = False
+        self._state: dict[str, str] | None = None
+
+    def __exit__(self, *_: object) -> None:
+        self.client.close()
+
+    def run(self, *, retries: bool = True) -> tuple[str, str]:
+        client = self.client
+        if retries:
+            client.retry_until = time.monotonic() + min(RECOVERY_S, self._one.timeout_s / 2)
         try:
-            with time_limit(lambda: overdue if time.monotonic() > deadline else ""):
-                if login and one.takes_client:
-                    login(client)
-                has_started, client.error = True, None
-                result = one.function(client) if one.takes_client else one.function()
+            result = self._call()
         except Exception as error:
-            if not (has_started and isinstance(error, AssertionError)):
-                return UNDECIDED, describe(client.error or error)
-            message = describe(error)
+            if not (self.has_started and isinstance(error, AssertionError)):
+                return UNDECIDED, self._doubt(has_held=False) or describe(error)
+            outcome, message = VIOLATED, describe(error)
         else:
             if result is None and not __debug__:
                 return UNDECIDED, "Python runs with -O, which removes assertions"
             if result is not None and type(result).__name__ not in ("bool", "bool_"):  # numpy has its own
                 return UNDECIDED, f"it returned a value of type {type(result).__name__}; assert, or return a bool"
-            if (result is None or result) and not client.error:
-                return HELD, ""
-            message = "it returned False"
-        return (UNDECIDED, describe(client.error)) if client.error else (VIOLATED, message)
+            outcome, message = (HELD, "") if result is None or result else (VIOLATED, "it returned False")
+        doubt = self._doubt(has_held=outcome == HELD)
+        return (UNDECIDED, doubt) if doubt else (outcome, message)
+
+    def sees_other_answers(self) -> bool:
+        """Send the function's requests again if they only read, and return whether any response differs."""
+        try:
+            with self._time_limit():
+                for read in self.client._repeatable_reads():
+                    if not all(self.client._answers_alike(*read) for _ in self._replays()):
+                        return True
+        except ReadError:
+            return True
+        return False
+
+    def _replays(self) -> Iterator[int]:
+        return _repetitions(_REPEATS_S / len(self.client._repeatable_reads()))
+
+    def is_repeatable(self) -> bool:
+        """Return whether the call has left the script's variables alone, and had no other means of writing."""
+        with contextlib.suppress(Exception):  # the script's objects can raise anything when they are inspected
+            return self._state == fingerprints(self._one.function) and not has_other_effects(self._one.function)
+        return False
+
+    def _call(self) -> Any:
+        one, ledgers = self._one, LedgerFinalReader.ledgers.values()
+        login = one.login or next((each.login for each in ledgers if each.login and each.host == one.host), None)
+        with self._time_limit():
+            if one.takes_client:
+                if login:
+                    login(self.client)
+                with contextlib.suppress(Exception):
+                    self._state = fingerprints(one.function)
+            self.has_started = True
+            self.client._begin()
+            return one.function(self.client) if one.takes_client else one.function()
+
+    def _time_limit(self) -> contextlib.AbstractContextManager[None]:
+        deadline = time.monotonic() + self._one.timeout_s
+        overdue = f"it did not finish within {self._one.timeout_s:g} s; see timeout="
+        return time_limit(lambda: overdue if time.monotonic() > deadline else "")
+
+    def _doubt(self, *, has_held: bool) -> str:
+        return describe(self.client.error) if self.client.error else self.client._doubt(has_held=has_held)
 
 
 class InvariantFinalReader(FinalReader):
@@ -140,7 +222,7 @@ class InvariantFinalReader(FinalReader):
         return list(_DECLARED)
 
     def read(self) -> None:
-        """Run each invariant once, and record its outcome."""
+        """Run each invariant, and record its outcome."""
         if not LedgerFinalReader.ledgers:
             gevent.sleep(DRAIN_S)  # the application may still be serving the last requests
         for name, one in list(_DECLARED.items()):

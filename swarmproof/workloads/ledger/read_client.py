@@ -74,7 +74,7 @@ class ReadClient(requests.Session):
         self.active_at = time.monotonic()
         #: For lookups: 404 and 410 are the only error statuses that mean absence.
         self.is_strict = False
-        #: For invariants, which run only once: until then GET and HEAD are retried.
+        #: For invariants, which are not run again after an error: until then GET and HEAD are retried.
         self.retry_until = 0.0
 
     def request(self, method: Any, url: Any, *arguments: Any, **options: Any) -> requests.Response:

@@ -26,10 +26,8 @@ class Trace:
         self.last_status = response.status_code
         self.has_turned_page = response.url != self._url and _resource(response.url) == _resource(self._url)
         self._url = response.url
-        if response.history:
-            asked, reached = (urlsplit(one.url).path.rstrip("/") for one in (response.history[0], response))
-            if asked.rpartition("/")[2] not in reached:  # not merely the canonical address
-                self.redirects.add(reached or "/")
+        if target := _redirect_target(response):
+            self.redirects.add(target)
         body = b"" if is_streamed else response.content
         if body == self._body:
             self._repeated_body = max(self._repeated_body, body, key=len)
@@ -50,6 +48,14 @@ class Trace:
         if duplicates and size > 2 and is_regular and max(2, self.responses - 2) <= len(self.repeats) < self.responses:
             return "each page began with the last value of the page before; the reader must skip it"
         return ""
+
+
+def _redirect_target(response: Any) -> str:
+    """Return the path that redirects led to, or "" if there were none or it is merely the canonical address."""
+    if not response.history:
+        return ""
+    asked, reached = (urlsplit(one.url).path.rstrip("/") for one in (response.history[0], response))
+    return "" if asked.rpartition("/")[2] in reached else reached or "/"
 
 
 def _resource(url: str) -> str:

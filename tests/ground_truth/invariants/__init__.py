@@ -1,0 +1,1 @@
+"""`@invariant` against a server that logs what it answered and stored."""

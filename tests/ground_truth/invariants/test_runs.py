@@ -1,0 +1,108 @@
+"""An invariant holds only on the application's real state, and stays valid where that state is right."""
+
+import json
+import os
+import subprocess
+import sys
+from contextlib import closing
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import pytest
+
+from swarmproof.runtime.ports import free_ports
+from tests.ground_truth.harness import DEADLINE_S
+from tests.processes import ROOT, Process
+
+HERE = Path(__file__).parent
+
+
+class Run(NamedTuple):
+    verdict: dict[str, Any]
+    #: The server's log.
+    served: list[dict[str, Any]]
+
+    @property
+    def invariants(self) -> dict[str, str]:
+        checks = self.verdict["checks"]
+        return {one["evidence"]["invariant"]: one["verdict"] for one in checks if "invariant" in one["evidence"]}
+
+    @property
+    def kinds(self) -> set[str]:
+        return {one["kind"] for one in self.verdict["observations"]}
+
+    def requests_to(self, path: str) -> list[dict[str, Any]]:
+        return [one for one in self.served if one["path"] == path]
+
+    def assert_verdicts_as_named(self) -> None:
+        assert self.invariants
+        assert {name: found for name, found in self.invariants.items() if found != name.split()[0]} == {}
+
+
+def run(folder: Path, locustfile: str, *, workers: int = 0, target: str = "") -> Run:
+    log, port = folder / "served.jsonl", str(free_ports(1)[0])
+    ports = ["--master-bind-host", "127.0.0.1", "--master-bind-port", port, "--master-port", port]
+    environment = os.environ | {
+        "PYTHONPATH": os.pathsep.join(filter(None, [str(ROOT), os.environ.get("PYTHONPATH")])),
+        "no_proxy": "127.0.0.1",
+        "DATABASE": str(folder / "script.db"),
+        "TARGET": target,
+    }
+    with closing(Process([sys.executable, str(HERE / "server.py"), str(log)])) as server:
+        command = [sys.executable, "-m", "locust", "-f", str(HERE / locustfile), "--headless", "-u3", "-r3"]
+        command += ["-H", f"http://127.0.0.1:{int(server.read_line())}"]
+        command += ["--processes", str(workers), *ports] if workers else []
+        done = subprocess.run(
+            command, cwd=folder, env=environment, capture_output=True, timeout=2 * DEADLINE_S, check=False
+        )
+    verdict = folder / "runs" / "latest" / "verdict.json"
+    assert verdict.exists(), done.stderr.decode()
+    return Run(json.loads(verdict.read_text()), [json.loads(line) for line in log.read_text().splitlines()])
+
+
+@pytest.fixture(scope="module")
+def reading(tmp_path_factory: pytest.TempPathFactory) -> Run:
+    return run(tmp_path_factory.mktemp("reading"), "reading_users.py")
+
+
+def test_an_error_page_decides_only_if_the_invariant_expects_it(reading: Run) -> None:
+    assert {one["status"] for one in reading.served} >= {302, 400, 401, 403, 404}
+    reading.assert_verdicts_as_named()
+
+
+def test_every_instance_is_asked(reading: Run) -> None:
+    for name, path in (("invalid instance", "/instances/one"), ("invalid two requests", "/requests/two")):
+        stocks = [one["stock"] for one in reading.requests_to(path)]
+        assert (stocks[0], min(stocks), reading.invariants[name]) == (1, -1, "invalid")
+    assert {one["stock"] for one in reading.requests_to("/instances/healthy")} == {1}
+    assert reading.invariants["valid instances"] == "valid"
+
+
+def test_an_invariant_that_writes_runs_once(reading: Run) -> None:
+    assert [len(reading.requests_to(path)) for path in ("/once", "/once-more", "/status/409")] == [1, 1, 1]
+    omitted = {name for name in reading.invariants if any(repr(name) in one for one in reading.verdict["not_checked"])}
+    assert omitted == {"valid remembers", "valid other session", "valid sql", "valid limited"}
+
+
+@pytest.mark.extended_except("private-0", "form-0")
+@pytest.mark.parametrize(("target", "workers"), [("private", 0), ("form", 0), ("closed", 1), ("register", 0)])
+def test_writes_that_end_at_a_login_page_test_nothing(tmp_path: Path, target: str, workers: int) -> None:
+    done = run(tmp_path, "writing_users.py", workers=workers, target=f"/{target}")
+    assert {(one["path"], one["status"]) for one in done.served if one["method"] == "POST"} == {(f"/{target}", 302)}
+    is_stored = target in ("form", "register")
+    assert done.verdict["verdict"] == ("valid" if is_stored else "unknown")
+    assert ("untested invariants" in done.kinds) != is_stored
+
+
+def test_state_of_workers_in_objects_of_libraries_is_unknown(tmp_path: Path) -> None:
+    done = run(tmp_path, "state_users.py", workers=1)
+    assert done.requests_to("/form")
+    done.assert_verdicts_as_named()
+    assert "worker-only state" in done.kinds
+    assert "untested invariants" not in done.kinds
+
+
+@pytest.mark.extended
+def test_without_workers_the_same_invariants_see_the_state(tmp_path: Path) -> None:
+    found = run(tmp_path, "state_users.py").invariants
+    assert found == {name: "invalid" if name.startswith("unknown") else "valid" for name in found}

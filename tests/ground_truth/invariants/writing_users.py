@@ -1,0 +1,32 @@
+"""A locustfile in which every kind of HTTP client posts to `TARGET`, with and without following redirects."""
+
+import os
+from typing import Any
+
+import locust
+
+import swarmproof
+from tests.ground_truth.invariants.load import task_done
+
+swarmproof.invariant("rows")(lambda client: client.get("/rows").ok)
+
+
+def order(user: Any) -> None:
+    path, name = os.environ["TARGET"], type(user).__name__
+    user.client.post(path, name=name)
+    user.client.post(path, name=f"{name} unfollowed", allow_redirects=False)
+    with user.client.post(path, name=f"{name} caught", catch_response=True):
+        pass
+    task_done(user)
+
+
+class Stock(locust.HttpUser):
+    tasks, wait_time = (order,), locust.constant(0.05)
+
+
+class Fast(locust.FastHttpUser):
+    tasks, wait_time = (order,), locust.constant(0.05)
+
+
+class Ours(swarmproof.FastHttpUser):
+    tasks, wait_time = (order,), locust.constant(0.05)
