@@ -32,6 +32,7 @@ from swarmproof.load.connections.session import CodecSession, Session
 from swarmproof.load.connections.transport import Endpoint
 from swarmproof.load.engine.connection import EngineConnection
 from swarmproof.load.engine.state import Request
+from swarmproof.load.recording._check_answers import error_in
 from swarmproof.load.recording.failures import RequestFailure
 from swarmproof.load.user import ProtocolUser
 from swarmproof.protocols.errors import RemoteProtocolError
@@ -121,7 +122,7 @@ class FramedClient(Client):
         return request_id, session.codec.encode(request_id, request), request
 
     def _check(self, name: str, reply: Any, expected: Any) -> RequestFailure | None:
-        wrong = self.user.check(expected, reply.payload)
+        wrong = error_in(self.user.check(expected, reply.payload))
         if not wrong:
             return None
         return self._violation(PAYLOAD, name, _bytes(expected), _bytes(reply.payload), wrong)
@@ -171,11 +172,11 @@ class FramedUser(ProtocolUser):
     def engine_connection_class(self) -> type[EngineConnection] | None:
         return None if type(self).next_payload is FramedUser.next_payload else FramedEngineConnection
 
-    def check(self, sent: Any, received: Any) -> str:
+    def check(self, sent: Any, received: Any) -> str | bool | None:
         """Return "" if the payload `received` is a correct reply to `sent`, otherwise a short description of the error.
 
-        A description is recorded as a protocol violation. A failed `assert` also fails the request. Both make the run
-        invalid. By default the two payloads must be equal.
+        True and None also mean correct, and False wrong. An error is recorded as a protocol violation. A failed
+        `assert` also fails the request. Both make the run invalid. By default the two payloads must be equal.
         """
         if sent == received:
             return ""

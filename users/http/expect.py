@@ -7,13 +7,14 @@
     expect=(200, {"ok": True}, check)           all of these
 
 A function says what is wrong in a few words, or gives False; "", None and True mean that all is well. An assertion that
-fails in it is its answer, too.
+fails in it is its answer, too. Any other value raises TypeError.
 """
 
 from collections.abc import Mapping, Set
 from types import FunctionType
 from typing import Any, Final, NamedTuple
 
+from swarmproof.load.recording._check_answers import error_in
 from swarmproof.records.violations import PAYLOAD, STATUS
 
 _MISSING: Final = object()
@@ -115,9 +116,7 @@ def _ask(function: Any, response: Any) -> Wrong | None:
         return Wrong(PAYLOAD, str(error) or "an assertion failed")
     except Exception as error:  # the response is not what the function thought
         return Wrong(PAYLOAD, f"{type(error).__name__} in the check", str(error))
-    if said is False:
-        return Wrong(PAYLOAD, "not as expected")
-    return Wrong(PAYLOAD, said) if isinstance(said, str) and said else None
+    return Wrong(PAYLOAD, text) if (text := error_in(said)) else None
 
 
 def _shown(value: Any) -> str:

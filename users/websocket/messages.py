@@ -30,6 +30,7 @@ from swarmproof.load.connections.opening import CLOSED_BY_SERVER
 from swarmproof.load.connections.request_ids import json_request_ids
 from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.transport import Endpoint
+from swarmproof.load.recording._check_answers import error_in
 from swarmproof.load.recording.failures import (
     CheckFailed,
     ConnectFailed,
@@ -161,7 +162,7 @@ class WebSocketMessagesClient(Client):
         return request_id, session.frame(self.user.encode(request_id, request)), request
 
     def _check(self, name: str, reply: Received, expected: Any) -> RequestFailure | None:
-        wrong = self.user.check(expected, reply.payload)
+        wrong = error_in(self.user.check(expected, reply.payload))
         return self._violation(PAYLOAD, name, b"", _bytes(reply.payload), wrong) if wrong else None
 
     def _hear(self, payload: str | bytes, before_ns: int) -> None:
@@ -176,7 +177,7 @@ class WebSocketMessagesClient(Client):
             if sent_at_s is None:
                 recorder.evidence.intervals.add(own.operation(name))
             since_ns = before_ns if sent_at_s is None else now_ns - max(0, int(time.time_ns() - sent_at_s * _NS_PER_S))
-            if wrong := user.check(None, payload):
+            if wrong := error_in(user.check(None, payload)):
                 failure = CheckFailed(PAYLOAD)
                 label = self.connection.label
                 own.violation(PAYLOAD, name, wrong, request_id=None, connection=label, got=_bytes(payload))
@@ -222,8 +223,8 @@ class WebSocketMessagesUser(WebSocketUser):
             raise NotImplementedError(f"{type(self).__name__} needs `reply_to`, or `has_ids = False`")
         return True
 
-    def check(self, sent: Any, received: str | bytes) -> str:
-        """Return "" if `received` is correct, otherwise a short description, which is recorded as a violation.
+    def check(self, sent: Any, received: str | bytes) -> str | bool | None:
+        """Return "", True or None if `received` is correct. False or a short description is recorded as a violation.
 
         `sent` is the request's message before encoding, or None for a pushed message. By default all are accepted.
         """
