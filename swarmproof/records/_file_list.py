@@ -1,18 +1,21 @@
 """``records.json``: the record files of a finished run, each with its size and checksum.
 
-    {"format": 1, "files": {"events/worker-1.msgpack": {"size_bytes": 4103, "crc32": 2914071012}}}
+    {"format": 1, "files": {"events/worker-1.msgpack": {"size_bytes": 4103, "crc32": 2914071012}},
+     "run": {"start_ns": 81234500000}}
 
-It is not a part of run.json, whose keys are redacted and whose loss it must show. It lists neither run.json, which is
-replaced several times, nor logs, node data, and reports that are rebuilt from the records.
+It is not a part of run.json, whose keys are redacted and whose loss it must show. It does not list logs, node data, and
+reports that are rebuilt from the records. run.json is still updated after the list is made, so it carries its own
+checksum. The entry `run` says that it must have one, and tells it from the run.json of another run.
 """
 
 import zlib
 from fnmatch import fnmatchcase
 from pathlib import Path
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from swarmproof.records._appending import MARKERS, write_markers
 from swarmproof.records._formats import FILE_LIST_FORMAT, OBSERVATIONS_FORMAT, RESOURCES_FORMAT, TRAFFIC_FORMAT
+from swarmproof.records._run_info import RunInfo
 from swarmproof.records._salvage import SalvagedRun, files_in, note_damage, salvaging
 from swarmproof.records.breakers import BREAKER_FILES
 from swarmproof.records.clocks import CLOCKS_JSON
@@ -21,8 +24,10 @@ from swarmproof.records.run_directory import (
     LEADERSHIP_JSONL,
     OUTAGES_CSV,
     PROGRESS_JSONL,
+    RUN_JSON,
     RunDirectory,
     RunDirectoryError,
+    _unedited_run_json,
 )
 
 RECORDS_JSON: Final = FILE_LIST_FORMAT.files
@@ -54,16 +59,18 @@ def write_file_list(run: RunDirectory) -> None:
     """List the record files as they are now. Call it when their writers have finished. Errors: OSError."""
     write_markers()
     files = {name: _entry_of(path, path.stat().st_size)._asdict() for name, path in record_files(run).items()}
-    run.write_json(RECORDS_JSON, FILE_LIST_FORMAT.stamp({"files": files}))
+    run.write_json(RECORDS_JSON, FILE_LIST_FORMAT.stamp({"files": files, "run": _identity_of(run)}))
 
 
 def compare_with_file_list(run: SalvagedRun) -> bool:
     """Note each difference from the list as damage. Returns False if there is no list that can be read."""
-    listed = None
+    listed = identity = None
     with salvaging(run, run.file(RECORDS_JSON), RunDirectoryError):
-        listed = _read_list(run)
+        listed, identity = _read_list(run)
     if listed is None:
         return False
+    if identity is not None and identity != _identity_of(run):
+        note_damage(run, run.file(RUN_JSON), "was altered after the run")
     present = record_files(run)
     for name, path in present.items():
         if name in listed:
@@ -75,6 +82,13 @@ def compare_with_file_list(run: SalvagedRun) -> bool:
     for name in sorted(listed.keys() - present.keys()):
         run.damage.setdefault(name, f"{name} is missing")
     return True
+
+
+def _identity_of(run: RunDirectory) -> dict[str, Any] | None:
+    """Return the entry `run`; None if run.json lacks the right checksum."""
+    if (facts := _unedited_run_json(run)) is None:
+        return None
+    return {"start_ns": RunInfo.from_json(facts).zero_ns}
 
 
 def _compare(run: SalvagedRun, name: str, path: Path, listed: _Entry) -> None:
@@ -101,13 +115,16 @@ def _entry_of(path: Path, size_bytes: int) -> _Entry:
     return _Entry(done_bytes, crc32)
 
 
-def _read_list(run: RunDirectory) -> dict[str, _Entry] | None:
+def _read_list(run: RunDirectory) -> tuple[dict[str, _Entry] | None, object]:
+    """Return the entries `files` and `run`. Earlier releases wrote only the former, or no list."""
     path = run.file(RECORDS_JSON)
     if not path.exists():
-        return None
+        return None, None
     found = run.read_json(RECORDS_JSON)
     FILE_LIST_FORMAT.check(found, path)
     try:
-        return {name: _Entry(max(0, int(one["size_bytes"])), int(one["crc32"])) for name, one in found["files"].items()}
+        files = found["files"].items()
+        entries = {name: _Entry(max(0, int(one["size_bytes"])), int(one["crc32"])) for name, one in files}
+        return entries, found.get("run")
     except (KeyError, TypeError, ValueError, AttributeError, OverflowError) as error:
         raise RunDirectoryError(f"{path} is damaged: it is not a list of files") from error

@@ -11,6 +11,7 @@ import os
 import re
 import tempfile
 import time
+import zlib
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -18,6 +19,8 @@ from typing import Any
 from swarmproof.redaction import redact_data, remember
 
 RUN_JSON = "run.json"
+#: The key of run.json that has the checksum of its other values. Readers do not see it.
+_CHECKSUM = "crc32"
 FAULTS_JSONL = "faults.jsonl"
 VERDICT_JSON = "verdict.json"
 COUNTEREXAMPLE_JSON = "counterexample.json"
@@ -100,7 +103,7 @@ class RunDirectory:
     def write_json(self, name: str, value: Any) -> None:
         """Write ``name`` so that a reader sees the old file or the new one, never a half."""
         if name == RUN_JSON:
-            value = _without_secrets(value)
+            value = _with_checksum(_without_secrets(value))
         write_atomically(self.path / name, json.dumps(value, indent=2, default=str) + "\n")
 
     def read_json(self, name: str) -> Any:
@@ -108,7 +111,9 @@ class RunDirectory:
         path = self.path / name
         try:
             value = json.loads(path.read_text(encoding="utf-8"))
-            return _without_secrets(value) if name == RUN_JSON else value  # earlier releases stored them
+            if name == RUN_JSON:
+                return _without_secrets(_without_checksum(value))  # earlier releases stored secrets
+            return value
         except FileNotFoundError:
             return None
         except (ValueError, RecursionError) as error:
@@ -117,6 +122,27 @@ class RunDirectory:
     def update_json(self, name: str, values: dict[str, Any]) -> None:
         """Merge ``values`` into the object in ``name`` (one writer at a time is assumed)."""
         self.write_json(name, {**(self.read_json(name) or {}), **values})
+
+
+def _with_checksum(facts: Any) -> Any:
+    """The checksum is of the values as they are read back, so the layout of the file does not matter."""
+    if not isinstance(facts, dict):
+        return facts
+    stored = json.loads(json.dumps(_without_checksum(facts), default=str))
+    return {**stored, _CHECKSUM: zlib.crc32(json.dumps(stored, sort_keys=True).encode())}
+
+
+def _without_checksum(facts: Any) -> Any:
+    return {key: value for key, value in facts.items() if key != _CHECKSUM} if isinstance(facts, dict) else facts
+
+
+def _unedited_run_json(run: RunDirectory) -> dict[str, Any] | None:
+    """Return run.json as it is stored; None unless it can be read and has the right checksum."""
+    with contextlib.suppress(OSError, ValueError, RecursionError):
+        facts = json.loads(run.file(RUN_JSON).read_text(encoding="utf-8"))
+        if isinstance(facts, dict) and facts.get(_CHECKSUM) == _with_checksum(facts)[_CHECKSUM]:
+            return facts
+    return None
 
 
 def _without_secrets(facts: Any) -> Any:

@@ -15,6 +15,7 @@ import pytest
 import requests
 
 from swarmproof import run_plan
+from swarmproof.records.run_directory import RunDirectory
 from swarmproof.runtime.ports import free_ports
 from tests.end_to_end.conclusions.servers import serve
 from tests.processes import wait_until
@@ -303,8 +304,7 @@ def test_checking_a_run_again_updates_its_reports(tmp_path):
     with serve("ledger", "valid") as server:
         assert under_locust(tmp_path, "ledger", server.url).exit_code == 0
     latest = tmp_path / "runs" / "latest"
-    facts = json.loads(read(latest / "run.json"))
-    (latest / "run.json").write_text(json.dumps(facts | {"thresholds": {"rate": "> 1000000"}}))
+    RunDirectory(latest).update_json("run.json", {"thresholds": {"rate": "> 1000000"}})
     assert run(tmp_path, *SWARMPROOF, "check", str(latest)).exit_code == 4
     assert not is_green(latest / "junit.xml")
     assert ">THRESHOLD MISSED</h1>" in read(latest / "report.html")

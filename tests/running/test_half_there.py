@@ -132,7 +132,7 @@ def test_a_run_that_is_still_going_is_told_apart_from_one_that_crashed(
     shutil.copytree(whole, run)
     facts = json.loads((run / "run.json").read_text())
     del facts["end_ns"], facts["load"]["end_ns"]
-    (run / "run.json").write_text(json.dumps(facts))
+    RunDirectory(run).write_json("run.json", facts)
     (run / "verdict.json").unlink()
     os.utime(run / "progress.jsonl")
     assert "first 1 s" in command("report", run)[1]

@@ -193,7 +193,7 @@ def cut_between_records(path: Path, random: Random) -> str:
 
 
 def flip_bit(path: Path, random: Random) -> str:
-    """run.json and the list itself have no checksum. A changed format version is refused, which is tested elsewhere."""
+    """The list has no checksum, and that of run.json ignores spaces. A changed format version is tested elsewhere."""
     data = bytearray(path.read_bytes())
     if path.name in ("run.json", "records.json") or len(data) < 40:
         return ""
@@ -209,4 +209,25 @@ def duplicate(path: Path, _: Random) -> str:
     return "copied"
 
 
-OF_FILES: list[Damage] = [delete, cut, cut_between_records, flip_bit, duplicate]
+def _places(value: Any) -> Iterator[tuple[Any, Any]]:
+    """Yield each value in a JSON document, as its container and its key."""
+    for key in value if isinstance(value, dict) else range(len(value)) if isinstance(value, list) else ():
+        yield value, key
+        yield from _places(value[key])
+
+
+def edit_value(path: Path, random: Random) -> str:
+    """Remove or change one value of run.json, which stays well formed."""
+    if path.name != "run.json":
+        return ""
+    info = json.loads(path.read_text())
+    holder, key = random.choice(list(_places(info)))
+    if type(holder[key]) in (int, float) and random.random() < 0.5:
+        holder[key] += 1
+    else:
+        del holder[key]
+    path.write_text(json.dumps(info))
+    return f"edited {key}"
+
+
+OF_FILES: list[Damage] = [delete, cut, cut_between_records, flip_bit, duplicate, edit_value]

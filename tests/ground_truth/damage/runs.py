@@ -72,7 +72,10 @@ def simulated_run(path: Path, workload: str, kind: str, seed: int, claim: str | 
 
 
 def list_files(run: Path) -> None:
-    write_file_list(RunDirectory(run))
+    """Finish a run as it is now, as if swarmproof had written all of it."""
+    directory = RunDirectory(run)
+    directory.update_json("run.json", {})
+    write_file_list(directory)
 
 
 class Real(NamedTuple):

@@ -64,9 +64,10 @@ def damage_contents(run: Path, random: Random) -> set[damages.Damage]:
 
 
 def damage_files(run: Path, random: Random, *, most: int | None = None) -> None:
-    """Cut or delete each file, and try `most` further damages. The system was healthy, so each must give UNKNOWN."""
+    """Cut or delete each file, edit run.json, and try `most` further damages. Each must give UNKNOWN."""
     names = [path.relative_to(run) for path in damages.record_files(run)]
     trials = [(name, random.choice((damages.cut, damages.delete))) for name in names]
+    trials.append((Path("run.json"), damages.edit_value))
     others = [one for one in product(names, damages.OF_FILES) if one not in trials]
     trials += random.sample(others, len(others) if most is None else most)
     for (name, damage), copy in zip(trials, copies(run), strict=False):

@@ -23,7 +23,7 @@ from swarmproof.report.printer import Printer
 from tests.ground_truth import cases, store
 from tests.ground_truth.damage import damages, runs
 from tests.ground_truth.damage.runs import Real, RealRun
-from tests.ground_truth.simulation import Simulation, write_run
+from tests.ground_truth.simulation import START_NS, Simulation, write_run
 
 #: After a process's first request, its files cannot grow by more than a few bytes until its history has failed.
 NO_ROOM = """
@@ -58,7 +58,7 @@ def changed(run: Path, *, load: dict[str, Any] | None = None, **keys: Any) -> Pa
     """Change run.json; None removes a key."""
     info = json.loads((run / "run.json").read_text()) | keys
     info["load"] = {key: value for key, value in (info["load"] | (load or {})).items() if value is not None}
-    (run / "run.json").write_text(json.dumps({key: value for key, value in info.items() if value is not None}))
+    RunDirectory(run).write_json("run.json", {key: value for key, value in info.items() if value is not None})
     return run
 
 
@@ -124,6 +124,40 @@ def test_later_outputs_and_archiving_raise_no_alarm(healthy: Path, tmp_path: Pat
     shutil.unpack_archive(tmp_path / "run.tar", tmp_path / "elsewhere")
     verdict = verdict_of(tmp_path / "elsewhere")
     assert (verdict["verdict"], damaged_files(verdict)) == ("valid", set())
+
+
+@pytest.mark.parametrize(
+    ("key", "value"),
+    [
+        ("thresholds", {"rate": "> 1000000"}),
+        ("invariants", [{"name": "stock", "outcome": "violated", "message": "it returned False"}]),
+        ("planned_faults", 9),
+    ],
+)
+@pytest.mark.parametrize("also", [(), ("crc32",)])
+def test_an_edit_of_run_json_hides_nothing(healthy: Path, key: str, value: Any, also: tuple[str, ...]) -> None:
+    runs.list_files(changed(healthy, **{key: value}))
+    info = json.loads((healthy / "run.json").read_text())
+    (healthy / "run.json").write_text(json.dumps(info, sort_keys=True))  # the layout does not matter
+    before = verdict_of(healthy)
+    assert (before["exit_code"] != 0, damaged_files(before)) == (True, set())
+    (healthy / "run.json").write_text(json.dumps({one: info[one] for one in info if one not in (key, *also)}))
+    after = verdict_of(healthy)
+    assert (after["exit_code"], damaged_files(after)) == (2, {"run.json"})
+
+
+def test_the_run_json_of_another_run_is_noticed(healthy: Path, tmp_path: Path) -> None:
+    other = changed(shutil.copytree(healthy, tmp_path / "other"), load={"start_ns": START_NS + 1})
+    shutil.copy(other / "run.json", healthy)
+    assert damaged_files(verdict_of(healthy)) == {"run.json"}
+
+
+def test_a_list_without_an_entry_for_run_json_is_accepted(healthy: Path) -> None:
+    for name, key in (("records.json", "run"), ("run.json", "crc32")):
+        values = json.loads((healthy / name).read_text())
+        del values[key]
+        (healthy / name).write_text(json.dumps(values))
+    assert verdict_of(healthy)["exit_code"] == 0
 
 
 def test_a_list_of_a_later_release_is_refused(healthy: Path) -> None:
