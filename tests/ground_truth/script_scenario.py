@@ -3,6 +3,8 @@
 import asyncio
 import contextlib
 import os
+import signal
+import socket
 import sys
 import threading
 import time
@@ -183,7 +185,23 @@ class Ending(Rounds, locust.HttpUser):
         self.client.get("/")
         if self.rounds == ROUNDS:
             endings: dict[str, Any] = {"quit": self.environment.runner.quit, "exit": sys.exit, "stop": stop_user}
+            endings["ctrl-c"] = lambda: os.kill(os.getpid(), signal.SIGINT)
             endings.get(CASE, str)()
+
+
+class Fed(locust.HttpUser):
+    @task
+    def get(self) -> None:
+        swarmproof.Feed(os.environ["FEED"]).next()
+        self.client.get("/")
+
+
+class Blocked(Rounds, locust.HttpUser):
+    def work(self) -> None:
+        self.client.get("/")
+        if self.rounds == ROUNDS:
+            ours, _silent = socket.socketpair()
+            ours.recv(1)
 
 
 if CASE == "shape":

@@ -19,7 +19,9 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.running._thread_errors import observe_thread_errors
 from swarmproof.users.store.asking import Answer
 from swarmproof.workloads.sets.tasks import LARGE, Sets
+from tests.dishonest.f00d_device import DISCONNECT, Device
 from tests.locustfiles.runs import LocustRun, run_locust
+from tests.users.test_envelope import BUSY, BusyServer
 from tests.verdicts import code_without_lag
 
 SCENARIO = str(Path(__file__).with_name("script_scenario.py"))
@@ -65,11 +67,13 @@ class Runs:
         self.log, self._directory, self._monkeypatch = server.log, directory, monkeypatch
         self._host = f"http://127.0.0.1:{server.server_port}"
 
-    def __call__(self, case: str, *options: str, paths: str = "", seconds: int = 2) -> LocustRun:
+    def __call__(
+        self, case: str, *options: str, paths: str = "", seconds: int = 2, scenario: str = SCENARIO
+    ) -> LocustRun:
         self._monkeypatch.setenv("CASE", case)
         self._monkeypatch.setenv("PATHS", paths)
         options = ("--host", self._host, "--threshold", "fail_ratio < 1%", *options)
-        return run_locust(SCENARIO, self._directory, *options, users=3 if paths else 1, seconds=seconds)
+        return run_locust(scenario, self._directory, *options, users=3 if paths else 1, seconds=seconds)
 
 
 @pytest.fixture
@@ -181,6 +185,7 @@ def test_a_close_before_the_request_differs_from_one_after_it(was_read: bool) ->
     [
         pytest.param("quit", 60, {("early end", "", "noted"): 1}, marks=extended),
         ("exit", 60, {("early end", "", "noted"): 1}),
+        ("ctrl-c", 60, {("early end", "", "noted"): 1}),
         pytest.param("stop", 6, {("early end", "", "noted"): 1}, marks=extended),
         pytest.param("shape", 60, {}, marks=extended),
     ],
@@ -189,6 +194,34 @@ def test_an_early_end_is_noted(run: Runs, case: str, seconds: int, expected: dic
     result = run(case, "Ending", seconds=seconds)
     assert (observed(result), result.exit_code) == (expected, 0), result.log
     assert LatencyStore.load(result.run).outcomes()[0] == run.log["/", "read"] == ROUNDS
+
+
+def test_a_feed_that_runs_out_is_noted(run: Runs, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (feed := tmp_path / "rows.csv").write_text("name\n" + "Ann\n" * ROUNDS)
+    monkeypatch.setenv("FEED", str(feed))
+    result = run("", "Fed")
+    assert (observed(result), result.exit_code) == ({("early end", str(feed), "noted"): 1}, 0), result.log
+    assert run.log["/", "read"] == ROUNDS
+
+
+def test_a_user_that_waits_in_an_unknown_client_is_noted(run: Runs) -> None:
+    result = run("", "Blocked", seconds=4)
+    assert observed(result) == {("blocked users", "", "noted"): 1}, result.log
+    assert [users for users, _ in LatencyStore.load(result.run).evidence.blocked.values()] == [1]
+    assert run.log["/", "read"] == ROUNDS
+
+
+@pytest.mark.parametrize("engine", [False, pytest.param(True, marks=extended)])
+@pytest.mark.parametrize("scenario", ["envelope", "f00d"])
+def test_resends_of_protocol_clients_agree_with_the_server(tmp_path: Path, scenario: str, engine: bool) -> None:
+    is_f00d = scenario == "f00d"
+    options = ["--engine", *(["--f00d-connections", "reuse"] if is_f00d else [])] if engine else []
+    with (Device if is_f00d else BusyServer)((DISCONNECT if is_f00d else BUSY,), every=5, quota=ROUNDS) as server:
+        options += ["--host", f"tcp://127.0.0.1:{server.port}"]
+        result = run_locust(scenario, tmp_path, *options, users=1, requests=10 * ROUNDS)
+    resent = [(effect, count) for (kind, _, effect), count in observed(result).items() if kind == "request sent again"]
+    assert (resent, server.planted.total()) == ([("noted", ROUNDS)], ROUNDS), result.log
+    assert (result.errors, result.exit_code) == ({}, 0)
 
 
 @pytest.mark.parametrize(("answer", "retired"), [(Answer(None, False), []), (Answer(range(LARGE)), ["key"])])

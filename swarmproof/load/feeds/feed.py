@@ -123,6 +123,9 @@ class _Fleet:
         except FeedError as mistake:
             raise SystemExit(f"locust: error: {mistake}") from None
         environment.events.test_start.add_listener(self.restart)
+
+    def publish(self, environment: Any, **_: Any) -> None:
+        """The users are told to stop. `begin` has not run if a task was the first to import this module."""
         environment.used_up_feeds = self.used_up
 
     def used_up(self) -> list[dict[str, Any]]:
@@ -155,4 +158,5 @@ def _is_told(record: logging.LogRecord) -> bool:
 
 _fleet = _Fleet()
 events.init.add_listener(_fleet.begin)
+events.test_stopping.add_listener(_fleet.publish)
 logging.getLogger("locust.user.users").addFilter(_is_told)
