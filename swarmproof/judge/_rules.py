@@ -105,6 +105,11 @@ RULES: Final[dict[str, Rule]] = {
     services.FAILED_HARNESS: Rule("swarmproof's proxy, network, simulated disk or health probe failed", UNKNOWN),
     # The locustfile.
     load.FAILED_ASSERT: Rule("An `assert` of the script failed, in any task, greenlet or thread", INVALID, True),
+    load.UNFINISHED_CHECK: Rule(
+        "A thread or greenlet of the script had yet to reach an `assert` when the test ended",
+        UNKNOWN,
+        tolerances=("unfinished",),
+    ),
     load.SCRIPT_EXCEPTION: Rule("The script raised another exception", UNKNOWN, True, ("exceptions",)),
     load.INTERNAL_ERROR: Rule("swarmproof's or Locust's own code raised an exception", UNKNOWN),
     load.CUT_RESPONSE: Rule("A streamed body broke off, which fails its request", NOTED, True, ("failures", OVERLOAD)),

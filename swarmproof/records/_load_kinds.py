@@ -3,6 +3,7 @@
 from typing import Final
 
 FAILED_ASSERT: Final = "failed assert"
+UNFINISHED_CHECK: Final = "unfinished check"
 SCRIPT_EXCEPTION: Final = "exception"
 INTERNAL_ERROR: Final = "internal error"
 CUT_RESPONSE: Final = "response cut short"

@@ -11,6 +11,7 @@ from typing import Any, Final
 
 import gevent
 
+from swarmproof.fleet._recording.background_errors import background_errors
 from swarmproof.fleet._startup.launch import is_planned
 from swarmproof.records._read_protocol import APPLICATION, DONE, READY, ReadStatus, release_file, task_file
 from swarmproof.records.operations import HistoryError
@@ -99,6 +100,7 @@ class FinalReadPhase:
             for reader in self._readers:
                 if reader.step == step:
                     self._attempt(reader.read)
+            background_errors.count_asserts()  # the verdict may follow at once
             self._status.pending.remove(step)
 
     def _wait_for_task(self, step: str) -> bool:

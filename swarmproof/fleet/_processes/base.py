@@ -25,6 +25,7 @@ from swarmproof.fleet._recording.background_errors import background_errors
 from swarmproof.fleet._recording.blocked_users import BlockedUsers
 from swarmproof.fleet._recording.listener_errors import listener_errors
 from swarmproof.fleet._recording.other_clients import record_all_requests
+from swarmproof.fleet._recording.pending_checks import PendingChecks
 from swarmproof.fleet._recording.script_exceptions import watch_user_code
 from swarmproof.fleet._recording.user_records import Loading
 from swarmproof.locust_adapter.in_flight import cancel_remaining
@@ -54,6 +55,7 @@ class RunExtension:
         self._ticker: Any = None
         self._inspector: Any = None
         self._blocked = BlockedUsers(environment.runner)
+        self._pending_checks = PendingChecks()
         self._observes_users = self._is_exiting = False
         #: Whether the current test is recorded; a plain load test is not.
         self.is_recording = False
@@ -127,9 +129,17 @@ class RunExtension:
     def _on_test_stop(self, **_: Any) -> None:
         if self._ticker is None:
             return  # it never began
-        self._ticker.kill()
-        self._ticker = None
+        ticker, self._ticker = self._ticker, None
+        try:
+            self._pending_checks.wait()
+        finally:  # Ctrl-C ends only the wait
+            ticker.kill()
+            self._end_recording()
+
+    def _end_recording(self) -> None:
         background_errors.count_all()
+        if self.environment.web_ui or isinstance(self.environment.runner, WorkerRunner):
+            self._pending_checks.report()  # others do so after the script's listeners of `quitting`
         if self.loading:
             self.loading.busy_poll.stop()
             cancel_remaining()

@@ -29,6 +29,7 @@ from swarmproof.fleet._monitoring.metrics import MetricsServer
 from swarmproof.fleet._monitoring.metrics import serve as serve_metrics
 from swarmproof.fleet._monitoring.progress import progress_line
 from swarmproof.fleet._processes.base import RunExtension
+from swarmproof.fleet._recording.background_errors import background_errors
 from swarmproof.fleet._recording.generator_health import Health
 from swarmproof.fleet._recording.histograms import Results
 from swarmproof.fleet._recording.littles_law import LittlesLaw, applies
@@ -57,6 +58,8 @@ logger = logging.getLogger("swarmproof.fleet")
 
 # Locust's timer for the run time starts shortly before the load does.
 _EARLY_BY_S = 0.5
+# Lets the threads run that the script's listeners of `quitting` have woken.
+_WAKE_UP_S = 0.005
 
 
 class Commander(RunExtension):
@@ -326,6 +329,10 @@ class Commander(RunExtension):
             environment.process_exit_code = environment.process_exit_code or self._workers_exit_code
         self.chosen_exit_code = environment.process_exit_code or 0
         try:
+            if self.is_recording and not environment.web_ui:
+                gevent.sleep(_WAKE_UP_S)
+                background_errors.count_all()
+                self._pending_checks.report()
             if self._judging is not None:
                 self._judging.join()
             elif self.is_recording and (self._final_reads or self._verdicts.is_due):

@@ -129,6 +129,12 @@ class BackgroundErrors:
         self._trim(0)
         self._fetched_after_s.clear()
 
+    def count_asserts(self) -> None:
+        """After the load: count the failed asserts that have not been fetched. Other errors no longer concern it."""
+        for failure in self._pending.copy():
+            if isinstance(failure.error, AssertionError) and not failure.is_handled:
+                _count(failure)
+
     def _trim(self, kept: int = _MAX_PENDING) -> None:
         while len(self._pending) > kept:
             failure = self._pending.popleft()

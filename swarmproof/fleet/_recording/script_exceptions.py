@@ -111,7 +111,11 @@ def is_ours(frame: FrameType) -> bool:
 
 def is_users(frame: FrameType) -> bool:
     """Whether the frame runs the scenario's code, and not that of swarmproof, Python or an installed library."""
-    name = frame.f_code.co_filename
+    return is_users_file(frame.f_code.co_filename)
+
+
+def is_users_file(name: str) -> bool:
+    """The same for the file name of a code object."""
     return not name.startswith("<") and not name.startswith(_NOT_THE_USERS)
 
 
