@@ -74,17 +74,21 @@ def test_a_node_that_is_cut_off_takes_no_writes_and_rejoins(cluster: tuple[Galer
     first, second, _ = target.members
     append(first, "a")
     pairs = [pair for other in ("n2", "n3") for pair in (("n1", other), (other, "n1"))]
+    watch = target.start_watching()
     links.apply(1, silencing(pairs, links.names))
-    found = target.start_watching().wait_for_leader(DEADLINE_S, min_term=2)
-    assert found is not None
-    assert found.node == 2
-    append(second, "b")
-    with first.connect(DEADLINE_S) as connection:
-        refused = wait_until(
-            lambda: (reply := connection.call(KvRequest(APPEND, "k", "lost"))).result != OK and reply, "a refusal"
-        )
+    try:
+        found = watch.wait_for_leader(DEADLINE_S, min_term=2)
+        assert found is not None
+        assert found.node == 2
+        append(second, "b")
+        # Each side notices the cut by its own timer. Until n1 has, a write there waits for the others.
+        wait_until(lambda: (status := watch.status(1)) and not status.leader_known, "n1 to be non-primary", DEADLINE_S)
+        with first.connect(DEADLINE_S) as connection:
+            refused = connection.call(KvRequest(APPEND, "k", "lost"))
+    finally:
+        links.withdraw(1)
+    assert refused.result != OK
     assert refused.error == "WSREP has not yet prepared node for application use"
-    links.withdraw(1)
     assert target.wait_until_all_answer(DEADLINE_S) == []
     assert values(target) == {"ab"}
 
