@@ -381,10 +381,10 @@ def clock_of_run(run: RunDirectory) -> Reading | None:
 
 
 def _load_of_run(run: RunDirectory) -> LoadInfo:
-    """The part `load` of run.json; empty if the file cannot be parsed."""
+    """The part `load` of run.json; empty if the file cannot be read."""
     try:
         return read_run_info(run).load
-    except RunDirectoryError:
+    except (RunDirectoryError, OSError):
         return LoadInfo()
 
 
