@@ -40,6 +40,7 @@ class LinkPlan(NamedTuple):
 
     `part`: which one, of a link with several ports. `host`: where it listens, if not where the others do.
     `upstream_host`: where the upstream port is, if not there either.
+    `rewrite`: bytes in a caller's first message and their replacement, for a server that announces its own address.
     """
 
     name: str
@@ -49,6 +50,7 @@ class LinkPlan(NamedTuple):
     part: str = ""
     host: str = ""
     upstream_host: str = ""
+    rewrite: tuple[bytes, bytes] | None = None
 
     @property
     def full_name(self) -> str:
@@ -133,6 +135,7 @@ class LinkControl:
                 "listen": [p.host or host, p.port],
                 "upstream": [p.upstream_host or host, p.upstream_port],
                 "framed": p.framed,
+                "rewrite": [part.hex() for part in p.rewrite or ()],
             }
             for p in plans
         ]

@@ -11,6 +11,7 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
+import psutil
 import pytest
 
 from swarmproof.faults import network
@@ -345,9 +346,7 @@ def test_the_nodes_of_other_stores_can_be_split(kind: type[ClusterTarget], progr
         targets = [cluster, *cluster.companions]
         start_all(targets, print)
         try:
-            # A server of NATS waits up to 9 s before it asks to lead.
-            duration = "12s" if kind is NatsTarget else "4s"
-            record = Laboratory(cluster, link_control, tmp_path).do(f"partition leader for {duration}")
+            record = Laboratory(cluster, link_control, tmp_path).do("partition leader", until_replaced=True)
             assert_healed(record)
             assert record.after["leader"] not in (None, record.chosen)
             left, right = record.observed.partition("(")[2].partition(")")[0].split(" | ")
@@ -356,3 +355,24 @@ def test_the_nodes_of_other_stores_can_be_split(kind: type[ClusterTarget], progr
         finally:
             stop_all(targets)
             link_control.stop()
+
+
+@pytest.mark.extended
+@pytest.mark.stores
+def test_no_connection_between_zookeeper_servers_bypasses_the_links(guard: Guard, tmp_path: Path) -> None:
+    """The server with the lowest number is called back by the others when it returns."""
+    require_zookeeper()
+    link_control = LinkControl(guard, tmp_path / "nodes")
+    cluster = ZooKeeperTarget(3, Surroundings(guard, tmp_path / "nodes", None, link_control), links=("peers",))
+    cluster.start()
+    try:
+        cluster.members[0].process.kill()
+        cluster.members[0].start()
+        assert cluster.wait_until_all_answer(OVER_WITHIN_S) == []
+        sockets = [one for member in cluster.members for one in psutil.Process(member.process.pid).net_connections()]
+        listening = {one.laddr for one in sockets if one.status == psutil.CONN_LISTEN}
+        assert listening
+        assert [one for one in sockets if one.raddr in listening] == []
+    finally:
+        cluster.stop()
+        link_control.stop()

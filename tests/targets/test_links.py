@@ -104,3 +104,13 @@ def test_mistakes_are_sentences(link_control: LinkControl, echo: EchoServer) -> 
     link_control.process.kill()
     with pytest.raises(TargetError, match="the link proxy does not answer"):
         link_control.counters()
+
+
+def test_only_the_first_message_of_each_caller_is_rewritten(link_control: LinkControl, echo: EchoServer) -> None:
+    (port,) = free_ports(1)
+    link_control.open(LOOPBACK, [LinkPlan(NAME, port, echo.address[1], rewrite=(b"here", b"there"))])
+    for _ in range(2):
+        with connect(port) as sock:
+            for expected in (b"call there", b"call here"):
+                sock.sendall(b"call here")
+                assert receive(sock, len(expected)) == expected

@@ -1,6 +1,6 @@
 """How the proxy's owner speaks with it: a Unix socket (mode 0600), one JSON line there, one JSON line back.
 
-{"command": "open", "links": [{"name", "listen": [host, port], "upstream": [host, port], "framed"}]}
+{"command": "open", "links": [{"name", "listen": [host, port], "upstream": [host, port], "framed", "rewrite"}]}
                                                                    links with one port: see shared_port.py
 {"command": "set", "links": {name: ["up:latency=50ms", ...]}}      replaces their toxics, all in one turn
 {"command": "reset", "links": [name, ...]}                         resets the connections that are open
@@ -90,6 +90,9 @@ class ControlPort:
                     port.add(link)
             except OSError as error:
                 return {"error": f"cannot listen on {listen[0]}:{listen[1]}: {error.strerror or error}"}
+            if entry.get("rewrite"):
+                old, new = map(bytes.fromhex, entry["rewrite"])
+                link.up.rewrite = old, new
             self.links[name] = link
             opened[name] = list(link.address)
         return {"opened": opened}

@@ -38,6 +38,8 @@ class Flow:
         self.hits: Counter[str] = Counter()  # kind of toxic -> how often it really did something
         self.silent: tuple[str, ...] = ()  # the toxics that lose or hold everything
         self.exchange = Exchange()
+        #: Bytes and their replacement in the first read of each connection. A short greeting arrives in one piece.
+        self.rewrite: tuple[bytes, bytes] | None = None
 
 
 class Stream:
@@ -56,6 +58,7 @@ class Stream:
         self._tracker = FrameTracker() if connection.link.framed else None
         self._timer_s: float | None = None
         self._plain = False
+        self._rewrite = flow.rewrite
 
     def set_pipeline(self) -> None:
         """A new pipeline for the link's present toxics; what the old one held leaves now."""
@@ -117,6 +120,10 @@ class Stream:
             return
         if not count:
             self._end_of_source()
+            return
+        if self._rewrite is not None:
+            (old, new), self._rewrite = self._rewrite, None
+            self._pass_on(bytes(_VIEW[:count]).replace(old, new, 1))
             return
         if self._plain and not self.backlog:  # nothing wrong with this link: the bytes of one recv in one send
             self.flow.carried_bytes += count

@@ -149,7 +149,7 @@ def _hosts(number: int, count: int) -> list[str]:
     """The names of all servers as this one finds them: itself, and the links to the others.
 
     Servers tell each other their own addresses and dial them, so that no configuration could lead them over links.
-    The names that they tell are the same everywhere, and mean something else for each.
+    The names that they tell are the same everywhere, and mean something else for each. See also `_peer_links`.
     """
     others = [other for other in range(1, count + 1) if other != number]
     return [
@@ -159,11 +159,24 @@ def _hosts(number: int, count: int) -> list[str]:
 
 
 def _peer_links(names: Sequence[str], peer_ports: Sequence[int], election_ports: Sequence[int]) -> list[LinkPlan]:
+    """Of two servers, the one with the higher number keeps the connection for elections.
+
+    If the other one calls, it calls back at the address in the caller's greeting. ZooKeeper 3.8.0 puts its IP address
+    there instead of its name, which would lead past the links, so the link replaces it.
+    """
     plans = []
     for (source, source_name), (number, name) in permutations(enumerate(names, start=1), 2):
-        for part, port in (("", peer_ports[number - 1]), ("election", election_ports[number - 1])):
-            plans.append(LinkPlan(link_name(source_name, name), port, port, part=part, host=_address(source, number)))
+        link, host = link_name(source_name, name), _address(source, number)
+        peer, election, own = peer_ports[number - 1], election_ports[number - 1], election_ports[source - 1]
+        rewrite = _as_in_greeting(LOOPBACK, own), _as_in_greeting(_address(number, source), own)
+        plans.append(LinkPlan(link, peer, peer, host=host))
+        plans.append(LinkPlan(link, election, election, part="election", host=host, rewrite=rewrite))
     return plans
+
+
+def _as_in_greeting(host: str, port: int) -> bytes:
+    text = f"{host}:{port}".encode()
+    return len(text).to_bytes(4, "big") + text
 
 
 def _lines(settings: Mapping[str, Setting]) -> list[str]:
