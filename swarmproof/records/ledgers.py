@@ -126,8 +126,8 @@ class Reading(NamedTuple):
     reverted: Sequence[Any] = ()
     #: Each request name of the load that may have deleted or changed something, with its number of successes.
     edit_requests: Sequence[Sequence[Any]] = ()
-    #: How often the `listen` function was called again.
-    reconnections: int = 0
+    #: How often the `listen` function was called again; None for other readers.
+    reconnections: int | None = None
 
 
 def as_text(value: object) -> str:

@@ -16,6 +16,7 @@ from swarmproof.judge.verdict import INVALID, UNKNOWN, Check, grouped, plural, s
 from swarmproof.records._observations import Observation
 from swarmproof.records.ledgers import (
     _ALTERED_ENTRIES,
+    _DELETE,
     _DISAGREEING_READS,
     _LATE_ENTRIES,
     _ORPHAN_ENTRIES,
@@ -92,6 +93,9 @@ class _Audit:
         self._edits: EntryAudit | None = None
         if leader and leader.tally:
             self.outcomes = leader.tally.outcomes_of_follower()
+            if self.how.reconnections is not None:  # a deletion takes back no message
+                deleted = list(leader.tally.released)
+                self.outcomes[deleted] = np.minimum(self.outcomes[deleted], leader.outcomes[deleted])
         elif ledger.follows:
             self.gap = f"it follows {ledger.follows}, which could not be checked"
         elif len(set(self.writes.refs)) < len(self.writes.refs):
@@ -340,6 +344,13 @@ class _Audit:
         requests = () if self.ledger.follows else (self.writes.requests[row] or "" for row in absent)
         if partial := list(filter(had_success, requests)):
             yield f"{plural(len(partial), 'missing write')} of {name}, indeterminate despite a 2xx: {partial[0]}"
+        if (
+            self.ledger.follows
+            and not self._edits
+            and self.how.reconnections is None
+            and any(step.kind == _DELETE for step in self._steps)
+        ):
+            yield f"{name} for the deleted entries of {self.ledger.follows}"
         if self._interrupted:
             yield f"{plural(self._interrupted, 'write')} found only in {name}, whose user was stopped in the block"
         if self._unmatched:

@@ -62,7 +62,8 @@ class FinalRead:
     ) -> None:
         self._edits = expected or Expectations()
         reader._fields = self._edits.fields
-        writes = self._edits.applied_to(writes)
+        if reader._listener is None:  # a deletion takes back no message
+            writes = self._edits.applied_to(writes)
         self.reader, self._parent, self._faults_ns = reader, parent, faults_ns
         self._writes = writes
         if reader._ignores_ids:
@@ -147,7 +148,7 @@ class FinalRead:
             self._values.add(snapshot)
             if is_list or not self.error:  # after a failed read, some lookups are older
                 self._lateness.add(int(began * 1e9), (one for one in self._writes if not snapshot.has(one)), pages)
-        expected = [one for one in self._writes if (parent._has(one) if parent else one.status == OK)]
+        expected = list(filter(self._is_required, self._writes))
         if not self._first_at or len(expected) > len(self._expected):
             self._deadline = began + (self._within_s or SETTLE_S)
         is_first, self._first_at = not self._first_at, self._first_at or began
@@ -168,6 +169,11 @@ class FinalRead:
         else:
             quiet_s = CONFIRM_S if is_behind or has_orphans else DRAIN_S if self._may_be_queued else _QUIET_S
             self.is_settled = began - self._changed_at > quiet_s
+
+    def _is_required(self, write: Write) -> bool:
+        if self._parent is None or write.ref in self._edits.optional:
+            return write.status == OK
+        return self._parent._has(write)
 
     def _has(self, write: Write) -> bool:
         """Return whether the latest read shows a write of a follower, which may know it by its ref alone."""
@@ -249,7 +255,7 @@ class FinalRead:
             has_values=self.reader.ledger._has_values,
             proved_fields=sorted(self.reader._proved_fields),
             reverted=_counted(self._values.reverted),
-            reconnections=self.reader._listener.reconnections if self.reader._listener else 0,
+            reconnections=self.reader._listener.reconnections if self.reader._listener else None,
         )
 
     def _doubt(self) -> str:

@@ -25,7 +25,9 @@ CASES = {
         for behaviour, verdict in BEHAVIOURS.items()
         for reader in ("entries", "fields", "ids", "entry")
     },
-    **{f"{one}-{client}": Case(BEHAVIOURS[one], one, client=client) for one in BEHAVIOURS for client in ("fast", "own")},
+    **{
+        f"{one}-{client}": Case(BEHAVIOURS[one], one, client=client) for one in BEHAVIOURS for client in ("fast", "own")
+    },
     "plain-dict": Case("valid", reader="dict"),
     "empties": Case("invalid", "empties", "fields"),
     "plain-read": Case("valid", reader="read"),

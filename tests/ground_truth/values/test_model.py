@@ -100,7 +100,11 @@ def test_the_counts_are_those_of_the_planted_faults(entries, has_fields):
     def value(text):
         return {"a": text, "b": "same"} if has_fields else text
 
-    story, table, truth = Story().write("proof", value("v0")).saw("proof", value("v0")), {"proof": value("v0")}, Counter()
+    story, table, truth = (
+        Story().write("proof", value("v0")).saw("proof", value("v0")),
+        {"proof": value("v0")},
+        Counter(),
+    )
     for ref, (fate, changes, kept) in zip("uvwxyz", entries, strict=False):
         story.write(ref, value("v0"))
         for number in range(1, changes + 1):

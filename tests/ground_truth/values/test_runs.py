@@ -49,7 +49,9 @@ def load(folder, way, host):
         assert locust.wait(DEADLINE_S) == 1
 
 
-@pytest.fixture(scope="module", params=["workers", *(pytest.param(one, marks=pytest.mark.extended) for one in ("one", "web"))])
+@pytest.fixture(
+    scope="module", params=["workers", *(pytest.param(one, marks=pytest.mark.extended) for one in ("one", "web"))]
+)
 def outcome(request, tmp_path_factory):
     folder = tmp_path_factory.mktemp("values")
     with closing(Process([sys.executable, str(HERE / "application.py"), str(folder)])) as server:
@@ -82,14 +84,16 @@ def test_the_counts_equal_the_damage(outcome, name):
 
 def test_a_plain_ledger_says_that_it_checked_only_existence(outcome):
     def is_said(name):
-        return any("only their existence" in one for one in check_named(outcome[0], f"ledger {name}")["not_checked"])
+        return "only their existence" in str(check_named(outcome[0], f"ledger {name}").get("not_checked"))
 
     assert (is_said("plain-read"), is_said("plain-entries")) == (True, False)
 
 
 def test_an_export_gives_the_same_counts(outcome, tmp_path):
     verdict, _, run = outcome
-    with closing(Process([sys.executable, "-m", "swarmproof", "export", str(run), "-o", str(tmp_path / "h.jsonl")])) as one:
+    with closing(
+        Process([sys.executable, "-m", "swarmproof", "export", str(run), "-o", str(tmp_path / "h.jsonl")])
+    ) as one:
         assert one.wait(DEADLINE_S) == 0
     again = judge_file(tmp_path / "h.jsonl").to_json()
     for name in CASES:

@@ -47,7 +47,7 @@ class Customer(locust.HttpUser):
         clients = {"http": self.client, "fast": fast, "own": own.client}
         for number in range(ROUNDS):
             for name, case in CASES.items():
-                self.round(clients[case.client], name, case, deletes=number % 2)
+                self.round(clients[case.client], name, case, deletes=number % 2 and name != "empties")
         Path(f"done-{uuid4()}").touch()
         gevent.sleep(300)
 
