@@ -15,6 +15,8 @@ from swarmproof.records.recorder import recorder
 
 #: No server gives up on an idle connection sooner than this.
 _IDLE_FROM_NS: Final = 100_000_000
+#: A streamed body whose last part came no longer ago than this is still arriving.
+_ARRIVING_NS: Final = 3_000_000_000
 #: Linux's request for the number of bytes sent that the peer has not acknowledged.
 _SIOCOUTQ: Final = 0x5411
 
@@ -47,6 +49,19 @@ def observe_cut(operation: str) -> None:
     """Report that the current greenlet could not read a streamed body to its end."""
     note_loss(getcurrent(), time.monotonic_ns())
     recorder.evidence.observe(CUT_RESPONSE, operation, f"the response to {operation} was cut short")
+
+
+def note_data() -> None:
+    """Note that the current greenlet has read a part of a streamed body."""
+    getcurrent().received_ns = time.monotonic_ns()
+
+
+def waiting_since_ns(sent_ns: int, now_ns: int) -> int:
+    """Return since when the current greenlet's request has been unanswered; `now_ns` if its body is arriving."""
+    received_ns: int = getattr(getcurrent(), "received_ns", 0)
+    if received_ns <= sent_ns:
+        return sent_ns
+    return now_ns if now_ns - received_ns <= _ARRIVING_NS else received_ns
 
 
 def fail_afterwards(stats: Any, method: str, name: str, return_ns: int, error: Exception) -> None:
@@ -83,6 +98,7 @@ def _reading(method: Callable[..., Any]) -> Callable[..., Any]:
         except Exception as error:
             _report_failure(self, error)
             raise
+        note_data()
         self._on_data()
         return data
 
@@ -93,6 +109,7 @@ def _iterating(method: Callable[..., Iterator[Any]]) -> Callable[..., Iterator[A
     def iterate(self: Any, *arguments: Any, **named: Any) -> Iterator[Any]:
         try:
             for data in method(self, *arguments, **named):
+                note_data()
                 self._on_data()
                 yield data
         except Exception as error:

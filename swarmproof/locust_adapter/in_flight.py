@@ -17,6 +17,7 @@ from geventhttpclient.connectionpool import ConnectionPool
 from geventhttpclient.response import HTTPConnectionClosed
 from locust import clients
 from locust.contrib import fasthttp
+from locust.exception import StopUser
 from requests import PreparedRequest, RequestException
 from urllib3 import Retry
 
@@ -104,6 +105,13 @@ def mark_reported() -> None:
 def waiting_greenlets() -> list[Any]:
     """Those that have a request in flight."""
     return list(_in_flight)
+
+
+def last_request_ns(user: Any) -> int:
+    """When the last request of a user's HTTP client ended, whether it was reported or not; 0 without such a request."""
+    client = vars(user).get("client")
+    is_stock = isinstance(client, clients.HttpSession | fasthttp.FastHttpSession)
+    return getattr(client, "_idle_since_ns", 0) if is_stock else 0
 
 
 def cancel_remaining() -> None:
@@ -198,6 +206,8 @@ def _tracking_exit(leave: Callable[..., Any]) -> Callable[..., Any]:
         if is_unreported:
             if isinstance(error, GreenletExit):
                 _record(self, CANCELLED)
+            elif isinstance(error, StopUser) and _has_failed(self):
+                _record(self, FAILED)
             else:
                 vars(error).setdefault("unreported_responses", []).append(self)
         return is_handled
@@ -215,8 +225,12 @@ def record_unreported(exception: Any) -> bool | None:
     has_failed = None
     for response in getattr(exception, "__dict__", {}).pop("unreported_responses", ()):
         _record(response, FAILED)
-        has_failed = bool(response.request_meta["exception"]) or not 0 < (response.status_code or 0) < 400
+        has_failed = _has_failed(response)
     return has_failed
+
+
+def _has_failed(response: Any) -> bool:
+    return bool(response.request_meta["exception"]) or not 0 < (response.status_code or 0) < 400
 
 
 def _record(response: Any, outcome: int) -> None:

@@ -1,18 +1,25 @@
 """The outages that the requests alone show: where a name that had worked failed, hung or fell silent.
 
+Each name is examined alone, and then together with others, because rare names show nothing alone. A sign of an outage
+that too few requests prove is a suspicion: it is not reported, but the `recovery` threshold cannot pass over it.
+
 No fault is known here, and times are rounded outwards to whole seconds. `impact` sorts out those that a fault caused.
 """
 
+import heapq
+import math
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from swarmproof.outages._detection import MISSING_REQUESTS, RELAPSE_S, has_ended, merged
+from swarmproof.outages._detection import LUCK, MISSING_REQUESTS, RELAPSE_S, has_ended, merged
 from swarmproof.outages._onsets import failing_periods, hanging_periods
 from swarmproof.outages._periods import STEADY_PER_S
 from swarmproof.outages._silence import Cause, Gap, Surroundings
-from swarmproof.outages._timeline import BASELINE_S, Timeline
+from swarmproof.outages._symptoms import Trouble
+from swarmproof.outages._timeline import BASELINE_S, HANGS_US, STALL_FACTOR, US_PER_S, Timeline
+from swarmproof.outages._witnesses import Finding, finding_of
 from swarmproof.outages.affected import is_connection_attempt
 from swarmproof.records._load_info import LoadInfo
 from swarmproof.records.latency import LatencyStore
@@ -22,6 +29,12 @@ from swarmproof.records.steps import tracked
 FAILED: Final = "failed"
 HUNG: Final = "hung"
 SILENT: Final = "silent"
+
+#: The subjects of incidents that only several names together show.
+RARE_NAMES: Final = "(rare names)"
+ALL_NAMES: Final = "(all names)"
+#: A name must have failed this often before it counts as never working.
+LEAST_FAILURES: Final = 5
 
 #: So many names that differ only in ids are examined together, unless each has `_BUSY` requests. So are names with
 #: no more than `_ONE_OFF` requests, if they are more than the steps of a script can be.
@@ -33,6 +46,10 @@ _MAX_STEPS: Final = 100
 _ATTACKS: Final = "hostile "
 #: Trouble that begins less than this before the end may come from the shutdown.
 _END_S: Final = 1.0
+#: The longest troubles of several names together are examined: each reads all those names.
+_MAX_TOGETHER: Final = 20
+#: Two timelines can differ by so much about the begin and the end of one outage.
+_ROUNDING_S: Final = 2
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,6 +67,8 @@ class Incident:
     #: For a silence: whether all names were silent, and whether it is remarkable without any other evidence.
     is_total: bool = False
     is_remarkable: bool = True
+    #: For failures and hangs: whether too little shows that they were unusual, or how long they lasted.
+    is_suspicion: bool = False
 
     @property
     def is_doubtful(self) -> bool:
@@ -60,6 +79,10 @@ class Incident:
     def length_s(self) -> float:
         """How long it lasted at most."""
         return self.end_s - self.begin_s
+
+    def lies_within(self, begin_s: float, end_s: float) -> bool:
+        """Whether an outage of another name in this period accounts for it."""
+        return begin_s - _ROUNDING_S <= self.begin_s < end_s and begin_s < self.end_s <= end_s + _ROUNDING_S
 
 
 def request_names(latency: LatencyStore) -> list[str]:
@@ -76,14 +99,27 @@ def find_incidents(
     around = Surroundings(latency, load, end_s)
     found: list[Incident] = []
     gaps: list[tuple[str, Sequence[str], Gap]] = []
-    for name, members in tracked("looking for outages", list(_subjects(latency).items())):
-        line = Timeline(latency, members, end_s=end_s)
-        if good := [at_s for at_s, second in line.seconds.items() if second.ok]:
-            line.usual_until = min(good) + 2
-            found += _troubles(name, line, around, None if name in latency.evidence.intervals else bound_s)
+    suspicions: list[Incident] = []
+    subjects = _subjects(latency)
+    for name, members in tracked("looking for outages", list(subjects.items())):
+        line = _timeline(latency, members, end_s, pause)
+        if line.good:
+            patience_s = None if name in latency.evidence.intervals else bound_s
+            for _, one in _troubles(name, line, around, patience_s):
+                (suspicions if one.is_suspicion else found).append(one)
             if not is_connection_attempt(name):
                 gaps += [(name, members, gap) for gap in around.gaps(line)]
-        pause()
+        suspicions += _never_worked(name, line, around)
+        if len(subjects) <= _FAMILY or sum(line.outcomes()) >= _BUSY:  # of many rare names, some end with a failure
+            suspicions += _given_up(name, line, around)
+    for name, members in _pools(latency, subjects).items():
+        line = _timeline(latency, members, end_s, pause)
+        troubles = _troubles(name, line, around, bound_s) if line.good else ()
+        new = [pair for pair in troubles if not _is_accounted_for(pair[1], found)]
+        explained = {member for one in found for member in subjects.get(one.name, ())}
+        for one in _witnessed(latency, new, [member for member in members if member not in explained]):
+            (suspicions if one.is_suspicion else found).append(one)
+        suspicions += _given_up(name, line, around)
     found = [_ended_with_others(one, found) for one in found]
     silences: list[Incident] = []
     for name, silent, gap in gaps:
@@ -91,7 +127,19 @@ def find_incidents(
         if not any(_accounts_for(one, name, gap) for one in found):
             silences += _silence(name, silent, gap, around, end_s)
             pause()
-    return sorted([*found, *silences], key=lambda one: (one.begin_s, one.name))
+    found += silences
+    proven = [one for one in found if not one.is_doubtful]
+    found += [one for one in suspicions if not _is_accounted_for(one, proven)]
+    return sorted(found, key=lambda one: (one.begin_s, one.name))
+
+
+def _timeline(latency: LatencyStore, names: Sequence[str], end_s: float, pause: Callable[[], None]) -> Timeline:
+    line = Timeline(latency, names, end_s=end_s, pause=pause)
+    line.usual_until = min((at_s for at_s, second in line.seconds.items() if second.ok), default=int(line.begin_s)) + 2
+    # The first responses may be those that hung.
+    typical_us = line.histogram(None, None).percentile_us(50)
+    line.stalled_us = min(line.stalled_us, max(HANGS_US, STALL_FACTOR * typical_us))
+    return line
 
 
 def _subjects(latency: LatencyStore) -> dict[str, list[str]]:
@@ -112,17 +160,32 @@ def _subjects(latency: LatencyStore) -> dict[str, list[str]]:
     families = {request_type: names for request_type, names in families.items() if len(names) >= _FAMILY}
     grouped = {name for names in families.values() for name in names}
     subjects = {name: [name] for name in counts if name not in grouped}
-    return subjects | {f"{request_type} (rare names)": names for request_type, names in families.items()}
+    return subjects | {f"{request_type} {RARE_NAMES}": names for request_type, names in families.items()}
 
 
-def _troubles(name: str, line: Timeline, around: Surroundings, patience_s: float | None) -> Iterator[Incident]:
+def _pools(latency: LatencyStore, subjects: dict[str, list[str]]) -> dict[str, list[str]]:
+    """Return the names to examine together: the rare ones, which busy names would drown out, and all."""
+    names = [name for members in subjects.values() for name in members if name not in latency.evidence.intervals]
+    span = latency.span()
+    rare = [name for name in names if sum(latency.outcomes(name)) < STEADY_PER_S * (span.end_s - span.begin_s)]
+    pools = {RARE_NAMES: rare, ALL_NAMES: names} if len(rare) < len(names) else {ALL_NAMES: names}
+    return {name: members for name, members in pools.items() if len(members) > 1 and len(subjects) > 1}
+
+
+def _troubles(
+    name: str, line: Timeline, around: Surroundings, patience_s: float | None
+) -> Iterator[tuple[Trouble, Incident]]:
     """Yield the failures and hangs of one timeline. `patience_s` is None if its times are no response times."""
     failures = list(failing_periods(line))
-    waits = hanging_periods(line, patience_s) if patience_s is not None else ()
+    hangs = hanging_periods(line, patience_s) if patience_s is not None else ()
+    waits = {one: is_proven for one, is_proven in hangs if not around.was_late(one.first, one.last)}
     stop = int(line.end_s) + 1
-    for trouble in merged([*failures, *(one for one in waits if not around.was_late(one.first, one.last))]):
+    for trouble in merged([*failures, *waits]):
         first, last = trouble.first, trouble.last
         symptom = FAILED if any(first <= one.first <= last for one in failures) else HUNG
+        is_proven = symptom == FAILED or any(waits[one] for one in waits if first <= one.first <= last)
+        if first < line.good[0]:  # a cache may be cold, or the script may wait for something to be created
+            is_proven &= last - first >= RELAPSE_S and not line.latency.outcomes(None, first + 1, line.good[0] - 1)[0]
         is_over = has_ended(line, trouble, stop)
         if not is_over and line.end_s - (first + 1) < _END_S:
             continue
@@ -130,7 +193,48 @@ def _troubles(name: str, line: Timeline, around: Surroundings, patience_s: float
             is_over = True  # one timeout of a name that was not sent again
         if is_over and line.counts(first - BASELINE_S, first).ok >= STEADY_PER_S * BASELINE_S:
             last = line.success_after(last - 1) or last  # clients that back off send nothing that could fail
-        yield Incident(name, symptom, max(first, line.begin_s), min(last + 1, line.end_s), is_over)
+        period = max(first, line.begin_s), min(last + 1, line.end_s)
+        yield trouble, Incident(name, symptom, *period, is_over, is_suspicion=not is_proven)
+
+
+def _witnessed(
+    latency: LatencyStore, troubles: Sequence[tuple[Trouble, Incident]], names: Sequence[str]
+) -> Iterator[Incident]:
+    """Yield those incidents of a pool that are not usual for `names`, its members without an incident of their own."""
+    for trouble, incident in heapq.nlargest(_MAX_TOGETHER, troubles, key=lambda pair: pair[1].length_s):
+        finding = finding_of(latency, names, trouble, has_failed=incident.symptom == FAILED)
+        if finding is Finding.OUTAGE:
+            yield incident
+        # Among rare names, a second without a success is common, so one slow step would look like a hang.
+        elif finding is Finding.UNCLEAR and (incident.symptom == FAILED or incident.name == ALL_NAMES):
+            yield replace(incident, is_suspicion=True)
+
+
+def _never_worked(name: str, line: Timeline, around: Surroundings) -> Iterator[Incident]:
+    """Suspect a name that only failed or waited: its server may have been down throughout."""
+    if line.good:
+        return
+    if (waited_s := line.latency.unanswered().get(name, (0, 0))[1] / US_PER_S) >= RELAPSE_S:
+        yield Incident(name, HUNG, line.end_s - waited_s, line.end_s, has_ended=False, is_suspicion=True)
+    elif line.outcomes()[1] >= LEAST_FAILURES and around.reports_failures(name):
+        yield Incident(name, FAILED, min(line.seconds), max(line.seconds) + 1, has_ended=False, is_suspicion=True)
+
+
+def _given_up(name: str, line: Timeline, around: Surroundings) -> Iterator[Incident]:
+    """Suspect a name whose last requests failed as users stopped, so that nobody saw how long the trouble lasted."""
+    if not (active := line.active(int(line.begin_s) - 1, int(line.end_s) + 1)) or not line.at(active[-1]).failed:
+        return
+    last = active[-1]
+    found = line.counts(last - 1, last + 1)
+    expected = line.counts(active[0], last - 1).share * sum(found)
+    # The logarithm of an upper bound of the Poisson probability of so many failures.
+    chance = found.failed * math.log(expected) - math.lgamma(found.failed + 1) if expected else -math.inf
+    if chance < math.log(LUCK) and around.reports_failures(name) and around.users_stopped(last):
+        yield Incident(name, FAILED, last, last + 1, has_ended=False, is_suspicion=True)
+
+
+def _is_accounted_for(incident: Incident, found: Sequence[Incident]) -> bool:
+    return any(incident.lies_within(one.begin_s, one.end_s) for one in found)
 
 
 def _ended_with_others(incident: Incident, found: Sequence[Incident]) -> Incident:

@@ -1,7 +1,8 @@
 """Failures and hangs at any time of a timeline, when no fault says where to look.
 
 Every second of every name is a chance for a false alarm, so the limits are stricter than those of `_symptoms`. Each
-period is compared with all the ordinary seconds before it: an outage can begin in the second second of a run.
+period is compared with all the ordinary seconds before it: an outage can begin in the second second of a run. Where
+there are too few of those, it is compared with the seconds after it.
 """
 
 import math
@@ -10,6 +11,7 @@ from typing import Final
 
 from swarmproof.outages._symptoms import BY_CHANCE, MIN_FAILURES, MIN_G, Trouble, g_statistic
 from swarmproof.outages._timeline import STALL_FACTOR, US_PER_S, Counts, Timeline
+from swarmproof.records.histogram import Histogram, merge
 
 #: At least this share of the requests that would have succeeded must fail. Less is for the `fail_ratio` threshold.
 _LEAST_LOSS: Final = 0.25
@@ -17,17 +19,18 @@ _LEAST_LOSS: Final = 0.25
 _BY_CHANCE_IF_CLEAN: Final = 0.01
 #: A request hangs after this long, and this many times the earlier p99.
 _HANGS_S: Final = 1.0
-_HANG_FACTOR: Final = 10
-#: Fewer earlier successes do not show how long a request usually takes.
+HANG_FACTOR: Final = 10
+#: Fewer other requests do not show how long a request usually takes.
 _LEAST_SAMPLES: Final = 3
 #: With fewer, the slow kind of a name's requests may not have occurred yet.
 _ENOUGH_SAMPLES: Final = 20
-#: The earlier response times are those of so many seconds.
-_LOOK_BACK_S: Final = 300
+#: A wait is compared with the response times of so many seconds on each side.
+_AROUND_S: Final = 300
 
 
 def failing_periods(line: Timeline) -> Iterator[Trouble]:
-    """Yield the periods after the first success in which many more requests failed than before."""
+    """Yield the periods in which many more requests failed than before, or, at the start, than afterwards."""
+    yield from _failing_start(line)
     seconds = line.active(line.good[0], int(line.end_s) + 1)
     is_clean = not line.counts(int(line.begin_s) - 1, seconds[0]).failed
     calm, place = line.at(seconds[0]), 1
@@ -43,6 +46,16 @@ def failing_periods(line: Timeline) -> Iterator[Trouble]:
         else:
             ok, failed = line.at(seconds[place])
             calm, place = Counts(calm.ok + ok, calm.failed + failed), place + 1
+
+
+def _failing_start(line: Timeline) -> Iterator[Trouble]:
+    worked = line.good[0]
+    seconds = line.active(int(line.begin_s) - 1, worked)
+    if not seconds or worked - seconds[0] < 2:
+        return
+    failed, later = line.counts(seconds[0], worked).failed, line.counts(worked + 1, worked + _AROUND_S)
+    if failed >= MIN_FAILURES and ((later.failed + 1) / (sum(later) + 2)) ** failed < BY_CHANCE:
+        yield Trouble(seconds[0], worked)
 
 
 def _end_of_loss(line: Timeline, seconds: Sequence[int], begin: int, calm: Counts) -> int:
@@ -80,11 +93,34 @@ def _is_no_accident(line: Timeline, first: int, last: int, calm: Counts, *, is_c
     return in_a_row >= MIN_FAILURES and chance < (_BY_CHANCE_IF_CLEAN if is_clean else BY_CHANCE)
 
 
-def hanging_periods(line: Timeline, patience_s: float) -> Iterator[Trouble]:
+def hanging_periods(line: Timeline, patience_s: float) -> Iterator[tuple[Trouble, bool]]:
     """Yield the periods in which a request waited unusually long, and a whole second passed without a success.
 
-    A wait of `patience_s` is unusual even for a name with few earlier requests.
+    With each comes whether enough other requests prove it unusual. A wait of `patience_s` needs only a few.
     """
+    is_last_proven: bool | None = None
+    for wait, has_resumed in _long_waits(line, patience_s):
+        earlier = line.histogram(wait.first - _AROUND_S, wait.first + 1)
+        is_proven = _is_unusual(wait, earlier, patience_s, has_resumed=has_resumed)
+        if not is_proven:
+            is_early = earlier.total < _ENOUGH_SAMPLES
+            if not is_early and is_last_proven is None:
+                continue
+            others = merge([earlier, line.histogram(wait.last + 2, wait.last + _AROUND_S)])
+            # Several hangs are each other's p99, so the first must not make the next look usual.
+            is_rare = wait.took_s >= HANG_FACTOR * others.percentile_us(90) / US_PER_S
+            if not is_rare or (has_resumed and others.total < _LEAST_SAMPLES):
+                continue
+            is_proven = bool(is_last_proven) or _is_unusual(wait, others, patience_s, has_resumed=has_resumed)
+        is_last_proven = is_proven
+        yield (
+            wait._replace(first=wait.first - (line.at(wait.first - 1).ok > 0 and not line.at(wait.first).ok)),
+            is_proven,
+        )
+
+
+def _long_waits(line: Timeline, patience_s: float) -> list[tuple[Trouble, bool]]:
+    """Return the waits with a whole second without a success, in order, and whether a success followed each."""
     longest: dict[int | None, Trouble] = {}  # by the second of the next success
     is_waiting = any(stall.hangs for stall in line.stalls)
     for (sent, ended, _), took_s in line.stalls.items():
@@ -92,16 +128,16 @@ def hanging_periods(line: Timeline, patience_s: float) -> Iterator[Trouble]:
         last = min(resumed or ended, ended)
         # A name's last request may time out like any other: that is one failure.
         least_s = _HANGS_S if resumed or is_waiting else patience_s
-        if took_s >= least_s and last - sent >= 2 and sent >= line.good[0]:
+        if took_s >= least_s and last - sent >= 2:
             known = longest.get(resumed, Trouble(sent, last, took_s=took_s))
             longest[resumed] = Trouble(min(sent, known.first), max(last, known.last), took_s=max(took_s, known.took_s))
-    for resumed, wait in longest.items():
-        earlier = line.histogram(wait.first - _LOOK_BACK_S, wait.first + 1)
-        usual_s = earlier.percentile_us(99) / US_PER_S
-        least_s = (
-            _HANG_FACTOR * usual_s if earlier.total >= _ENOUGH_SAMPLES else max(patience_s, _HANG_FACTOR * usual_s)
-        )
-        if resumed is None:  # it is only known to take longer than this, as an earlier slow request may have
-            least_s = max(least_s, min(STALL_FACTOR * earlier.max_us / US_PER_S, patience_s))
-        if earlier.total >= _LEAST_SAMPLES and wait.took_s >= least_s:
-            yield wait._replace(first=wait.first - (line.at(wait.first - 1).ok > 0 and not line.at(wait.first).ok))
+    return sorted((wait, resumed is not None) for resumed, wait in longest.items())
+
+
+def _is_unusual(wait: Trouble, others: Histogram, patience_s: float, *, has_resumed: bool) -> bool:
+    least_s = HANG_FACTOR * others.percentile_us(99) / US_PER_S
+    if others.total < _ENOUGH_SAMPLES:
+        least_s = max(least_s, patience_s)
+    if not has_resumed:  # it is only known to take longer than this, as an earlier slow request may have
+        least_s = max(least_s, min(STALL_FACTOR * others.max_us / US_PER_S, patience_s))
+    return others.total >= _LEAST_SAMPLES and wait.took_s >= least_s

@@ -2,7 +2,7 @@
 
 Some clients report only responses, so a dead server leaves nothing. So does a script that has moved on. A silence is
 
-    dropped     if users ended, a feed was used up, the rate paused, or other names took over
+    dropped     if users ended, a feed was used up, the rate paused, users slept, or other names took over
     an outage   if the users kept connecting, were blocked, or failed under another name
     doubtful    otherwise
 """
@@ -18,10 +18,10 @@ from typing import Final, NamedTuple
 
 from swarmproof.outages._detection import MISSING_REQUESTS, ON_START_REQUESTS, RELAPSE_S
 from swarmproof.outages._symptoms import MIN_FAILURES
-from swarmproof.outages._timeline import Timeline
+from swarmproof.outages._timeline import NS_PER_S, Timeline
 from swarmproof.outages.affected import is_connection_attempt
 from swarmproof.records._load_info import LoadInfo
-from swarmproof.records.evidence import _CONNECTS, _USERS_ENDED, _USERS_STARTED
+from swarmproof.records.evidence import _CONNECTS, _USERS_ASLEEP, _USERS_ENDED, _USERS_QUIET, _USERS_STARTED
 from swarmproof.records.latency import LatencyStore
 from swarmproof.records.rates import Stages, parse_stages, rate_at
 
@@ -118,6 +118,8 @@ class Surroundings:
             return Cause.FAILING, failing
         if gap.is_final and self._was_blocked(names, gap):
             return Cause.BLOCKED, ""
+        if self._users_slept(names, gap):
+            return Cause.SCRIPT, ""
         if (gap.is_final and self._ramp_ended(gap)) or (gap.is_sudden and self._others_took_over(names, gap)):
             return Cause.SCRIPT, ""
         return Cause.UNCLEAR, ""
@@ -130,6 +132,30 @@ class Surroundings:
         """Whether the load generator itself stood still for much of these seconds."""
         is_long = (self._load.hub_lag_max_s or 0) >= (last - first - 1) / 2
         return is_long and any(first <= second <= last + 1 for second in self._load.lagged_seconds)
+
+    def reports_failures(self, name: str) -> bool:
+        """Whether the client of a name is known to report failures and successes under that same name."""
+        evidence = self._latency.evidence
+        is_ours = name not in evidence.heard and name not in evidence.intervals and not is_connection_attempt(name)
+        return is_ours or name.partition(" ")[0] in HTTPMethod.__members__
+
+    def users_stopped(self, at_s: int) -> bool:
+        """Whether users ended, or the script ended the load, right after this second and before the run time."""
+        if self._end_s - at_s > RELAPSE_S:
+            return self._count(_USERS_ENDED, at_s, at_s + RELAPSE_S) > 0
+        stopped_s = (self._latency.end_ns or 0) / NS_PER_S
+        return bool(self._load.ended_by_script) or stopped_s - self._latency.span().end_s > 1
+
+    def _users_slept(self, names: Sequence[str], gap: Gap) -> bool:
+        """Whether more users slept than before the gap, and no other user may have waited for a response."""
+        first, since = gap.after + 2, max(gap.after - _RECENT_S, int(self._latency.span().begin_s))
+        asleep = self._count(_USERS_ASLEEP, first, gap.before)
+        if not asleep or asleep < self._count(_USERS_QUIET, first, gap.before):
+            return False
+        earlier = self._count(_USERS_ASLEEP, since, gap.after + 1) / max(gap.after + 1 - since, 1)
+        related = [*names, *filter(is_connection_attempt, self._others(names))]
+        has_failed = any(any(self._latency.outcomes(name, gap.after + 1, gap.before)[1:3]) for name in related)
+        return asleep / (gap.before - first) > earlier and all(map(self.reports_failures, names)) and not has_failed
 
     def _count(self, key: str, first: int, stop: int) -> int:
         return sum(self._activity[key][at_s] for at_s in range(first, stop))

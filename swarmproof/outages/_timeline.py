@@ -8,7 +8,7 @@ from `first` to before `stop`.
 import copy
 from bisect import bisect_left, bisect_right
 from collections import Counter, defaultdict
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Final, NamedTuple
@@ -81,7 +81,7 @@ class Timeline:
 
     `history` makes it exact. `end_s` is the end of the load, or of what is known so far. The seconds before
     `usual_until` show what is usual for these requests, so a page that always fails now and then has no outage; by
-    default they are the first `BASELINE_S` of the load.
+    default they are the first `BASELINE_S` of the load. `pause` is called before each name is read.
     """
 
     def __init__(
@@ -92,9 +92,10 @@ class Timeline:
         history: UserHistory | None = None,
         end_s: float | None = None,
         usual_until: int | None = None,
+        pause: Callable[[], None] = lambda: None,
     ) -> None:
         span = latency.span()
-        self.latency, self.history = latency, history
+        self.latency, self.history, self._pause = latency, history, pause
         self.name = names if isinstance(names, str) else ""
         self.begin_s, self.end_s = span.begin_s, span.end_s if end_s is None else end_s
         self.usual_until = int(span.begin_s) + BASELINE_S if usual_until is None else usual_until
@@ -114,8 +115,10 @@ class Timeline:
     def seconds(self) -> dict[int, Second]:
         """Every second in which a request ended or was cancelled."""
         seconds: dict[int, Second] = defaultdict(Second)
+        requests = set(self._requests)
         for name in self._names:
-            is_request = name in self._requests
+            is_request = name in requests
+            self._pause()
             for at_s, longest_us, (ok, failed, unknown, _) in self.latency.counts_by_second(name):
                 second = seconds[at_s]
                 second.errors += failed + unknown
@@ -235,6 +238,11 @@ class Timeline:
         return self.histogram(first, stop, SERVICE).percentile_us(50) / US_PER_S if ok > failed else 0.0
 
     @cached_property
+    def stalled_us(self) -> float:
+        """A request that takes longer is stalled. It can be set until the first count is read."""
+        return max(STALLED_US, STALL_FACTOR * self.histogram(None, self.usual_until).percentile_us(99))
+
+    @cached_property
     def _tolerated(self) -> float:
         expected = (self.usual.failed + 1) / (
             sum(self.usual) + 2
@@ -253,7 +261,7 @@ class Timeline:
     @cached_property
     def _attempts(self) -> _Attempts:
         found = _Attempts()
-        stalled_us = max(STALLED_US, STALL_FACTOR * self.histogram(None, self.usual_until).percentile_us(99))
+        stalled_us = self.stalled_us
         for ended, second in self.seconds.items():
             in_flight = min(second.unknown, self._unanswered) if ended >= int(self.end_s) else 0
             limit_us = max(stalled_us, HANGS_US) if in_flight else stalled_us

@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from swarmproof.outages._detection import RECOVERY_BOUND_S, Outage, State, Window, find_outages
 from swarmproof.outages._history import UserHistory
-from swarmproof.outages._incidents import SILENT, Incident, find_incidents, request_names
+from swarmproof.outages._incidents import ALL_NAMES, RARE_NAMES, SILENT, Incident, find_incidents, request_names
 from swarmproof.outages._periods import Period, joined
 from swarmproof.outages._symptoms import Trouble
 from swarmproof.outages._timeline import NS_PER_S, Timeline
@@ -155,24 +155,36 @@ def _incidents_of(
 
 
 def _unplanned(incidents: Iterable[Incident], impacts: Sequence[Impact], facts: Mapping[str, Any]) -> list[Incident]:
+    """Return the outages and remarkable silences among `_beside_faults`."""
+    return [one for one in _beside_faults(incidents, impacts, facts) if not one.is_suspicion]
+
+
+def _beside_faults(
+    incidents: Iterable[Incident], impacts: Sequence[Impact], facts: Mapping[str, Any]
+) -> list[Incident]:
     """Return the incidents that are no part of a fault's impact, without unremarkable silences and the warm-up's."""
     info = RunInfo.from_json(facts)
     bound_s, warm_s = _bound_s(info), (info.load.warm_up_end_ns or 0) / NS_PER_S
 
     def is_covered(incident: Incident, impact: Impact) -> bool:
-        outage = impact.outages.get(incident.name)
-        if outage is None or incident.begin_s < impact.first - 1 or incident.begin_s >= impact.stop:
+        if incident.begin_s < impact.first - 1 or incident.begin_s >= impact.stop:
+            return False
+        is_slowed = _only_slows(impact.fault) and incident.end_s <= impact.healed_s + bound_s
+        if incident.name in (RARE_NAMES, ALL_NAMES) or (incident.is_suspicion and incident.has_ended):
+            periods = joined(period for outage in impact.outages.values() for period in outage.periods)
+            return is_slowed or any(incident.lies_within(*period) for period in periods)
+        if (outage := impact.outages.get(incident.name)) is None:
             return False
         if not incident.has_ended:
             return not outage.has_ended or outage.state is State.FAILS
         is_listed = any(begin < incident.end_s and incident.begin_s < end for begin, end in outage.periods)
-        return is_listed or (_only_slows(impact.fault) and incident.end_s <= impact.healed_s + bound_s)
+        return is_listed or is_slowed
 
     return [
         one
         for one in incidents
         if (one.is_remarkable or not one.is_doubtful)
-        and not (one.has_ended and one.end_s <= warm_s + 1)
+        and not ((one.has_ended or one.is_suspicion) and one.end_s <= warm_s + 1)
         and not any(is_covered(one, impact) for impact in impacts)
     ]
 

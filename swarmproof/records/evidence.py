@@ -30,6 +30,10 @@ REDIRECTED: Final = "redirected"
 _USERS_STARTED: Final = "users started"
 _USERS_ENDED: Final = "users ended"
 _CONNECTS: Final = "connects"
+#: Users that have had no request since the previous second, and those of them that are known to sleep.
+_USERS_QUIET: Final = "users quiet"
+_USERS_ASLEEP: Final = "users asleep"
+_ACTIVITIES: Final = (_USERS_STARTED, _USERS_ENDED, _CONNECTS, _USERS_QUIET, _USERS_ASLEEP)
 
 #: A user that has waited for less when it is stopped does not count as blocked.
 BLOCKED_AFTER_S: Final = 1.0
@@ -120,9 +124,9 @@ class Evidence:
         self.acknowledged_by: Counter[str] = Counter()
         #: (kind, subject) -> the text of the first such observation, and how many there were in each monotonic second.
         self.observed: dict[tuple[str, str], tuple[str, Counter[int]]] = {}
-        #: By the monotonic second in which it was noticed, up to a second late: how many users started and ended, and
-        #: how many connections they attempted. It tells why a request name fell silent.
-        self.activity: dict[str, Counter[int]] = {key: Counter() for key in (_USERS_STARTED, _USERS_ENDED, _CONNECTS)}
+        #: By the monotonic second in which it was noticed, up to a second late: how many users started, ended or
+        #: were quiet, and how many connections they attempted. It tells why a request name fell silent.
+        self.activity: dict[str, Counter[int]] = {key: Counter() for key in _ACTIVITIES}
         self._taken: dict[str, set[str]] = {}
 
     def add_raised(self, place: Place, message: str, after_loss_s: int | None) -> None:

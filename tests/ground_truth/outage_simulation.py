@@ -3,6 +3,7 @@
 `python -m tests.ground_truth.outage_simulation SEEDS` prints how often each scenario ends with each result.
 """
 
+import itertools
 import random
 import sys
 from collections import Counter
@@ -140,6 +141,25 @@ def _ids(world: World) -> World:
     return world.users(lambda *_: f"GET /items/{world.rng.randrange(150)}", 5)
 
 
+def _slugs(world: World, takes: Callable[[], float] | None = None, names: int = 60) -> World:
+    return world.users(lambda *_: f"GET /posts/{_slug(world.rng.randrange(names))}", 5, lambda: 0.3, takes)
+
+
+def _slug(number: int) -> str:
+    return "-".join(("red", "green", "blue", "grey")[number >> shift & 3] for shift in (0, 2, 4, 6))
+
+
+def _flaky_slugs(world: World) -> World:
+    world.failing = {f"GET /posts/{_slug(number)}": 0.03 for number in range(60)}
+    return _slugs(world)
+
+
+def _with_a_slow_step(world: World) -> World:
+    """One user, so that nothing succeeds while it waits."""
+    times = itertools.cycle([0.01] * 24 + [3.0])
+    return world.users(lambda _, n: "POST /report" if n % 25 == 24 else "GET /", 1, lambda: 0.1, lambda: next(times))
+
+
 SOUND: dict[str, Callable[[World], World]] = {
     "steady": lambda w: w.users("GET /"),
     "on_start": lambda w: w.users(lambda _, n: "GET /" if n else "POST /login", 40, ramp_s=w.rng.uniform(0, 10)),
@@ -159,7 +179,11 @@ SOUND: dict[str, Callable[[World], World]] = {
     "a lost worker": _lost_worker,
     "a late worker": lambda w: w.users("GET /").users("POST /", first_s=13),
     "a warm-up": _warm_up,
-    "a slow start": lambda w: w.breaks("fails", 0, 4).users("GET /"),
+    "a start that is a moment late": lambda w: w.breaks("fails", 0, 0.9).users("GET /"),
+    "slugs in names": _slugs,
+    "slugs that fail a share": _flaky_slugs,
+    "slugs with a long tail": lambda w: _slugs(w, takes=lambda: w.rng.lognormvariate(-3, 1)),
+    "a slow step": _with_a_slow_step,
     "the last second": lambda w: w.breaks("fails", 30 - w.rng.random()).users("GET /"),
     "a page that fails a share": _flaky,
     "ids in names": _ids,
@@ -195,6 +219,15 @@ def _scenarios() -> Iterator[tuple[str, tuple[Callable[[World], World], str]]]:
     yield "fails through a fault", (lambda w: _broken("fails", 3)(w.kill(10, 12)), "invalid")
     for how in ("refuses", "renames", "vanishes"):
         yield f"{how} after a fault", (lambda w, how=how: w.kill(5, 8).breaks(how, 5).users("sdk ask", 10), "invalid")
+    for how in ("fails", "hangs", "times out"):
+        yield f"{how} for the first 6 s", (lambda w, how=how: w.breaks(how, 0, 6).users("GET /", 10), NOTED)
+        yield f"slugs: {how} for 6 s", (lambda w, how=how: _slugs(w.breaks(how, 10, 16)), NOTED)
+    yield "hangs after the first responses", (lambda w: w.breaks("hangs", 0.1, 6).users("GET /", 10), NOTED)
+    yield "slugs fail for good", (lambda w: _slugs(w.breaks("fails", 10)), "invalid")
+    yield (
+        "slugs fail beside a busy name",
+        (lambda w: _slugs(w.breaks("fails", 10, 16, "GET /p")).users("PUT /", 20), NOTED),
+    )
     yield "names with ids fail", (lambda w: _ids(w.breaks("fails", 8)), "invalid")
 
 

@@ -10,7 +10,7 @@ import pytest
 
 from swarmproof import run_plan
 from swarmproof.judge.checks import thresholds
-from tests.ground_truth.outage_simulation import BROKEN, CLEAN, SOUND, World, checked, result_of, results
+from tests.ground_truth.outage_simulation import BROKEN, CLEAN, SOUND, STOP, World, checked, result_of, results
 
 SEEDS = 4
 
@@ -49,6 +49,49 @@ def test_recovery_is_the_length_of_the_outage(how, is_planned):
 def test_recovery_holds_without_an_outage_but_not_after_an_unexplained_silence(how, until_s, result):
     case = World(0).breaks(how, 10, until_s).users("sdk ask", 10).case()
     assert thresholds.evaluate(case, "recovery", "< 2s")[:2] == result
+
+
+def recovery_verdict(world, *tolerate):
+    world.facts |= {"thresholds": {"recovery": "< 2s"}, "tolerate": list(tolerate)}
+    return thresholds.check(world.case()).verdict
+
+
+@pytest.mark.parametrize("name", [name for name in SOUND if name != "a page that fails a share"])
+def test_a_sound_run_keeps_a_limit_on_recovery(name):
+    assert recovery_verdict(SOUND[name](World(0))) == "valid"
+
+
+def _twice(world):
+    world.breaks("hangs", 1, 5).users(lambda at_s, _: "GET /" if at_s < 6 else STOP, 2, lambda: 0.5)
+    return world.breaks("hangs", 8, 12).users("GET /", 2, lambda: 0.5, first_s=6)
+
+
+UNMEASURED = {
+    "a hang among few requests": lambda w: w.breaks("hangs", 1, 6).users("GET /", 1, lambda: 2),
+    "two hangs": _twice,
+    "names that are used once": lambda w: w.breaks("fails", 10, 16).users(
+        lambda _, n: "GET /" + "x" * n, 1, lambda: 0.4
+    ),
+    "a hang of the login": lambda w: w.breaks("hangs", 0, 6).users(lambda _, n: "GET /" if n else "POST /login", 10),
+    "a name that starts late": lambda w: w.breaks("fails", 0, 6, "POST").users("GET /").users("POST /", 10),
+    "a name that never works": lambda w: w.breaks("fails", 0, hits="POST").users("GET /").users("POST /"),
+    "a name that is never answered": lambda w: w.breaks("hangs", 0, hits="POST").users("GET /").users("POST /"),
+    "a user that stops on an error": lambda w: (
+        w.breaks("fails", 10, hits="POST")
+        .users("GET /")
+        .users(lambda t, _: "POST /" if t < 10.5 else STOP, 1, lambda: 0.4)
+    ),
+}
+
+
+@pytest.mark.parametrize("name", UNMEASURED)
+def test_recovery_does_not_pass_over_a_sign_of_an_outage(name):
+    assert "valid" not in {recovery_verdict(UNMEASURED[name](World(seed))) for seed in range(SEEDS)}
+
+
+@pytest.mark.parametrize(("tolerance", "verdict"), [("failures{POST /}", "valid"), ("outages", "unknown")])
+def test_only_a_tolerance_for_its_name_settles_a_sign_of_an_outage(tolerance, verdict):
+    assert recovery_verdict(UNMEASURED["a name that never works"](World(0)), tolerance) == verdict
 
 
 @pytest.mark.parametrize(

@@ -4,7 +4,7 @@ from collections.abc import Callable
 from time import monotonic_ns
 from typing import Any
 
-from locust.exception import CatchResponseError, LocustError, ResponseError
+from locust.exception import CatchResponseError, LocustError, ResponseError, StopUser
 
 from swarmproof.locust_adapter._hidden_failures import observe_cut
 from swarmproof.users.http.recording import HttpRecording, epoch_s
@@ -159,7 +159,10 @@ class CaughtResponse:
         if isinstance(value, ResponseError) or value is report._cut:
             report.send(self, value)
             return value is not report._cut
-        report.raised(value)
+        if isinstance(value, StopUser) and self.error is not None:
+            report.send(self, self.error)
+        else:
+            report.raised(value)
         return False
 
     def _withdraw_success(self) -> None:

@@ -13,6 +13,7 @@ from gevent import GreenletExit, getcurrent
 from gevent.event import Event
 
 from swarmproof.load.recording.failures import ReplyTimeout, RequestFailure
+from swarmproof.locust_adapter._hidden_failures import note_data
 from swarmproof.users.http.decoding import Decoder, cut_off, decoder_of, pieces
 
 # Unread bytes above which nothing more is taken from the socket.
@@ -126,6 +127,7 @@ class Stream:
                 data = self._next()
                 if not data:
                     return b""
+                note_data()
                 if self._encoding and self._decoder is None:
                     self._decoder = decoder_of(self._encoding)
                 self._pieces = iter((data,)) if self._decoder is None else pieces(self._decoder, data)

@@ -2,7 +2,7 @@
 
 Most clients report a request when it ends, so a server that never answers leaves no sample. Once a second each user is
 inspected. It is blocked while it stays in one call of a task, reports no request and does not sleep on purpose.
-The same pass counts the users that started and ended.
+The same pass counts the users that started, ended or sleep.
 """
 
 import time
@@ -16,9 +16,9 @@ import gevent
 
 from swarmproof.fleet._recording.script_exceptions import is_ours, is_users
 from swarmproof.locust_adapter.frames import calls_tasks
-from swarmproof.locust_adapter.in_flight import waiting_greenlets
+from swarmproof.locust_adapter.in_flight import last_request_ns, waiting_greenlets
 from swarmproof.locust_adapter.users import WAITING, state_of
-from swarmproof.records.evidence import _USERS_ENDED, _USERS_STARTED, BLOCKED_AFTER_S
+from swarmproof.records.evidence import _USERS_ASLEEP, _USERS_ENDED, _USERS_QUIET, _USERS_STARTED, BLOCKED_AFTER_S
 from swarmproof.records.recorder import recorder
 
 #: A task that sleeps for this long is thinking. Shorter sleeps without any request are a loop that polls for a result.
@@ -88,10 +88,19 @@ class BlockedUsers:
     def _inspect(self, greenlet: Any, user: Any) -> None:
         now_ns = self.users_seen_ns = time.monotonic_ns()
         wait = self._waits.pop(greenlet, None)
-        if state_of(user) == WAITING or not (frames := _untracked_call(greenlet.gr_frame)):
-            return
         # Our own clients fire no event for a success; their pace knows when the last request ended.
-        reported_ns = max(getattr(greenlet, "reported_ns", 0), getattr(getattr(user, "pace", None), "ready_ns", 0))
+        ready_ns = getattr(getattr(user, "pace", None), "ready_ns", 0)
+        reported_ns = max(getattr(greenlet, "reported_ns", 0), ready_ns)
+        # Only with those and Locust's HTTP clients is it known that nothing was sent.
+        sent_ns = max(ready_ns, last_request_ns(user))
+        is_waiting = state_of(user) == WAITING
+        before, greenlet.activity_ns = getattr(greenlet, "activity_ns", None), max(reported_ns, sent_ns)
+        if greenlet.activity_ns == before:
+            recorder.evidence.count_activity(_USERS_QUIET, 1)
+            if sent_ns and (is_waiting or _sleeps(greenlet.gr_frame)):
+                recorder.evidence.count_activity(_USERS_ASLEEP, 1)
+        if is_waiting or not (frames := _untracked_call(greenlet.gr_frame)):
+            return
         if wait is None or wait.task is not frames[-1] or reported_ns > wait.since_ns:
             frame = next(filter(is_users, frames), frames[-1])
             place = f"{frames[-1].f_code.co_qualname} ({Path(frame.f_code.co_filename).name}:{frame.f_lineno})"
@@ -117,7 +126,16 @@ def _untracked_call(frame: FrameType | None) -> list[FrameType]:
     return frames
 
 
-def _thinks(frame: FrameType) -> bool:
+def _sleeps(frame: FrameType | None) -> bool:
+    """Whether the innermost call of the script is a sleep of any length."""
+    while frame is not None and not is_users(frame):
+        if _thinks(frame, least_s=0):
+            return True
+        frame = frame.f_back
+    return False
+
+
+def _thinks(frame: FrameType, least_s: float = THINKING_FROM_S) -> bool:
     if frame.f_code is not gevent.sleep.__code__ or frame.f_back is None:
         return False
-    return is_users(frame.f_back) and bool(frame.f_locals["seconds"] >= THINKING_FROM_S)
+    return is_users(frame.f_back) and bool(frame.f_locals["seconds"] >= least_s)

@@ -13,6 +13,7 @@ from locust.runners import MasterRunner
 
 from swarmproof.fleet._recording.blocked_users import note_activity
 from swarmproof.fleet._recording.name_limit import renamed_error
+from swarmproof.locust_adapter._hidden_failures import waiting_since_ns
 from swarmproof.locust_adapter.frames import STATISTICS_LISTENER, caught_by_locust
 from swarmproof.locust_adapter.in_flight import mark_reported, record_request, track_stock_clients
 from swarmproof.locust_adapter.statistics import intercept_logging
@@ -66,7 +67,8 @@ class OthersRequests:
         recorder.evidence.heard.add(operation)
         if is_stopped and not in_on_stop and took_ns is not None and response is None:
             # Fired from a `finally`, as `events.request.measure` does: it looks like a success, but had no response.
-            recorder.latency.cancelled(operation, now_ns - took_ns, now_ns - took_ns, now_ns)
+            since_ns = waiting_since_ns(now_ns - took_ns, now_ns)
+            recorder.latency.cancelled(operation, since_ns, since_ns, now_ns)
             recorder.latency.newest = None
             return
         note_loss(getcurrent(), now_ns if exception else None)

@@ -1,7 +1,8 @@
 """Outages as observations and as evidence of the liveness check, and the `recovery` time of a run."""
 
 import heapq
-from collections.abc import Iterator, Sequence
+import math
+from collections.abc import Collection, Iterator, Sequence
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from swarmproof.judge._rules import LASTING_OUTAGE, NO_RECOVERY, OPEN_OUTAGE, OUTAGE, SILENCE, UNPROVEN_RECOVERY
@@ -9,7 +10,7 @@ from swarmproof.judge.verdict import INVALID, plural
 from swarmproof.outages._charts import MAX_PERIODS
 from swarmproof.outages._incidents import FAILED, HUNG, SILENT, Incident
 from swarmproof.outages._timeline import NS_PER_S
-from swarmproof.outages.impact import Impact, State
+from swarmproof.outages.impact import Impact, State, _beside_faults
 from swarmproof.records._observations import Observation
 
 if TYPE_CHECKING:
@@ -106,8 +107,13 @@ class Recovery(NamedTuple):
 
     seconds: float | None
     remark: str = ""
-    #: The longest silence that may or may not have been an outage.
-    doubtful: Incident | None = None
+
+
+class Doubt(NamedTuple):
+    """A sign of an outage that was not measured. `seconds` is the longest that it can have lasted."""
+
+    seconds: float
+    text: str
 
 
 def recovery_of(case: "Case") -> Recovery:
@@ -122,15 +128,26 @@ def recovery_of(case: "Case") -> Recovery:
     misses_faults = not impacts and bool(case.faults or case.info.planned_faults or case.info.stored_plan.fault)
     if len(times) < len(impacts) or not has_worked or (misses_faults and not outages):
         return Recovery(None, " was not measured")
-    silences = (one for one in case.unplanned_outages if one.is_doubtful)
-    doubtful = max(silences, key=lambda one: one.length_s, default=None)
     unplanned_s = max((one.length_s for one in outages), default=0.0)
     if unplanned_s > max(times, default=0.0):
-        return Recovery(round(unplanned_s, 4), " (an unplanned outage, overestimated by up to 2 s)", doubtful)
+        return Recovery(round(unplanned_s, 4), " (an unplanned outage, overestimated by up to 2 s)")
     if not times:
-        return Recovery(0.0, " (no fault, and no outage was found; one under 2 s can go unnoticed)", doubtful)
+        return Recovery(0.0, " (no fault, and no outage was found; one under 2 s can go unnoticed)")
     is_exact = all(impact.is_exact for impact in impacts)
-    return Recovery(max(times), "" if is_exact else " (overestimated by up to a second)", doubtful)
+    return Recovery(max(times), "" if is_exact else " (overestimated by up to a second)")
+
+
+def doubts_of(case: "Case", settled: Collection[str | None]) -> Iterator[Doubt]:
+    """Yield what `recovery_of` cannot measure. The user expects trouble from the `settled` names."""
+    for one in _beside_faults(case._incidents, case.impacts, case.facts):
+        if one.is_suspicion and one.symptom == FAILED and not one.has_ended:
+            if one.name not in settled:
+                yield Doubt(math.inf, f"{one.name} failed, and no later request shows a recovery")
+        elif one.is_doubtful or (one.is_suspicion and one.name not in settled):
+            verb = "was silent" if one.is_doubtful else _VERBS[one.symptom]
+            yield Doubt(
+                one.length_s, f"{one.name} {verb} for up to {one.length_s:.0f} s, which may have been an outage"
+            )
 
 
 def _severity(incident: Incident) -> tuple[bool, bool, float]:

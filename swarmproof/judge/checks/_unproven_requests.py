@@ -1,18 +1,15 @@
 """Requests that hang or fail without having worked steadily before, so that no timeline shows an outage for them."""
 
 from collections.abc import Iterator
-from typing import Final
 
 from swarmproof.judge._rules import FAILED_REQUESTS, OPEN_OUTAGE, UNANSWERED_REQUESTS
 from swarmproof.judge.case import NS_PER_S, Case
 from swarmproof.judge.verdict import grouped, plural
 from swarmproof.outages._detection import RELAPSE_S
+from swarmproof.outages._incidents import LEAST_FAILURES
 from swarmproof.outages.affected import is_connection_attempt
 from swarmproof.records._observations import Observation
 from swarmproof.records.latency import LatencyStore
-
-#: A name must have failed this often before it counts as never working.
-_LEAST_FAILURES: Final = 5
 
 
 def unanswered(case: Case, latency: LatencyStore) -> Iterator[Observation]:
@@ -41,7 +38,7 @@ def never_worked(case: Case, latency: LatencyStore, names: list[str]) -> Iterato
         ok, failed, *_ = latency.outcomes(name)
         if (
             not ok
-            and failed >= _LEAST_FAILURES
+            and failed >= LEAST_FAILURES
             and latency.outcomes(name, since_s)[1]
             and not is_connection_attempt(name)
         ):

@@ -65,7 +65,7 @@ def check(case: "Case") -> Check:
         results.append({"limit": written, "measured": measured, "holds": holds, "text": text})
         if not holds or not isinstance(limit, Limit):
             missed.append(text)
-        elif why := why_undecided(case, limit):
+        elif why := _why_recovery_is_unknown(case, limit) if limit.metric == RECOVERY else why_undecided(case, limit):
             undecided.append(f"{limit.left} is unknown: {why}")
             results[-1] |= {"holds": None, "text": undecided[-1]}
         elif case.latency and (samples := _samples(case, limit)):
@@ -107,7 +107,11 @@ def limits_of(facts: dict[str, Any]) -> dict[str, str]:
 
 def evaluate(case: "Case", left: str, right: str) -> tuple[float | None, bool, str]:
     """The measured value, whether it keeps the limit, and one line of text. Errors: ThresholdError."""
-    return _evaluate(case, _parse(left, right))
+    limit = _parse(left, right)
+    measured, holds, text = _evaluate(case, limit)
+    if holds and limit.metric == RECOVERY and (why := _why_recovery_is_unknown(case, limit)):
+        return None, False, f"{limit.left} is unknown: {why}"
+    return measured, holds, text
 
 
 def _evaluate(case: "Case", limit: Limit) -> tuple[float | None, bool, str]:
@@ -132,13 +136,20 @@ def _recovery(case: "Case", limit: Limit) -> tuple[float | None, bool, str]:
     """Evaluate a limit on the longest recovery time, after a fault or from an unplanned outage."""
     from swarmproof.judge.checks._outages import recovery_of  # a load that has thresholds does not need it
 
-    seconds, remark, silence = recovery_of(case)
+    seconds, remark = recovery_of(case)
     if seconds is None:
         return None, False, limit.left + remark
-    if silence is not None and limit.holds(seconds) and not limit.holds(max(seconds, silence.length_s)):
-        why = f"{silence.name} was silent for up to {silence.length_s:.0f} s, which may have been an outage"
-        return None, False, f"{limit.left} was not measured: {why}"
     return seconds, limit.holds(seconds), limit.show(seconds) + remark
+
+
+def _why_recovery_is_unknown(case: "Case", limit: Limit) -> str:
+    """Describe the longest sign of an outage that was not measured and could miss this limit; "" without one."""
+    from swarmproof.judge._accounting import Accounting
+    from swarmproof.judge.checks._outages import doubts_of
+
+    named = {one.subject for one in Accounting(case).tolerances if one.subject}
+    doubt = max(doubts_of(case, named | limited_failures(case)), default=None)
+    return doubt.text if doubt and limit.sign in ("<", "<=") and not limit.holds(doubt.seconds) else ""
 
 
 def _measure(case: "Case", limit: Limit) -> float | None:

@@ -27,7 +27,7 @@ from swarmproof.load.connections.session import Stray
 from swarmproof.load.recording.breakers import breaker_of
 from swarmproof.load.recording.failures import RequestFailure, UserCodeRaised
 from swarmproof.load.recording.statistics import Statistics, Tally, statistics_of
-from swarmproof.locust_adapter._hidden_failures import observe_resend
+from swarmproof.locust_adapter._hidden_failures import observe_resend, waiting_since_ns
 from swarmproof.locust_adapter.listeners import ENDINGS, feeds_statistics, listeners_of
 from swarmproof.records import violations
 from swarmproof.records._load_kinds import LATE_REPLY
@@ -166,7 +166,10 @@ class Recording:
         """A request whose user was stopped before it ended; `call_ns` if it had been sent."""
         if self.breaker is not None:
             self.breaker.cancelled(caller)
-        recorder.latency.cancelled(self.operation(name), intended_ns, call_ns or intended_ns, monotonic_ns())
+        now_ns = monotonic_ns()
+        if caller is None:  # it is the current greenlet, which may be reading the response
+            intended_ns = waiting_since_ns(intended_ns, now_ns)
+        recorder.latency.cancelled(self.operation(name), intended_ns, max(call_ns, intended_ns), now_ns)
 
     def interrupted(self, name: str, intended_ns: int, call: Call, error: BaseException, *, call_ns: int = 0) -> None:
         """A request that an exception ended which is no `RequestFailure`: its user was stopped, or its code raised.
