@@ -48,8 +48,8 @@ _ATTACKS: Final = "hostile "
 _END_S: Final = 1.0
 #: The longest troubles of several names together are examined: each reads all those names.
 _MAX_TOGETHER: Final = 20
-#: Two timelines can differ by so much about the begin and the end of one outage.
-_ROUNDING_S: Final = 2
+#: Two timelines can differ by so much about the begin and the end of one outage; by twice that for a suspicion.
+_ROUNDING_S: Final = 1
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,7 +82,8 @@ class Incident:
 
     def lies_within(self, begin_s: float, end_s: float) -> bool:
         """Whether an outage of another name in this period accounts for it."""
-        return begin_s - _ROUNDING_S <= self.begin_s < end_s and begin_s < self.end_s <= end_s + _ROUNDING_S
+        spare_s = _ROUNDING_S * (2 if self.is_suspicion else 1)
+        return begin_s - spare_s <= self.begin_s < end_s and begin_s < self.end_s <= end_s + spare_s
 
 
 def request_names(latency: LatencyStore) -> list[str]:
@@ -234,7 +235,8 @@ def _given_up(name: str, line: Timeline, around: Surroundings) -> Iterator[Incid
 
 
 def _is_accounted_for(incident: Incident, found: Sequence[Incident]) -> bool:
-    return any(incident.lies_within(one.begin_s, one.end_s) for one in found)
+    # One that ended shows more than one that did not.
+    return any(incident.lies_within(one.begin_s, one.end_s) for one in found if one.has_ended >= incident.has_ended)
 
 
 def _ended_with_others(incident: Incident, found: Sequence[Incident]) -> Incident:

@@ -51,7 +51,7 @@ def failing_periods(line: Timeline) -> Iterator[Trouble]:
 def _failing_start(line: Timeline) -> Iterator[Trouble]:
     worked = line.good[0]
     seconds = line.active(int(line.begin_s) - 1, worked)
-    if not seconds or worked - seconds[0] < 2:
+    if not seconds or worked - max(seconds[0], line.begin_s) < 2:
         return
     failed, later = line.counts(seconds[0], worked).failed, line.counts(worked + 1, worked + _AROUND_S)
     if failed >= MIN_FAILURES and ((later.failed + 1) / (sum(later) + 2)) ** failed < BY_CHANCE:
