@@ -112,6 +112,8 @@ def hanging_periods(line: Timeline, patience_s: float) -> Iterator[tuple[Trouble
             if not is_rare or (has_resumed and others.total < _LEAST_SAMPLES):
                 continue
             is_proven = bool(is_last_proven) or _is_unusual(wait, others, patience_s, has_resumed=has_resumed)
+            if not is_proven and has_resumed and _is_one_slow_request(line, wait):
+                continue
         is_last_proven = is_proven
         yield (
             wait._replace(first=wait.first - (line.at(wait.first - 1).ok > 0 and not line.at(wait.first).ok)),
@@ -132,6 +134,12 @@ def _long_waits(line: Timeline, patience_s: float) -> list[tuple[Trouble, bool]]
             known = longest.get(resumed, Trouble(sent, last, took_s=took_s))
             longest[resumed] = Trouble(min(sent, known.first), max(last, known.last), took_s=max(took_s, known.took_s))
     return sorted((wait, resumed is not None) for resumed, wait in longest.items())
+
+
+def _is_one_slow_request(line: Timeline, wait: Trouble) -> bool:
+    """Whether no second request waited about as long, and other names worked meanwhile."""
+    waited = line.histogram(wait.first, wait.last + 2).above(wait.took_s * US_PER_S / 2)
+    return waited.total < 2 and line.latency.outcomes(None, wait.first + 1, wait.last)[0] > 0
 
 
 def _is_unusual(wait: Trouble, others: Histogram, patience_s: float, *, has_resumed: bool) -> bool:

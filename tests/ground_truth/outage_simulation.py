@@ -182,7 +182,7 @@ SOUND: dict[str, Callable[[World], World]] = {
     "a start that is a moment late": lambda w: w.breaks("fails", 0, 0.9).users("GET /"),
     "slugs in names": _slugs,
     "slugs that fail a share": _flaky_slugs,
-    "slugs with a long tail": lambda w: _slugs(w, takes=lambda: w.rng.lognormvariate(-3, 1)),
+    "slugs with a long tail": lambda w: _slugs(w, takes=lambda: w.rng.lognormvariate(-2, 1)),
     "a slow step": _with_a_slow_step,
     "the last second": lambda w: w.breaks("fails", 30 - w.rng.random()).users("GET /"),
     "a page that fails a share": _flaky,

@@ -87,7 +87,7 @@ def test_recovery_is_unknown_if_the_script_hides_failures(tmp_path: Path) -> Non
         pytest.param("waits_between_phases", "Fast", 8, marks=extended),
         pytest.param("slugs", "Requests", 5, marks=extended),
         pytest.param("stops", "Requests", 4, marks=extended),
-        ("streams", "Ours", 4),
+        pytest.param("streams", "Ours", 4, marks=extended),
         pytest.param("streams", "Requests", 4, marks=extended),
         pytest.param("measures_stream", "Requests", 4, marks=extended),
     ],
