@@ -1,0 +1,54 @@
+"""Dotted paths into JSON documents, and the values that are written to them."""
+
+import copy
+import secrets
+from collections.abc import Iterator
+from typing import Any, Final
+
+MISSING: Final[Any] = object()
+#: Deeper members are treated as one value.
+_MAX_DEPTH: Final = 6
+
+
+def token() -> str:
+    """Return 12 lowercase letters and digits, which applications neither trim, cut nor take for a number."""
+    return f"sp{secrets.token_hex(5)}"  # not from `random`, which scripts seed
+
+
+def value_at(document: Any, path: str) -> Any:
+    """Return MISSING if the document has no such member."""
+    for name in path.split("."):
+        if not isinstance(document, dict) or name not in document:
+            return MISSING
+        document = document[name]
+    return document
+
+
+def with_value(document: Any, path: str, value: Any) -> dict[str, Any]:
+    """Return a copy in which that member has the value."""
+    result = inner = copy.deepcopy(document) if isinstance(document, dict) else {}
+    *parents, last = path.split(".")
+    for name in parents:
+        if not isinstance(inner.get(name), dict):
+            inner[name] = {}
+        inner = inner[name]
+    inner[last] = value
+    return result
+
+
+def leaves(document: Any, prefix: str = "") -> Iterator[tuple[str, Any]]:
+    """Yield the dotted path and the value of each member that is no object."""
+    for name, value in document.items() if isinstance(document, dict) else ():
+        if isinstance(value, dict) and prefix.count(".") < _MAX_DEPTH:
+            yield from leaves(value, f"{prefix}{name}.")
+        else:
+            yield f"{prefix}{name}", value
+
+
+def other_value(current: Any, step: int = 1) -> Any:
+    """Return a different value of the same type; text if there is none to go by."""
+    if isinstance(current, bool):
+        return not current
+    if isinstance(current, int | float):
+        return int(current) + step
+    return [token()] if isinstance(current, list) else token()
