@@ -1,4 +1,4 @@
-"""`swarmproof new protocol`, `new store`, `new cluster` and `new plan`."""
+"""`swarmproof new protocol`, `new store`, `new cluster`, `new plan` and `new api`."""
 
 import shlex
 from collections.abc import Sequence
@@ -16,7 +16,7 @@ _RUN_TESTS = "the tests: pip install pytest && pytest"
 
 @app.callback()
 def new() -> None:
-    """Generate starter files for a custom protocol, a custom store, a cluster, or a plan."""
+    """Generate starter files for a custom protocol, a custom store, a cluster, a plan, or a REST API."""
 
 
 @app.command()
@@ -95,6 +95,47 @@ def plan(
         if warning := _warning_for(locustfile or Path(USUAL_LOCUSTFILE), command, host):
             typer.echo(f"warning: {warning}", err=True)
     typer.echo(f"now: swarmproof run {shlex.quote(str(output))}")
+
+
+@app.command()
+def api(
+    description: Annotated[
+        str, typer.Argument(metavar="URL_OR_FILE", help="An OpenAPI 3 or Swagger 2 description, in JSON or YAML.")
+    ],
+    *,
+    host: Annotated[
+        str | None,
+        typer.Option("--host", "-H", metavar="URL", help="The application's URL; by default the description's host."),
+    ] = None,
+    header: Annotated[
+        list[str] | None,
+        typer.Option("--header", metavar="'NAME: VALUE'", help="A header that logs in; its value is never written."),
+    ] = None,
+    command: Annotated[
+        str | None,
+        typer.Option(
+            "--command", "-c", metavar="COMMAND", help="Starts the application; it can use {port} and {data}."
+        ),
+    ] = None,
+    skip: Annotated[
+        list[str] | None,
+        typer.Option("--skip", metavar="PATTERN", help="Leave out the paths that contain this; * matches anything."),
+    ] = None,
+    directory: Annotated[
+        Path, typer.Option("--directory", "-d", metavar="DIR", help="Where to write; no file is overwritten.")
+    ] = Path(),
+    yes: Annotated[bool, typer.Option("--yes", "-y", help="Write to the application without asking.")] = False,
+) -> None:
+    """Generate a locustfile and a plan that check what a REST API stores, from its OpenAPI description.
+
+    It proves each resource on the live application, with objects of its own that it deletes afterwards.
+
+    Example: `swarmproof new api http://127.0.0.1:8000/openapi.json`
+    """
+    from swarmproof.new._api.command import write_api
+
+    headers, skipped = header or [], skip or []
+    write_api(description, host=host, command=command, headers=headers, skip=skipped, folder=directory, is_allowed=yes)
 
 
 def _write_compose_plan(given: Path | None, command: str | None, host: str | None, output: Path) -> bool:
