@@ -41,7 +41,8 @@ class Excuses(NamedTuple):
             return ""
         kinds = LOST_EDITS, WRONG_CONTENTS, STALE_READS
         keys = {one.entry.key for kind in kinds for one in self.edits.findings[kind]}
-        count, what = self._untracked(_CHANGE) if keys or self.edits.unmatched[_CHANGE] else (0, "")
+        is_in_doubt = keys or self.edits.gap or self.edits.unmatched[_CHANGE]
+        count, what = self._untracked(_CHANGE) if is_in_doubt else (0, "")
         if not count or count < len(keys):
             return ""
         for kind in kinds:

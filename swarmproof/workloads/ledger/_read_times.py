@@ -13,6 +13,8 @@ from swarmproof.workloads.ledger.attempts import _READING
 from swarmproof.workloads.ledger.blocks import SCOPES
 
 _MAX_REMEMBERED: Final = 100
+#: Some clients round their response times.
+_ROUNDING_NS: Final = 1_000_000
 
 
 @dataclass(slots=True)
@@ -49,7 +51,8 @@ def read_began(ledger: str, key: str) -> tuple[int, str]:
     """Return the earliest time at which the read can have begun, or 0, and the name of its request if that is known."""
     if (done := _OF_GREENLET.get(getcurrent())) is None:
         return 0, ""
-    return max((done.began_ns, done.name), (done.blocks.get((ledger, key), 0), ""))
+    block_ns = done.blocks.get((ledger, key), 0)
+    return max(done.began_ns, block_ns), done.name if done.began_ns + _ROUNDING_NS >= block_ns else ""
 
 
 def _on_request(request_type: Any = "", name: Any = "", response_time: Any = None, **details: Any) -> None:
@@ -61,5 +64,5 @@ def _on_request(request_type: Any = "", name: Any = "", response_time: Any = Non
     if is_reading or not done.has_read:
         # With `catch_response`, the event comes later than the response.
         age_s = max(response_time / 1000, time.time() - (details.get("start_time") or float("inf")))
-        done.began_ns = max(0, time.monotonic_ns() - int(age_s * 1e9) - 1_000_000)  # some clients round to 1 ms
+        done.began_ns = max(0, time.monotonic_ns() - int(age_s * 1e9) - _ROUNDING_NS)
         done.name, done.has_read = f"{request_type} {str(name).partition('?')[0]}", is_reading

@@ -10,7 +10,7 @@ from swarmproof.redaction import redact
 _VERBS: Final = "delete|remove|destroy|purge"
 #: By kind of step, the names of its requests, and those requests in the description of a block.
 _NAMES: Final = {
-    _DELETE: re.compile(rf"^DELETE |^(?!GET ).*(?:{_VERBS})", re.IGNORECASE),
+    _DELETE: re.compile(rf"^DELETE |^(?!GET ).*[ /_.](?:{_VERBS})(?![a-z])", re.IGNORECASE),
     _CHANGE: re.compile(r"^(?:PUT|PATCH) "),
 }
 _SUCCESS: Final = re.compile(r"(?:->|,) [23]\d\d\b")

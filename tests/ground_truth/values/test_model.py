@@ -105,11 +105,11 @@ def test_the_counts_are_those_of_the_planted_faults(entries, has_fields):
         {"proof": value("v0")},
         Counter(),
     )
-    for ref, (fate, changes, kept) in zip("uvwxyz", entries, strict=False):
+    for ref, (fate, changes, choice) in zip("uvwxyz", entries, strict=False):
         story.write(ref, value("v0"))
         for number in range(1, changes + 1):
             story.change(ref, {"a": f"v{number}"} if has_fields else f"v{number}")
-        kept %= changes
+        kept = choice % changes
         if fate in ("returns", "deleted"):
             story.delete(ref)
         if fate == "lags":

@@ -24,7 +24,7 @@ DEADLINE_S = 120
 
 def post(url, body=b""):
     try:
-        return urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, body or None, 30).read()
+        return urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, body, 30).read()
     except OSError:
         return None
 
@@ -44,7 +44,7 @@ def load(folder, way, host):
         wait_until(lambda: len(list(folder.glob("done-*"))) == USERS, "the last round", DEADLINE_S)
         if way == "web":
             post(f"http://127.0.0.1:{web_port}/stop")
-            wait_until((folder / "runs/latest/report.html").exists, "the report", DEADLINE_S)
+            wait_until((folder / "runs/latest/verdict.json").exists, "the verdict", DEADLINE_S)
         locust.signal(signal.SIGTERM)
         assert locust.wait(DEADLINE_S) == 1
 
