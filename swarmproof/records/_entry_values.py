@@ -1,7 +1,8 @@
 """The recorded form of a ledger entry's value.
 
 A *token* is a digest followed by a label for messages. Only digests are compared, because a label is redacted with the
-secrets that one process knows. A mapping is recorded as a token for each field.
+secrets that one process knows. A value is recorded as the name and token of each field, all joined by tabs: as
+one string, a million of them fit in memory.
 """
 
 import hashlib
@@ -13,8 +14,7 @@ from typing import Any, Final
 
 from swarmproof.redaction import redact
 
-#: One token, or tokens by field.
-Values = str | dict[str, str]
+Values = str
 
 #: The field of a value that is no mapping.
 WHOLE: Final = ""
@@ -27,25 +27,34 @@ _MAX_LABEL_BYTES: Final = 40
 def values_of(value: object) -> Values:
     """Errors: TypeError, ValueError."""
     if not isinstance(value, Mapping) or not value:
-        return token_of(value)
+        return f"{WHOLE}\t{token_of(value)}"
     if len(value) > MAX_FIELDS:
         raise ValueError(f"a value can have at most {MAX_FIELDS} fields")
-    return {str(field): token_of(part, str(field)) for field, part in value.items()}
+    return _joined(_by_name(value))
 
 
 def selected(value: object, fields: Collection[str]) -> Values:
     """Return the tokens of only these fields. One that the value lacks is null. Errors: TypeError."""
-    if len(fields) == 1 and WHOLE in fields:
-        return token_of(value)
-    row = {str(name): part for name, part in value.items()} if isinstance(value, Mapping) else {}
-    return {field: token_of(value if field == WHOLE else row.get(field), field) for field in fields}
+    row = _by_name(value) if isinstance(value, Mapping) else {}
+    return _joined({field: value if field == WHOLE else row.get(field) for field in fields})
+
+
+def _by_name(value: Mapping[Any, Any]) -> dict[str, Any]:
+    return {_as_name(field): part for field, part in value.items()}
+
+
+def _as_name(field: object) -> str:
+    return str(field).replace("\t", " ").encode("utf-8", "backslashreplace").decode()
+
+
+def _joined(row: Mapping[str, object]) -> Values:
+    return "\t".join(f"{field}\t{token_of(part, field)}" for field, part in row.items())
 
 
 def fields_of(values: Values | None) -> Iterable[tuple[str, str]]:
     """Return each field with its token."""
-    if values is None:
-        return ()
-    return ((WHOLE, values),) if isinstance(values, str) else values.items()
+    parts = iter(values.split("\t") if values else ())
+    return zip(parts, parts, strict=False)
 
 
 def token_of(value: object, field: str = WHOLE) -> str:

@@ -8,7 +8,15 @@ from operator import attrgetter
 from swarmproof.judge.foreign.events import LARGEST
 from swarmproof.records._entry_values import digest_of, fields_of
 from swarmproof.records.ledgers import _CHANGE, _DELETE, _SAW, WRITE
-from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, LedgerHistory, Writes, _Step
+from swarmproof.workloads.ledger.history import (
+    ACKNOWLEDGED,
+    INDETERMINATE,
+    REFUSED,
+    LedgerHistory,
+    Writes,
+    _made_step,
+    _Step,
+)
 
 
 @dataclass(slots=True)
@@ -20,9 +28,13 @@ class Entry:
     key: str
     #: By the time of their calls. The first is its write, if it has one.
     steps: list[_Step] = field(default_factory=list)
+    has_deletions: bool = False
+    has_reads: bool = False
 
     def deletions(self) -> list[_Step]:
         """Return those that were not refused."""
+        if not self.has_deletions:
+            return []
         return [step for step in self.steps if step.kind == _DELETE and step.outcome != REFUSED]
 
     def final_deletion(self) -> _Step | None:
@@ -84,16 +96,20 @@ def entries_of(ledger: LedgerHistory) -> list[Entry]:
         if (entry := entries.get(name)) is None:
             entry = entries[name] = Entry(None, step.key) if row is None else _written(writes, row)
         entry.steps.append(step)
+        if step.kind == _DELETE:
+            entry.has_deletions = True
+        elif step.kind == _SAW:
+            entry.has_reads = True
     return list(entries.values())
 
 
 def _written(writes: Writes, row: int) -> Entry:
     ref, outcome = writes.refs[row], writes.outcomes[row]
     return_ns = LARGEST if outcome == INDETERMINATE else writes.return_ns[row]
-    step = _Step(
-        WRITE, ref, writes._values.get(row), writes.call_ns[row], return_ns, outcome, writes.requests[row] or ""
+    values, request, is_retried = writes._values.get(row), writes.requests[row] or "", ref in writes.attempts
+    return Entry(
+        row, ref, [_made_step((WRITE, ref, values, writes.call_ns[row], return_ns, outcome, request, is_retried))]
     )
-    return Entry(row, ref, [step._replace(may_repeat=True) if ref in writes.attempts else step])
 
 
 class _IdOwners:

@@ -3,13 +3,14 @@
 import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from typing import Final
 
 from swarmproof.judge.checker import Asked
 from swarmproof.judge.foreign.events import LARGEST
 from swarmproof.judge.run_events import Ints
-from swarmproof.judge.verdict import plural
-from swarmproof.records._entry_values import WHOLE, Values, digest_of, fields_of, label_of, token_of
+from swarmproof.judge.verdict import grouped, plural
+from swarmproof.records._entry_values import WHOLE, Values, digest_of, fields_of, label_of, values_of
 from swarmproof.records.ledgers import _CHANGE, _DELETE, _SAW, READ, WRITE
 from swarmproof.workloads.ledger._entries import Entry
 from swarmproof.workloads.ledger._value_check import (
@@ -25,7 +26,7 @@ from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, Fin
 from swarmproof.workloads.ledger.tally import Tally
 
 KINDS: Final = (LOST_EDITS, CAME_BACK, WRONG_CONTENTS, REFUSED_EDITS, STALE_READS)
-_NULL: Final = token_of(None)
+_NULL: Final = values_of(None)
 _STOPPED: Final = re.compile(r"^$|ended by GreenletExit$")
 #: A step that is in flight when a fault begins has been sent at most so long before.
 _IN_FLIGHT_NS: Final = 1_000_000_000
@@ -83,7 +84,7 @@ class EntryAudit:
         elif not (exists or deletions) and self._is_optional(entry):  # but a change shows that it existed
             done = (one for one in entry.steps if one.kind == _CHANGE and one.outcome == ACKNOWLEDGED)
             yield from (Finding(LOST_EDITS, entry, one, self._final) for one in done)
-        if not self._is_follower and any(step.kind == _SAW for step in entry.steps):
+        if not self._is_follower and entry.has_reads:
             entry = self._without_absences(entry)
             yield from self._stale_existence(entry, deletions, deletion, exists)
         self.values.add(entry, final, with_reads=not self._is_follower)
@@ -123,7 +124,7 @@ class EntryAudit:
         if any(step.values == _NULL for step in entry.edits()):
             return entry
         steps = [one._replace(values=None) if one.values == _NULL else one for one in entry.steps]
-        return Entry(entry.row, entry.key, steps)
+        return replace(entry, steps=steps)
 
     def _stale_existence(
         self, entry: Entry, deletions: Sequence[_Step], deletion: _Step | None, exists: bool
@@ -200,5 +201,5 @@ def unexplained_steps(steps: Sequence[_Step], asked: Asked) -> Iterator[tuple[bo
             and not any(first - _IN_FLIGHT_NS <= one.call_ns <= last for first, last in windows)
         ]
         if open_steps:
-            text = f"no fault explains {plural(len(open_steps), f'indeterminate {noun}')} of {len(ended)}"
+            text = f"no fault explains {plural(len(open_steps), f'indeterminate {noun}')} of {grouped(len(ended))}"
             yield 2 * len(open_steps) > len(ended), f"{text} ({open_steps[0].request})"

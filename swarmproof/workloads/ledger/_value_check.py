@@ -11,7 +11,7 @@ from swarmproof.judge.order.lineage import trace
 from swarmproof.judge.stale_reads import _overwritten_reads
 from swarmproof.judge.unwritten_values import unwritten_values
 from swarmproof.records._entry_values import Values, digest_of, fields_of
-from swarmproof.records.ledgers import _SAW, READ, WRITE
+from swarmproof.records.ledgers import _CHANGE, _SAW, READ, WRITE
 from swarmproof.records.operations import FAIL, INFO, OK, Operation
 from swarmproof.workloads.ledger._entries import Entry
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, _Step
@@ -63,6 +63,8 @@ class ValueCheck:
 
     def add(self, entry: Entry, final: Values | None, *, with_reads: bool) -> None:
         """`final` is what the final read showed, if it had the entry."""
+        if self._is_sequential(entry, final, with_reads=with_reads):
+            return
         keys: dict[str, _Key] = {}
         for step in entry.edits():
             for name, token in fields_of(step.values):
@@ -89,8 +91,34 @@ class ValueCheck:
         self._check_pending()
         return self._findings
 
+    def _is_sequential(self, entry: Entry, final: Values | None, *, with_reads: bool) -> bool:
+        """Pass an entry whose edits followed each other, and whose reads show just that. Most entries are like this."""
+        if entry.row is None:
+            return False
+        state, ended_ns = dict(fields_of(entry.steps[0].values)), -1
+        first_fields = len(state)
+        for kind, _, values, call_ns, return_ns, outcome, _, _ in entry.steps:
+            if kind == _SAW:
+                if with_reads and values is not None and not self._shows(kind, values, state):
+                    return False
+            elif outcome != ACKNOWLEDGED or call_ns <= ended_ns:
+                return False
+            else:
+                ended_ns = return_ns
+                if kind == _CHANGE:
+                    state.update(fields_of(values))
+        if len(state) > first_fields or (final is not None and state and not self._shows(READ, final, state)):
+            return False
+        self.compared += final is not None and bool(state)
+        return True
+
+    def _shows(self, kind: str, values: Values, state: dict[str, str]) -> bool:
+        if is_same := state.items() <= dict(fields_of(values)).items():
+            self.matched[kind].update(state)
+        return is_same
+
     def _is_plain(self, key: _Key) -> bool:
-        """Return whether each read shows the latest edit, and none overlaps another. Most keys are like that."""
+        """Return whether each read shows the latest edit, and no edit overlaps another."""
         edits, place, is_plain = key.edits, 0, True
         for read, token in key.reads:
             while place + 1 < len(edits) and edits[place + 1][0].call_ns < read.return_ns:

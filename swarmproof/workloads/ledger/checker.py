@@ -37,7 +37,7 @@ from swarmproof.workloads.ledger._doubts import undecided_among, why_undecided
 from swarmproof.workloads.ledger._entries import Entry, entries_of
 from swarmproof.workloads.ledger._entry_audit import EntryAudit, release_deleted, step_counts
 from swarmproof.workloads.ledger._excuses import Excuses
-from swarmproof.workloads.ledger._value_check import CAME_BACK, LOST_EDITS, WRONG_CONTENTS
+from swarmproof.workloads.ledger._value_check import CAME_BACK, LOST_EDITS, STALE_READS, WRONG_CONTENTS
 from swarmproof.workloads.ledger.attempts import had_success
 from swarmproof.workloads.ledger.evidence import MAX_REFS, OUTCOME_NAMES, at_risk, violations
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, LedgerHistory, Writes, _Step, ledgers_in
@@ -213,6 +213,8 @@ class _Audit:
         losses.undecided, losses.evidence = self.gap, facts
         check = losses.as_check()
         if wrong := list(self._violations(facts)):
+            if stale := facts.get(STALE_READS):  # their observation cannot make this verdict worse, and so is not shown
+                wrong.append(f"{share(stale, facts['reads_of_users'], 'read')} stale")
             check.verdict, reason = INVALID, ", and ".join(wrong)
             check.counterexample = self._counterexample(facts["examples"][0])
         else:

@@ -4,6 +4,7 @@ from array import array
 from collections import Counter, defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass, field
+from functools import partial
 from sys import intern
 from typing import Any, Final, NamedTuple
 
@@ -53,6 +54,10 @@ class _Step(NamedTuple):
     request: str
     #: It was retried, and an earlier attempt may still take effect.
     may_repeat: bool = False
+
+
+#: Makes a `_Step` of a tuple with all its fields, in a third of the time.
+_made_step: Final = partial(tuple.__new__, _Step)
 
 
 @dataclass(slots=True)
@@ -152,20 +157,30 @@ def ledgers_in(events: Iterable[Event]) -> dict[str, LedgerHistory]:
 
 
 def _step(event: Event) -> _Step:
-    _, what, (key, values, *rest), call_ns, return_ns, status, _, _, request, _, _ = event[:]
-    values = None if what == _DELETE else _checked(values)
+    _, what, value, call_ns, return_ns, status, _, _, request, _, _ = event[:]
+    key, values = intern(value[0]), None if what == _DELETE else _checked(value[1])
     if return_ns is None:
         return_ns = LARGEST
     if what == _SAW:
-        age_ns, request = rest
-        call_ns = 0 if age_ns is None else call_ns - int(age_ns)
-        return _Step(_SAW, intern(key), values, call_ns, return_ns, ACKNOWLEDGED, intern(request))
-    return _Step(_STEPS[what], intern(key), values, call_ns, return_ns, _OUTCOMES[status], request or "", bool(rest))
+        call_ns, request = 0 if value[2] is None else call_ns - int(value[2]), intern(value[3])
+    return _made_step(
+        (
+            _STEPS[what],
+            key,
+            values,
+            call_ns,
+            return_ns,
+            _OUTCOMES[status],
+            request or "",
+            what != _SAW and len(value) > 2,
+        )
+    )
 
 
 def _checked(values: Any) -> Values:
-    """`intern` refuses what is no string, and saves memory where values repeat."""
-    return intern(values) if type(values) is str else {intern(name): intern(one) for name, one in values.items()}
+    if type(values) is not str:
+        raise TypeError(f"a value must be a string, not {values!r}")
+    return values
 
 
 def _complete(ledger: LedgerHistory, events: list[Event]) -> None:

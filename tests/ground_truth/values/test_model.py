@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from swarmproof.judge.checker import Asked
 from swarmproof.judge.foreign.events import made_event
-from swarmproof.records._entry_values import digest_of, label_of, selected, token_of, values_of
+from swarmproof.records._entry_values import digest_of, fields_of, label_of, selected, token_of, values_of
 from swarmproof.records.faults import FaultPeriod
 from swarmproof.records.ledgers import Reading
 from swarmproof.workloads.ledger.checker import check_ledgers
@@ -212,7 +212,7 @@ def test_values_are_compared_as_text(same):
 
 def test_a_token_holds_no_secret_and_no_long_value():
     row = {"password": "hunter22", "link": "https://u:hunter22@h/", "file": "hunter22" * 1000}
-    tokens = selected(row, [*row, "absent"])
+    tokens = dict(fields_of(selected(row, [*row, "absent"])))
     assert "hunter22" not in str(tokens)
     assert label_of(tokens["file"]).startswith("8000 bytes")
     assert tokens["absent"] == token_of(None)
