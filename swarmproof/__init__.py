@@ -23,6 +23,7 @@ Load
 
 Applications
     Ledger         records the writes of any Locust user and checks that each acknowledged one exists exactly once
+    Resource       checks the objects that a script creates, edits and deletes through a REST API, and tries races
     invariant      decorates a function that checks the application's state once, after recovery
 
 Verdicts
@@ -76,6 +77,7 @@ if TYPE_CHECKING:
     from swarmproof.users.websocket.tools import WebSocketToolsUser
     from swarmproof.workloads.ledger.invariants import invariant
     from swarmproof.workloads.ledger.ledger import Ledger
+    from swarmproof.workloads.resources.resource import Resource
 
 __all__ = [
     "CheckResult",
@@ -98,6 +100,7 @@ __all__ = [
     "RateShape",
     "Reply",
     "RequestStats",
+    "Resource",
     "RunError",
     "RunResult",
     "RunTimeout",
@@ -140,6 +143,7 @@ _HOMES = {
     "RaftKvUser": "users.kv.raft",
     "RateShape": "load.timing.rate_shape",
     "Reply": "users.framed",
+    "Resource": "workloads.resources.resource",
     "StoreUser": "users.store.user",
     "WebSocketClientUser": "users.websocket.library",
     "WebSocketEchoUser": "users.websocket.echo",

@@ -9,6 +9,7 @@ from typing import Final, NamedTuple
 
 from swarmproof.judge.verdict import INVALID, UNKNOWN
 from swarmproof.records import _load_kinds as load
+from swarmproof.records import _resource_notes as resources
 from swarmproof.records import _service_kinds as services
 from swarmproof.records import ledgers
 from swarmproof.records._invariants import _UNTESTED_INVARIANTS, _WORKER_ONLY_STATE
@@ -158,6 +159,16 @@ RULES: Final[dict[str, Rule]] = {
         UNKNOWN,
         tolerances=("indeterminate", "unrecovered", OVERLOAD),
     ),
+    resources.RACE_KINDS[resources.FIELD_RACE]: Rule(
+        "In a race, the update of one field undid that of another", INVALID, False, ("field-race",), True
+    ),
+    resources.RACE_KINDS[resources.DELETE_RACE]: Rule(
+        "In a race, an update brought back a deleted object", INVALID, False, ("delete-race",), True
+    ),
+    resources.RACE_KINDS[resources.ETAG_RACE]: Rule(
+        "In a race, two updates with the same `If-Match` both succeeded", INVALID, False, ("etag-race",), True
+    ),
+    resources.UNTRIED_RACE: Rule("Too few pairs of a race counted", UNKNOWN, False, ("untried-race",), True),
     _UNTESTED_INVARIANTS: Rule(
         "An invariant held, but every write failed or a ledger stalled", UNKNOWN, tolerances=("refusals",)
     ),

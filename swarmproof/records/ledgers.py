@@ -12,6 +12,7 @@
     found    [number of the read, a chunk of its result]
     values   [number of the read, a chunk of pairs of a ref or id and its value]
     read     how that result was obtained (`Reading`); if it failed, `error` is the cause
+    resource a note of a `Resource` (`_resource_notes.py`)
 
 Refs and ids are recorded as text (`as_text`).
 """
@@ -36,8 +37,9 @@ _CHANGE: Final = "change"
 _DELETE: Final = "delete"
 _SAW: Final = "saw"
 _VALUES: Final = "values"
+_RESOURCE: Final = "resource"
 #: For `WorkloadSpec.reads`.
-NOT_WRITES: Final = (DECLARE, DETAIL, PROOF, FOUND, READ, _SAW, _VALUES)
+NOT_WRITES: Final = (DECLARE, DETAIL, PROOF, FOUND, READ, _SAW, _VALUES, _RESOURCE)
 
 #: Every step that carried the ref succeeded, and another one failed.
 PARTIAL: Final = "partial"

@@ -63,6 +63,8 @@ def _unless_unread(case: Case, workload: str, check: Check) -> Check:
 
 def _explained(case: Case, check: Check, checker: Checker) -> Check:
     """With what the store's documentation says about this loss, or this counterexample of transactions."""
+    if checker.name == LEDGER and "race" in check.evidence:  # no fault, and so no failover, has a part in it
+        return check
     if checker.name == LEDGER:
         # A failover explains neither duplicates nor work that is late or was never started.
         is_loss = check.evidence["lost"] and not (check.evidence["follows"] or check.evidence["within_s"])

@@ -37,6 +37,7 @@ from swarmproof.workloads.ledger._doubts import undecided_among, why_undecided
 from swarmproof.workloads.ledger._entries import Entry, entries_of
 from swarmproof.workloads.ledger._entry_audit import EntryAudit, release_deleted, step_counts
 from swarmproof.workloads.ledger._excuses import Excuses
+from swarmproof.workloads.ledger._resource_checks import resource_checks
 from swarmproof.workloads.ledger._value_check import CAME_BACK, LOST_EDITS, STALE_READS, WRONG_CONTENTS
 from swarmproof.workloads.ledger.attempts import had_success
 from swarmproof.workloads.ledger.evidence import MAX_REFS, OUTCOME_NAMES, at_risk, violations
@@ -70,7 +71,11 @@ def check_ledgers(ledgers: Mapping[str, LedgerHistory], asked: Asked) -> list[Ch
         name = min(waiting, key=lambda one: waiting[one].follows in waiting)
         ledger = waiting.pop(name)
         audits[name] = _Audit(name, ledger, audits.get(ledger.follows or ""), asked)
-    return [audit.as_check() for audit in audits.values()]
+    checks: list[Check] = []
+    for name, audit in audits.items():
+        check = audit.as_check()
+        checks += resource_checks(name, audit.ledger, check) if audit.ledger._resource else [check]
+    return checks
 
 
 class _Audit:

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from functools import partial
 from sys import intern
-from typing import Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import numpy as np
 
@@ -17,6 +17,7 @@ from swarmproof.records._formats import LEDGER_FORMAT
 from swarmproof.records.ledgers import (
     _CHANGE,
     _DELETE,
+    _RESOURCE,
     _SAW,
     _UNOBSERVED,
     _UNOBSERVED_EDIT,
@@ -31,6 +32,9 @@ from swarmproof.records.ledgers import (
     as_text,
 )
 from swarmproof.records.operations import FAIL, INFO, OK, HistoryError
+
+if TYPE_CHECKING:
+    from swarmproof.workloads.ledger._resource_history import ResourceFacts
 
 ACKNOWLEDGED: Final = 0
 INDETERMINATE: Final = 1
@@ -115,6 +119,7 @@ class LedgerHistory:
     #: The changes, the deletions and what was passed to `saw`.
     _steps: list[_Step] = field(default_factory=list)
     _reads_may_be_stale: bool = False
+    _resource: "ResourceFacts | None" = None
 
 
 def ledgers_in(events: Iterable[Event]) -> dict[str, LedgerHistory]:
@@ -184,7 +189,7 @@ def _checked(values: Any) -> Values:
 
 
 def _complete(ledger: LedgerHistory, events: list[Event]) -> None:
-    by_kind: dict[str, list[Event]] = {what: [] for what in (DECLARE, DETAIL, PROOF, FOUND, _VALUES, READ)}
+    by_kind: dict[str, list[Event]] = {what: [] for what in (DECLARE, DETAIL, PROOF, FOUND, _VALUES, READ, _RESOURCE)}
     for event in events:
         if event.what not in by_kind:
             raise ValueError(f"unknown operation {event.what!r}")
@@ -216,6 +221,10 @@ def _complete(ledger: LedgerHistory, events: list[Event]) -> None:
         ledger.read, ledger.problem = read, str(read.how.doubt)
     else:
         ledger.problem = "the record of the final read is incomplete"
+    if by_kind[_RESOURCE]:
+        from swarmproof.workloads.ledger._resource_history import narrow  # it imports this module
+
+        ledger._resource = narrow(ledger, by_kind[_RESOURCE])
 
 
 def _add_details(writes: Writes, details: list[Event]) -> None:

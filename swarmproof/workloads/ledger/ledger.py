@@ -71,6 +71,8 @@ class Ledger:
         self._has_values = entries is not None or entry is not None
         #: Whether a stale read is only noted.
         self._reads_may_be_stale = False
+        #: For a `Resource`: what proves its reader, and is told of each read.
+        self._driver: Any = None
         self.host = host
         self.follows = follows
         self._module = sys._getframe(1).f_globals

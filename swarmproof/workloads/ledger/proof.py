@@ -112,6 +112,8 @@ class Proof:
 
     def _prove(self, reader: Reader, writes: list[Write]) -> bool:
         """Whether no further attempt is needed."""
+        if reader.ledger._driver is not None:
+            return bool(reader.ledger._driver.prove(reader))
         writes = [write for write in writes if write.status == OK]
         reader._fields.update(name for write in writes for name, _ in fields_of(write.values))
         if reader.ledger.lookup is None:

@@ -210,6 +210,8 @@ class Reader:
             raise BrokenReader(f"{next(iter(self.ledger._readers))}=: {error}") from None
 
     def _look_up(self, client: ReadClient, writes: Sequence[Write]) -> Snapshot:
+        if driver := self.ledger._driver:
+            driver.prepare(self, writes)
         writes = [write for write in writes if write.server_id is not None] or writes
         if not writes:
             return Snapshot(shows_duplicates=False)
@@ -228,7 +230,8 @@ class Reader:
                 errors.append(error)
 
         # A lookup that does not use `client` may share one database connection between its calls.
-        others = [gevent.spawn(work) for _ in range(CONCURRENT_LOOKUPS - 1) if client.last_response is not None]
+        is_concurrent = driver is not None or client.last_response is not None
+        others = [gevent.spawn(work) for _ in range(CONCURRENT_LOOKUPS - 1) if is_concurrent]
         try:
             work()
             gevent.joinall(others)

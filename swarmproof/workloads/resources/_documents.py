@@ -1,6 +1,8 @@
 """Dotted paths into JSON documents, and the values that are written to them."""
 
 import copy
+import json
+import re
 import secrets
 from collections.abc import Iterator
 from typing import Any, Final
@@ -8,6 +10,7 @@ from typing import Any, Final
 MISSING: Final[Any] = object()
 #: Deeper members are treated as one value.
 _MAX_DEPTH: Final = 6
+_TOKEN: Final = re.compile(r"sp[0-9a-f]{10}")
 
 
 def token() -> str:
@@ -52,3 +55,13 @@ def other_value(current: Any, step: int = 1) -> Any:
     if isinstance(current, int | float):
         return int(current) + step
     return [token()] if isinstance(current, list) else token()
+
+
+def is_token(value: Any) -> bool:
+    return isinstance(value, str) and bool(_TOKEN.fullmatch(value))
+
+
+def with_new_tokens(document: Any) -> Any:
+    """Return a copy in which each token is replaced, so that unique members stay unique."""
+    text = _TOKEN.sub(lambda _: token(), json.dumps(document))
+    return json.loads(text)

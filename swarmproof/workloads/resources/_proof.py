@@ -11,7 +11,15 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from swarmproof.workloads.resources._api import Api, Exchange
-from swarmproof.workloads.resources._documents import MISSING, leaves, other_value, token, value_at, with_value
+from swarmproof.workloads.resources._documents import (
+    MISSING,
+    is_token,
+    leaves,
+    other_value,
+    token,
+    value_at,
+    with_value,
+)
 from swarmproof.workloads.resources._routes import Routes
 
 CREATE: Final = "create"
@@ -296,6 +304,10 @@ class _Prover:
         read = objects.read(subject.path, lambda one: one.document != subject.read.document)
         if read.status == 200:
             result.deleted_marker = _marker(subject.read.document, read.document)
+        if read.status == 200 and not result.deleted_marker and self._is_another(subject, read):
+            result.operations.append(DELETE)  # under load, the id was given away at once
+            result.reuses_ids, result.absent_status = True, 404
+            return
         if not (read.status in _ABSENT or result.deleted_marker):
             result.unproved[DELETE] = f"a deleted object does not look absent: {read}"
             return
@@ -306,6 +318,12 @@ class _Prover:
         result.operations.append(DELETE)
         if objects.routes.assigned:
             result.reuses_ids = objects.create().path == subject.path
+
+    def _is_another(self, subject: Object, read: Exchange) -> bool:
+        marks = [(path, value) for path, value in leaves(subject.read.document) if is_token(value)]
+        shown = [(value_at(read.document, path), value) for path, value in marks]
+        is_other = all(isinstance(now, str) and now != before for now, before in shown)
+        return bool(marks and self._objects.routes.assigned) and is_other and any(now for now, _ in shown)
 
 
 def _marker(before: Any, after: Any) -> tuple[str, Any] | None:

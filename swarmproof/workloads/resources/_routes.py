@@ -3,7 +3,7 @@
 import re
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
-from urllib.parse import quote
+from urllib.parse import quote, unquote
 
 from swarmproof.workloads.resources._documents import value_at
 
@@ -53,3 +53,45 @@ class Routes:
 
 def _filled(template: str, values: Mapping[str, Any]) -> str:
     return _PLACEHOLDER.sub(lambda match: quote(str(values[match[1]]), safe=""), template)
+
+
+def key_of(path: str) -> str:
+    """Return the form in which paths are compared, and recorded as ids."""
+    return unquote(path).rstrip("/")
+
+
+def _pattern(template: str) -> str:
+    parts = _PLACEHOLDER.split(template.rstrip("/"))
+    return "".join("([^/]+)" if place % 2 else re.escape(part) for place, part in enumerate(parts))
+
+
+class Matcher:
+    """Recognizes a resource's paths, as they are sent: with their percent signs."""
+
+    def __init__(self, routes: Routes) -> None:
+        self._names = routes.names
+        self._create_names = _PLACEHOLDER.findall(routes.create)
+        self._create = re.compile(f"{_pattern(routes.create)}/?")
+        self._item = re.compile(f"({_pattern(routes.item)})(/.*)?")
+        steps = routes.item.rstrip("/").split("/")
+        parents = [_pattern("/".join(steps[:end])) for end in range(2, len(steps))]
+        self._parent = re.compile(f"(?:{'|'.join(parents) or '(?!)'})/?")
+
+    def create(self, path: str) -> dict[str, str] | None:
+        """Return the placeholders, if it is the path of creates."""
+        match = self._create.fullmatch(path)
+        return dict(zip(self._create_names, map(unquote, match.groups()), strict=True)) if match else None
+
+    def item(self, path: str) -> tuple[str, str] | None:
+        """Return the path of the object, and what follows it."""
+        match = self._item.fullmatch(path)
+        return (match[1], (match.groups()[-1] or "").strip("/")) if match else None
+
+    def placeholders(self, path: str) -> dict[str, str]:
+        """Return those of an object's path."""
+        match = self._item.fullmatch(path)
+        return dict(zip(self._names, map(unquote, match.groups()[1:-1]), strict=True)) if match else {}
+
+    def is_parent(self, path: str) -> bool:
+        """Return whether objects lie under it, as under their collection."""
+        return bool(self._parent.fullmatch(path))

@@ -1,0 +1,53 @@
+"""What a `Resource` adds to the events of its ledger (ledgers.py). The ids of that ledger are the objects' paths.
+
+Each is a `resource` event whose value is a dict, and whose "note" is one of:
+
+    plan      {"races": [...], "has_list": bool}, written before the load, so that a missing result is noticed
+    proof     the fields of `ResourceProof` that the checks rely on
+    skip      {"path", "what", "why", "fields"}: something that cannot be checked; it lasts as long as its request
+    race      {"race", "pairs", "tried", "violations", "example", "why_not", "problem"}
+    list      {"strangers": [{field: digest}], "problem"}: the listed objects that no create is known to have made
+"""
+
+from typing import Any, Final
+
+from swarmproof.records.events import EventLog
+from swarmproof.records.ledgers import _RESOURCE, LEDGER
+from swarmproof.records.operations import OK
+
+PLAN: Final = "plan"
+PROOF: Final = "proof"
+SKIP: Final = "skip"
+RACE: Final = "race"
+LIST: Final = "list"
+
+#: What a skip concerns: some or all fields of an object, the object, all objects under a path, or any object.
+FIELDS: Final = "fields"
+OBJECT: Final = "object"
+#: Only the existence of an object.
+HIDDEN: Final = "hidden"
+CHILDREN: Final = "children"
+ANY: Final = "any"
+#: Nothing is at stake but coverage; and the resource's declaration is wrong.
+NOTHING: Final = "nothing"
+DOUBT: Final = "doubt"
+SHARED: Final = "several users edited them at once, which only the races judge; give each object one writer"
+
+FIELD_RACE: Final = "fields"
+DELETE_RACE: Final = "delete"
+ETAG_RACE: Final = "etag"
+#: By race, its kind of observation.
+RACE_KINDS: Final = {FIELD_RACE: "field race", DELETE_RACE: "delete race", ETAG_RACE: "etag race"}
+UNTRIED_RACE: Final = "untried race"
+#: Fewer overlapping pairs without a finding are no pass. So many find a race of 15 % with a probability of 96 %.
+MIN_PAIRS: Final = 20
+
+
+def begin_note(log: EventLog, name: str, note: str, **values: Any) -> int:
+    """Return the number for `EventLog.complete`. The values must hold no secret."""
+    return log.invoke(0, LEDGER, _RESOURCE, name, {"note": note, **values}, final=True)
+
+
+def add_note(log: EventLog, name: str, note: str, **values: Any) -> None:
+    log.complete(begin_note(log, name, note, **values), OK)
+    log.flush()

@@ -1,0 +1,221 @@
+"""Narrows the ledger of a `Resource` to what can be judged: this test's objects, proved fields and mapped requests."""
+
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field
+from itertools import pairwise
+from typing import TYPE_CHECKING, Any
+
+from swarmproof.judge.foreign.events import LARGEST, Event
+from swarmproof.records import _resource_notes as notes
+from swarmproof.records._entry_values import Values, digest_of, fields_of
+from swarmproof.records.ledgers import _CHANGE, _DELETE, _SAW
+from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, _Step
+
+if TYPE_CHECKING:
+    from swarmproof.workloads.ledger.history import LedgerHistory
+
+
+@dataclass
+class ResourceFacts:
+    """The notes of one resource, and what was left out because of them."""
+
+    plan: dict[str, Any] = field(default_factory=dict)
+    proof: dict[str, Any] = field(default_factory=dict)
+    races: dict[str, dict[str, Any]] = field(default_factory=dict)
+    listing: dict[str, Any] = field(default_factory=dict)
+    #: By what was left out and why, the paths of the objects.
+    skipped: dict[tuple[str, str], set[str]] = field(default_factory=lambda: defaultdict(set))
+    #: The objects of which nothing is required.
+    released: set[str] = field(default_factory=set)
+    #: Further things that are not checked; requests that may have changed any object; why nothing can be trusted.
+    omissions: set[str] = field(default_factory=set)
+    excuses: set[str] = field(default_factory=set)
+    doubt: str = ""
+    foreign_edits: int = 0
+
+
+def narrow(ledger: "LedgerHistory", events: Sequence[Event]) -> ResourceFacts:
+    """Change the ledger in place. Raises what `ledgers_in` reports as an invalid event."""
+    facts, skips = ResourceFacts(), []
+    for event in events:
+        note = event.value["note"]
+        if note == notes.SKIP:
+            skips.append(event)
+        elif note == notes.RACE:
+            facts.races[event.value["race"]] = event.value
+        else:
+            {notes.PLAN: facts.plan, notes.PROOF: facts.proof, notes.LIST: facts.listing}[note].update(event.value)
+    narrowing = _Narrowing(ledger, facts)
+    for event in skips:
+        narrowing.skip(event)
+    narrowing.apply()
+    return facts
+
+
+class _Narrowing:
+    def __init__(self, ledger: "LedgerHistory", facts: ResourceFacts) -> None:
+        self._ledger, self._writes, self._facts = ledger, ledger.writes, facts
+        self._rows: dict[str, list[int]] = defaultdict(list)
+        for row, key in enumerate(ledger.writes.ids):
+            if key is not None:
+                self._rows[key].append(row)
+        self._steps: dict[str, list[_Step]] = defaultdict(list)
+        for step in sorted(ledger._steps, key=lambda one: one.call_ns):
+            if step.key in self._rows:
+                self._steps[step.key].append(step)
+            elif step.kind != _SAW:
+                facts.foreign_edits += 1
+                self._note_stranger(step.key, step.request.partition(" ->")[0])
+        self._fields = set(facts.proof.get("fields", ()))
+        #: By path, the fields that are not compared; and the objects whose deletion is not required to hold.
+        self._unread: dict[str, set[str]] = defaultdict(set)
+        self._undeleted: set[str] = set()
+        #: The rows that may be absent.
+        self._optional: set[int] = set()
+
+    def _note_stranger(self, key: str, request: str) -> None:
+        """A word in the place of an id, as in /notes/bulk-delete, may stand for many objects."""
+        last = key.rpartition("/")[2]
+        if not any(map(str.isdigit, last)) and not last.endswith(("search", "query", "filter", "count")):
+            self._facts.excuses.add(request)
+
+    def skip(self, event: Event) -> None:
+        key, what, why = (str(event.value[name]) for name in ("path", "what", "why"))
+        if what == notes.NOTHING:
+            self._facts.omissions.add(why)
+        elif what == notes.DOUBT:
+            self._facts.doubt = why
+        elif what == notes.CHILDREN:
+            end_ns = event.return_ns or LARGEST
+            for path, rows in self._rows.items():
+                if path.startswith(f"{key}/") and self._writes.call_ns[rows[0]] < end_ns:
+                    self._release(path, why)
+        elif what == notes.ANY:
+            self._facts.excuses.add(why)
+        elif key not in self._rows:
+            if what == notes.OBJECT:
+                self._note_stranger(key, why)
+        elif what == notes.OBJECT:
+            self._release(key, why)
+        elif what == notes.HIDDEN:
+            self._optional.update(self._rows[key])
+            self._facts.skipped["the existence", why].add(key)
+        else:
+            self._leave_fields(key, why, event.value.get("fields"))
+
+    def _leave_fields(self, key: str, why: str, fields: Iterable[str] | None = None) -> None:
+        """Without `fields`, only the existence of an object that nobody deleted is left to check."""
+        if names := self._fields.intersection(fields or self._fields):
+            self._unread[key] |= names
+        if not fields:
+            self._undeleted.add(key)
+        if names or not fields:
+            self._facts.skipped[", ".join(sorted(names)) if fields else "edits and deletions", why].add(key)
+
+    def _release(self, key: str, why: str) -> None:
+        self._unread[key] |= self._fields
+        self._undeleted.add(key)
+        self._optional.update(self._rows[key])
+        self._facts.released.add(key)
+        self._facts.skipped["", why].add(key)
+
+    def apply(self) -> None:
+        ledger, proof, writes = self._ledger, self._facts.proof, self._writes
+        reuses_ids = proof.get("reuses_ids") or any(len(rows) > 1 for rows in self._rows.values())
+        moving = {name for name, why in proof.get("dropped", {}).items() if "moves the object" in why}
+        for key, rows in self._rows.items():
+            steps = self._steps.get(key, [])
+            if len(rows) > 1:
+                self._check_same_id(key, rows, steps)
+            if moving and any(
+                name in moving for one in steps if one.kind == _CHANGE for name, _ in fields_of(one.values)
+            ):
+                self._release(key, "a field that moves the object was sent")
+            elif self._has_overlap(rows, steps):
+                self._leave_fields(key, notes.SHARED)
+            elif steps and self._may_be_another(key, rows, steps, reuses_ids=bool(reuses_ids)):
+                self._undeleted.add(key)
+                self._facts.skipped["the deletion", "another object may have got the id"].add(key)
+        ignored = set(proof.get("ignored_by_create", ()))
+        for row, values in list(writes._values.items()):
+            if kept := self._kept(writes.ids[row] or "", values, ignored):
+                writes._values[row] = kept
+            else:
+                del writes._values[row]
+        hides_reads = bool(reuses_ids) or proof.get("absent_status") in (None, 200)
+        ledger._steps = [one for key in self._steps for one in self._narrowed(key, hides_reads=hides_reads)]
+        for row in self._optional:  # a deletion that may have happened, and that no request describes
+            at_ns = writes.call_ns[row]
+            ledger._steps.append(_Step(_DELETE, writes.refs[row], None, at_ns, LARGEST, INDETERMINATE, ""))
+        if ledger.read and (self._facts.foreign_edits or self._facts.skipped):  # they are accounted for
+            ledger.read.how = ledger.read.how._replace(edit_requests=())
+
+    def _kept(self, key: str, values: Values | None, ignored: Iterable[str] = ()) -> dict[str, str]:
+        names = self._fields.difference(self._unread.get(key, ()), ignored)
+        return {name: token for name, token in fields_of(values) if name in names}
+
+    def _narrowed(self, key: str, *, hides_reads: bool) -> Iterable[_Step]:
+        """`hides_reads`: after a deletion, a read may show another object or a tombstone."""
+        steps = self._steps[key]
+        deleted_ns = min((one.call_ns for one in steps if one.kind == _DELETE), default=LARGEST)
+        is_proved = "delete" in self._facts.proof.get("operations", ())
+        for step in steps:
+            if step.kind == _DELETE:
+                is_open = step.outcome == ACKNOWLEDGED and (key in self._undeleted or not is_proved)
+                yield step._replace(outcome=INDETERMINATE, return_ns=LARGEST, request="") if is_open else step
+            elif step.kind == _CHANGE:
+                if key not in self._facts.released:
+                    yield step._replace(values=self._kept(key, step.values))
+            elif key not in self._undeleted and not (hides_reads and step.return_ns > deleted_ns):
+                yield step if isinstance(step.values, str) else step._replace(values=self._kept(key, step.values))
+
+    def _has_overlap(self, rows: Sequence[int], steps: Sequence[_Step]) -> bool:
+        """Return whether a change overlapped another edit, or the create of an object that got the same id."""
+        writes = self._writes
+        spans = [
+            (one.call_ns, one.return_ns, one.kind) for one in steps if one.kind != _SAW and one.outcome == ACKNOWLEDGED
+        ]
+        if len(rows) > 1:
+            spans += [
+                (writes.call_ns[at], writes.return_ns[at], "") for at in rows if writes.outcomes[at] == ACKNOWLEDGED
+            ]
+        any_until = change_until = 0
+        for call_ns, return_ns, kind in sorted(spans):
+            if call_ns < (any_until if kind == _CHANGE else change_until):
+                return True
+            any_until = max(any_until, return_ns)
+            change_until = max(change_until, return_ns if kind == _CHANGE else 0)
+        return False
+
+    def _check_same_id(self, key: str, rows: Sequence[int], steps: Sequence[_Step]) -> None:
+        """A 201 with the id of another object shows its loss. Any other success may be an upsert."""
+        writes = self._writes
+        done = sorted((row for row in rows if writes.outcomes[row] == ACKNOWLEDGED), key=writes.return_ns.__getitem__)
+        deletions = [one.call_ns for one in steps if one.kind == _DELETE and one.outcome != REFUSED]
+        for first, second in pairwise(done):
+            if any(writes.call_ns[first] < at_ns < writes.return_ns[second] for at_ns in deletions):
+                continue
+            request = writes.requests[second] or ""
+            is_new = request.startswith("POST") and request.endswith("201")
+            if key not in self._facts.released and (not is_new or writes._values[first] == writes._values[second]):
+                self._facts.doubt = (
+                    f"two creates returned {key}; if a create is an upsert, send new names, as from text()"
+                )
+
+    def _may_be_another(self, key: str, rows: Sequence[int], steps: Sequence[_Step], *, reuses_ids: bool) -> bool:
+        """Return whether the final read shows an object at a deleted path that need not be the deleted one."""
+        read, writes = self._ledger.read, self._writes
+        deletions = sum(one.kind == _DELETE and one.outcome == ACKNOWLEDGED for one in steps)
+        if read is None or not read.counts[key] or deletions < len(rows):
+            return False
+        sent = [*(writes._values.get(row) for row in rows), *(one.values for one in steps if one.kind == _CHANGE)]
+        written = {(name, digest_of(token)) for values in sent for name, token in self._kept(key, values).items()}
+        names = {name for name, _ in written}
+        final = [(name, digest_of(token)) for name, token in fields_of(read._values.get(key)) if name in names]
+        if not written.issuperset(final):
+            return True
+        # A create without a response may have sent the same values.
+        unanswered = (row for row, one in enumerate(writes.ids) if one is None and writes.outcomes[row] != REFUSED)
+        digests = ({name: digest_of(token) for name, token in fields_of(writes._values.get(row))} for row in unanswered)
+        return reuses_ids and any(all(one.get(name, digest) == digest for name, digest in final) for one in digests)

@@ -1,0 +1,135 @@
+"""The `Resource` that a locustfile declares."""
+
+import inspect
+import re
+import sys
+from collections.abc import Callable, Iterable, Sequence
+from datetime import timedelta
+from typing import Any
+
+from swarmproof.records._entry_values import MAX_FIELDS
+from swarmproof.workloads.ledger.ledger import Ledger, _check_function
+from swarmproof.workloads.resources._clients import WATCHERS, watch_clients
+from swarmproof.workloads.resources._declaration import Declaration
+from swarmproof.workloads.resources._documents import token
+from swarmproof.workloads.resources._final_steps import ResourceProofs, register
+from swarmproof.workloads.resources._logins import mail
+from swarmproof.workloads.resources._observer import Observer
+from swarmproof.workloads.resources._routes import Routes
+
+
+class Resource:
+    """Checks the objects that a script creates, edits and deletes through a JSON REST API, and tries races on them.
+
+        notes = Resource("/notes/{id}", create="POST /notes", fields=["title", "body"])
+
+        note = self.client.post("/notes", json={"title": notes.text()}).json()  # in a task
+        self.client.patch(f"/notes/{note['id']}", json={"body": notes.text()})
+
+    `path` is that of one object. `fields` are the dotted paths of the members to check. `id` is the dotted path of the
+    id in the response to a create, or a list of them; with `create="PUT /notes/{id}"` the client chooses it.
+
+    swarmproof creates objects of its own, to prove what it relies on and for the races. `example()` returns a body for
+    one, `scope(client)` a dict of the create path's placeholders, and `login(client)` logs in; `example` may take the
+    scope. They and `update` ("PATCH" or "PUT") are learned by default. `list`, a path or a function of (client) that
+    yields objects, adds a search for duplicates. `host`, `within` and `refused` are as for `Ledger`.
+
+    Declare each resource once, at the top level of a module. Raises TypeError or ValueError for invalid arguments.
+    """
+
+    def __init__(
+        self,
+        path: str,
+        *,
+        create: str,
+        fields: Sequence[str],
+        id: str | Sequence[str] = "id",
+        update: str | None = None,
+        example: Callable[..., Any] | None = None,
+        scope: Callable[[Any], Any] | None = None,
+        list: Callable[[Any], Iterable[Any]] | str | None = None,
+        login: Callable[[Any], Any] | None = None,
+        host: str | None = None,
+        within: str | float | timedelta | None = None,
+        refused: int | Iterable[int] = (),
+        races: bool = True,
+        name: str | None = None,
+    ) -> None:
+        self.path = path
+        try:
+            routes = Routes(path, create, id)
+            #: The name in checks and tolerances; by default the last word of the path.
+            self.name = _default_name(path) if name is None else name
+            _validate(fields, update, races, list)
+            _check_function("scope", scope, "client")
+            _check_function("login", login, "client")
+            body = _with_scope(example)
+            ledger = _ResourceLedger(
+                sys._getframe(1).f_globals, self.name, entry=self._entry, host=host, within=within, refused=refused
+            )
+        except (TypeError, ValueError) as error:
+            text = re.sub(r"^Ledger\(.*?\): ", "", str(error))
+            text = text.replace("declare each ledger once, at the top level of a module", "pass another as name=")
+            raise type(error)(f"{self!r}: {text.replace('the first argument is a name', 'name= is a text')}") from None
+        declared = Declaration(ledger, routes, tuple(fields), update, body, scope, list, login, races)
+        register(declared)
+        WATCHERS[self.name] = Observer(declared)
+        watch_clients()
+        mail()
+
+    def text(self) -> str:
+        """Return a unique value for a field: 12 lowercase letters and digits, which applications store unchanged."""
+        return token()
+
+    def _entry(self, _client: Any, key: str) -> dict[str, Any] | None:
+        return ResourceProofs.auditors[self.name].entry(key)
+
+    def __repr__(self) -> str:
+        return f"Resource({self.path!r})"
+
+
+class _ResourceLedger(Ledger):
+    def __init__(self, module: dict[str, Any], name: str, **arguments: Any) -> None:
+        self._declared_in = module
+        super().__init__(name, **arguments)
+        self._reads_may_be_stale = True
+
+    def _validate(self) -> None:
+        self._module = self._declared_in
+        super()._validate()
+
+
+def _default_name(path: str) -> str:
+    words = [one for one in path[: path.rindex("{")].split("/") if one and "{" not in one]
+    return words[-1] if words else "objects"
+
+
+def _validate(fields: Any, update: Any, races: Any, listing: Any) -> None:
+    if not isinstance(fields, list | tuple) or not all(isinstance(one, str) and all(one.split(".")) for one in fields):
+        raise TypeError('fields= is a list of dotted paths, such as ["title", "data.note"]')
+    if len(fields) > MAX_FIELDS:
+        raise ValueError(f"fields= can have at most {MAX_FIELDS} paths")
+    for place, one in enumerate(fields):
+        if any(f"{other}.".startswith(f"{one}.") for at, other in enumerate(fields) if at != place):
+            raise ValueError(f"fields= has {one!r} twice, or together with a part of it")
+    if update not in (None, "PATCH", "PUT"):
+        raise ValueError('update= is "PATCH" or "PUT"')
+    if not isinstance(races, bool):
+        raise TypeError("races= is True or False")
+    if not isinstance(listing, str):
+        _check_function("list", listing, "client")
+    elif not listing.removeprefix("GET ").startswith("/"):
+        raise ValueError('list= is a path, such as "GET /notes", or a function of (client)')
+
+
+def _with_scope(example: Any) -> Callable[[dict[str, Any]], Any] | None:
+    if example is None:
+        return None
+    try:
+        _check_function("example", example)
+    except TypeError:
+        if not callable(example) or inspect.iscoroutinefunction(example):
+            raise
+        _check_function("example", example, "scope")
+        return lambda scope: example(scope)  # noqa: PLW0108  # for its type
+    return lambda _: example()
