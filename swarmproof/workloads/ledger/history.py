@@ -4,8 +4,9 @@ from array import array
 from collections import Counter, defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass, field
+from functools import partial
 from sys import intern
-from typing import Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import numpy as np
 
@@ -16,6 +17,7 @@ from swarmproof.records._formats import LEDGER_FORMAT
 from swarmproof.records.ledgers import (
     _CHANGE,
     _DELETE,
+    _RESOURCE,
     _SAW,
     _UNOBSERVED,
     _UNOBSERVED_EDIT,
@@ -30,6 +32,9 @@ from swarmproof.records.ledgers import (
     as_text,
 )
 from swarmproof.records.operations import FAIL, INFO, OK, HistoryError
+
+if TYPE_CHECKING:
+    from swarmproof.workloads.ledger._resource_history import ResourceFacts
 
 ACKNOWLEDGED: Final = 0
 INDETERMINATE: Final = 1
@@ -53,6 +58,10 @@ class _Step(NamedTuple):
     request: str
     #: It was retried, and an earlier attempt may still take effect.
     may_repeat: bool = False
+
+
+#: Makes a `_Step` of a tuple with all its fields, in a third of the time.
+_made_step: Final = partial(tuple.__new__, _Step)
 
 
 @dataclass(slots=True)
@@ -110,6 +119,7 @@ class LedgerHistory:
     #: The changes, the deletions and what was passed to `saw`.
     _steps: list[_Step] = field(default_factory=list)
     _reads_may_be_stale: bool = False
+    _resource: "ResourceFacts | None" = None
 
 
 def ledgers_in(events: Iterable[Event]) -> dict[str, LedgerHistory]:
@@ -152,24 +162,34 @@ def ledgers_in(events: Iterable[Event]) -> dict[str, LedgerHistory]:
 
 
 def _step(event: Event) -> _Step:
-    _, what, (key, values, *rest), call_ns, return_ns, status, _, _, request, _, _ = event[:]
-    values = None if what == _DELETE else _checked(values)
+    _, what, value, call_ns, return_ns, status, _, _, request, _, _ = event[:]
+    key, values = intern(value[0]), None if what == _DELETE else _checked(value[1])
     if return_ns is None:
         return_ns = LARGEST
     if what == _SAW:
-        age_ns, request = rest
-        call_ns = 0 if age_ns is None else call_ns - int(age_ns)
-        return _Step(_SAW, intern(key), values, call_ns, return_ns, ACKNOWLEDGED, intern(request))
-    return _Step(_STEPS[what], intern(key), values, call_ns, return_ns, _OUTCOMES[status], request or "", bool(rest))
+        call_ns, request = 0 if value[2] is None else call_ns - int(value[2]), intern(value[3])
+    return _made_step(
+        (
+            _STEPS[what],
+            key,
+            values,
+            call_ns,
+            return_ns,
+            _OUTCOMES[status],
+            request or "",
+            what != _SAW and len(value) > 2,
+        )
+    )
 
 
 def _checked(values: Any) -> Values:
-    """`intern` refuses what is no string, and saves memory where values repeat."""
-    return intern(values) if type(values) is str else {intern(name): intern(one) for name, one in values.items()}
+    if type(values) is not str:
+        raise TypeError(f"a value must be a string, not {values!r}")
+    return values
 
 
 def _complete(ledger: LedgerHistory, events: list[Event]) -> None:
-    by_kind: dict[str, list[Event]] = {what: [] for what in (DECLARE, DETAIL, PROOF, FOUND, _VALUES, READ)}
+    by_kind: dict[str, list[Event]] = {what: [] for what in (DECLARE, DETAIL, PROOF, FOUND, _VALUES, READ, _RESOURCE)}
     for event in events:
         if event.what not in by_kind:
             raise ValueError(f"unknown operation {event.what!r}")
@@ -201,6 +221,10 @@ def _complete(ledger: LedgerHistory, events: list[Event]) -> None:
         ledger.read, ledger.problem = read, str(read.how.doubt)
     else:
         ledger.problem = "the record of the final read is incomplete"
+    if by_kind[_RESOURCE]:
+        from swarmproof.workloads.ledger._resource_history import narrow  # it imports this module
+
+        ledger._resource = narrow(ledger, by_kind[_RESOURCE])
 
 
 def _add_details(writes: Writes, details: list[Event]) -> None:
