@@ -4,10 +4,10 @@ Whatever comes from a description or a server enters them only as a string liter
 of lowercase words. None of it enters a comment.
 """
 
+import builtins
 import json
 import keyword
 import re
-import sys
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
@@ -58,10 +58,11 @@ def login(client):
     client.headers.update({{header: os.environ[variable] for header, variable in LOGIN.items()}})
 
 """
-#: The module's own names, and the built-in ones that it uses.
+#: The lowercase names of the locustfile itself.
 _TAKEN: Final = frozenset(
-    "between clean_up clean_up_at_exit client created creating_parents events getitem isinstance len list login map "  # noqa: SIM905
-    "path_of quote reduce requests reversed remember_secret scope send set str suppress task text variable zip".split()
+    {"between", "clean_up", "clean_up_at_exit", "client", "created", "creating_parents", "events", "getitem", "login"}
+    | {"os", "path_of", "quote", "random", "re", "reduce", "remember_secret", "requests", "scope", "secrets", "send"}
+    | {"suppress", "task", "text", "threading", "uuid", "variable", *dir(builtins), *keyword.kwlist}
 )
 
 _PLAN: Final = """\
@@ -71,7 +72,7 @@ title = {title}
 locustfile = "{locustfile}"
 {host}users = 10
 run_time = "30s"
-stop_timeout = "10s"  # a create that is cut off would leave its object behind
+options = {{ stop_timeout = 10 }}  # a create that is cut off would leave its object behind
 
 {fault}[thresholds]
 {limits}
@@ -125,7 +126,7 @@ def _names(candidates: Sequence[Candidate]) -> dict[Candidate, str]:
     for one, name in plain.items():
         is_ambiguous = list(plain.values()).count(name) > 1
         unique = f"{plain[one.parent]}_{name}"[:MAX_NAME_CHARS] if is_ambiguous and one.parent else name
-        if keyword.iskeyword(unique) or unique in _TAKEN or unique in sys.stdlib_module_names:
+        if unique in _TAKEN:
             unique += "_objects"
         numbered = (f"{unique}_{number}" for number in range(2, len(plain) + 2))
         names[one] = next(free for free in (unique, *numbered) if free not in names.values())
