@@ -51,7 +51,9 @@ def write_api(
     try:
         _check_folder(folder)
         application = Application(source, host, command, folder)
-        _check_for_secrets(command or "", login, "--command would put a value of --header into the plan; use {env.NAME}")
+        _check_for_secrets(
+            command or "", login, "--command would put a value of --header into the plan; use {env.NAME}"
+        )
         document = application.read_file()
         with application.running():
             description = Description(document or application.download(login))
