@@ -80,10 +80,10 @@ def find_candidates(description: Description, skip: Sequence[str] = ()) -> list[
     for one in found:
         if one.scope:
             one.parent = by_shape.get("{}".join(_shape(one.create).split("{}")[: len(one.scope)]) + "{}")
-        one.skipped = _why_skipped(one, items, skip)
-        if not one.skipped and tried >= MAX_TRIED:
+        if tried >= MAX_TRIED:
             one.skipped = f"only {MAX_TRIED} resources are tried; leave out others with --skip"
-        one.skipped = one.skipped or _why_body_is_unusable(description, one)
+        else:
+            one.skipped = _why_skipped(one, items, skip) or _why_body_is_unusable(description, one)
         tried += not one.skipped
     return [*found, *unreadable]
 

@@ -41,6 +41,7 @@ def parse(data: bytes, name: str) -> dict[str, Any]:
         raise NewFilesError(f"{name} is not valid JSON or YAML: {reason}") from None
     finally:
         if was_collecting:
+            gc.freeze()
             gc.enable()
     if not isinstance(document, dict) or not _has_known_version(document):
         raise NewFilesError(f"{name} is not an OpenAPI 3 or Swagger 2 description: it names neither version")

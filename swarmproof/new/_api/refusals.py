@@ -26,13 +26,20 @@ _ANYWHERE: Final = {
     "gpgkey keypair certificate cert oauth auth authentication authorization login otp totp mfa sso saml ldap oidc",
 }
 _IN_PATHS: Final = {
-    _MAIL: "send subscription subscriber subscribe alert reminder campaign broadcast call contactpoint",
+    _MAIL: "send subscription subscriber subscribe alert reminder campaign broadcast call contactpoint assignment",
     _CALLS: "connection connector integration import export sync replication federation fork storage feed tunnel",
     _RUNS: "automation runner job build pipeline execution trigger dispatch function plugin extension backfill dagrun "
-    "workflow schedule pod daemonset statefulset replicaset codespace eventrule install installation ml vm droplet",
+    "workflow schedule pod daemonset statefulset replicaset codespace eventrule install installation ml vm droplet "
+    "apps instances clusters nodes databases balancer",
     _LOGINS: "admin key session account member membership collaborator role permission grant acl policy identity "
-    "users client application scim",
+    "users client application scim collaboration firewall whitelist allowlist",
     _PAYS: "payment charge refund payout transfer billing checkout",
+}
+#: These are also found inside a word, as in `mutatingwebhookconfigurations`.
+_INSIDE_WORDS: Final = {
+    _CALLS: "webhook callback remote apiservice",
+    _RUNS: "stackscript podtemplate replicationcontroller workflow",
+    _LOGINS: "password credential permission serviceaccount",
 }
 _IN_FIELDS: Final = {
     _MAIL: "cc bcc assignee reviewer",
@@ -58,6 +65,8 @@ def _table(*groups: dict[str, str]) -> dict[str, str]:
 
 
 _PATH_WORDS: Final = _table(_ANYWHERE, _IN_PATHS)
+_PARTS: Final = _table(_INSIDE_WORDS)
+_PART: Final = re.compile("|".join(_PARTS))
 _FIELD_WORDS: Final = _table(_ANYWHERE, _IN_FIELDS)
 
 
@@ -66,6 +75,7 @@ def words(name: str) -> list[str]:
     return [word.lower() for word in re.findall(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+", name)]
 
 
+@lru_cache(_CACHED_NAMES)
 def singular(word: str) -> str:
     return re.sub(r"(?<=ch|sh|ss)es$|(?<=x)es$|(?<![su])s$", "", re.sub(r"ies$", "y", word))
 
@@ -75,6 +85,8 @@ def why_path_is_refused(path: str) -> str:
     segments = [one for one in path.split("/") if one and "{" not in one]
     if segments and words(segments[-1])[-1:] == ["user"]:  # in the middle, it means the one who is logged in
         return f"{_LOGINS} (user)"
+    if segments[-1:] == ["actions"]:
+        return f"{_RUNS} (actions)"
     found = {singular(word) for segment in segments for word in words(segment)}
     if (started := found & _STARTED) and found & _STARTED_BY:
         return f"{_RUNS} ({min(started)})"
@@ -104,4 +116,5 @@ def _refused_word(name: str, *, is_path: bool) -> str:
     for word in [*found, *map("".join, pairwise(found))]:
         if reason := table.get(word) or table.get(singular(word)):
             return f"{reason} ({word})"
-    return ""
+    part = _PART.search(name.lower())
+    return f"{_PARTS[part[0]]} ({part[0]})" if part else ""
