@@ -5,6 +5,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Any, Final
 
+from swarmproof.judge.gaps import _undecided
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined, grouped, plural
 from swarmproof.records import _resource_notes as notes
 from swarmproof.records._entry_values import digest_of, fields_of
@@ -53,16 +54,13 @@ def _qualified(name: str, ledger: LedgerHistory, facts: ResourceFacts, check: Ch
         why = f"{grouped(len(facts.released))} of {plural(objects, 'object')} could not be checked: {reason}"
     elif check.verdict == VALID and facts.plan.get("has_list") and (not facts.listing or facts.listing["problem"]):
         why = f"the list could not be read: {facts.listing.get('problem', 'the run ended before')}"
+    elif check.verdict == VALID and facts.released:
+        return replace(check, reason=f"{check.reason}, except {plural(len(facts.released), 'object')} not checked")
     else:
         return check
-    counts = ("lost", "duplicated", "refused_present", "found")
-    evidence = {key: value for key, value in check.evidence.items() if not key.endswith("_refs")}
-    for key in ("lost_writes", "duplicated_writes", "lost_edits", "came_back", "wrong_contents", "refused_edits"):
-        evidence.pop(key, None)
-    evidence |= {**dict.fromkeys(counts), "examples": [], "marks": [], "lost_at_least": True}
-    return replace(
-        check, verdict=UNKNOWN, reason=f"{name}: {why}", evidence=evidence, counterexample=None, observations=()
-    )
+    check = _undecided(check)
+    del check.evidence["incomplete_records"]
+    return replace(check, reason=f"{name}: {why}", observations=())
 
 
 def _with_duplicates(name: str, ledger: LedgerHistory, facts: ResourceFacts, check: Check) -> Check:
@@ -143,9 +141,9 @@ def _race(name: str, race: str, result: Mapping[str, Any] | None) -> Check:
         (first, second), outcome = result["example"]["requests"], result["example"]["result"]
         waiver = f'tolerate = ["{kind.replace(" ", "-")}{{{name}}}"]'
         check.reason = f"{name}: {violation} in {grouped(violations)} of {counted}, without a fault"
-        sentence = f"{first} and {second} were sent at once; afterwards {outcome}"
+        sentence = f"{first} and {second} were sent at once, and then {outcome}"
         check.evidence |= {"requests": [first, second], "result": outcome, "waiver": waiver}
-        check.observations = (Observation(kind, name, f"{check.reason}: {sentence}"),)
+        check.observations = (Observation(kind, name, f"{check.reason}: {sentence}; waiver: {waiver}"),)
     elif pairs < notes.MIN_PAIRS:
         check.reason = (
             f"{name}: {subject}: only {counted} of {result['tried']} counted, and {notes.MIN_PAIRS} are needed"

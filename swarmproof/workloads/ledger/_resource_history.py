@@ -4,16 +4,18 @@ from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from itertools import pairwise
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from swarmproof.judge.foreign.events import LARGEST, Event
 from swarmproof.records import _resource_notes as notes
-from swarmproof.records._entry_values import Values, digest_of, fields_of
+from swarmproof.records._entry_values import Values, digest_of, fields_of, values_of
 from swarmproof.records.ledgers import _CHANGE, _DELETE, _SAW
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, _Step
 
 if TYPE_CHECKING:
     from swarmproof.workloads.ledger.history import LedgerHistory
+
+_ABSENT: Final = values_of(None)
 
 
 @dataclass
@@ -148,12 +150,13 @@ class _Narrowing:
         for row in self._optional:  # a deletion that may have happened, and that no request describes
             at_ns = writes.call_ns[row]
             ledger._steps.append(_Step(_DELETE, writes.refs[row], None, at_ns, LARGEST, INDETERMINATE, ""))
-        if ledger.read and (self._facts.foreign_edits or self._facts.skipped):  # they are accounted for
-            ledger.read.how = ledger.read.how._replace(edit_requests=())
+        if ledger.read:  # Locust's statistics may show the requests of a native client, if nothing else explains them
+            names = () if self._facts.foreign_edits or self._facts.skipped else ledger.read.how.edit_requests
+            ledger.read.how = ledger.read.how._replace(edit_requests=[one for one in names if "/" in one[0]])
 
-    def _kept(self, key: str, values: Values | None, ignored: Iterable[str] = ()) -> dict[str, str]:
+    def _kept(self, key: str, values: Values | None, ignored: Iterable[str] = ()) -> Values:
         names = self._fields.difference(self._unread.get(key, ()), ignored)
-        return {name: token for name, token in fields_of(values) if name in names}
+        return "\t".join(f"{name}\t{token}" for name, token in fields_of(values) if name in names)
 
     def _narrowed(self, key: str, *, hides_reads: bool) -> Iterable[_Step]:
         """`hides_reads`: after a deletion, a read may show another object or a tombstone."""
@@ -168,7 +171,7 @@ class _Narrowing:
                 if key not in self._facts.released:
                     yield step._replace(values=self._kept(key, step.values))
             elif key not in self._undeleted and not (hides_reads and step.return_ns > deleted_ns):
-                yield step if isinstance(step.values, str) else step._replace(values=self._kept(key, step.values))
+                yield step if step.values == _ABSENT else step._replace(values=self._kept(key, step.values))
 
     def _has_overlap(self, rows: Sequence[int], steps: Sequence[_Step]) -> bool:
         """Return whether a change overlapped another edit, or the create of an object that got the same id."""
@@ -210,7 +213,7 @@ class _Narrowing:
         if read is None or not read.counts[key] or deletions < len(rows):
             return False
         sent = [*(writes._values.get(row) for row in rows), *(one.values for one in steps if one.kind == _CHANGE)]
-        written = {(name, digest_of(token)) for values in sent for name, token in self._kept(key, values).items()}
+        written = {(name, digest_of(token)) for values in sent for name, token in fields_of(self._kept(key, values))}
         names = {name for name, _ in written}
         final = [(name, digest_of(token)) for name, token in fields_of(read._values.get(key)) if name in names]
         if not written.issuperset(final):

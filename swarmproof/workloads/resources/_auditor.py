@@ -8,6 +8,7 @@ from dataclasses import asdict
 from typing import Any, Final
 from urllib.parse import quote
 
+import gevent
 import requests
 from gevent.lock import RLock
 
@@ -33,6 +34,8 @@ _MAX_PROOFS: Final = 3
 _CONTROLS: Final = 5
 #: A ref begins with the random name of its user.
 _USER_LENGTH: Final = 13
+#: So many logins keep their connections during a read.
+_MAX_SESSIONS: Final = 32
 _REFUSALS: Final = (400, 409, 422)
 
 
@@ -51,11 +54,14 @@ class Auditor:
         self._given_login: Login | None = None
         self._renews_all = False
         self._proofs, self._lock = 0, RLock()
+        self._attempt: gevent.Greenlet | None = None
         #: For the current read: by path, the ref of its latest create; and by login, its paths and its session.
         self.refs: dict[str, str] = {}
         self._paths: dict[Login | None, list[str]] = {}
         self._apis: dict[Login, Api] = {}
-        self._can_read: set[Login] = set()
+        self._acknowledged: set[str] = set()
+        #: Pairs of a login and a creator whose objects it has read.
+        self._can_read: set[tuple[Login, Login | None]] = set()
         self._borrowed: set[str] = set()
 
     def receive(self, values: dict[str, Any]) -> None:
@@ -71,8 +77,6 @@ class Auditor:
 
     def _logins_of(self, ref: str) -> list[Login]:
         """Return the login of that create, and then its user's latest one, in case it was renewed."""
-        if self.declared.login is not None:
-            return [self._logged_in(self._example()[0])]
         known = self._logins.get(ref[:_USER_LENGTH], [])
         at = max(0, bisect_right(known, ref, key=lambda pair: pair[0]) - 1)
         host = self.declared.ledger.host
@@ -103,7 +107,8 @@ class Auditor:
 
     def own_login(self) -> Login:
         """Return the login for swarmproof's own objects."""
-        login = self._logins_of(self._example()[0])[-1]
+        ref = self._example()[0]
+        login = self._logins_of(ref)[-1] if self.declared.login is None else self._logged_in(ref)
         login.hide_secrets()
         return login
 
@@ -137,17 +142,28 @@ class Auditor:
         api = Api(login.session(), login.base_url)
         return Objects(api, self.declared.routes, self._body(scope), scope, self.declared.ledger.within_s)
 
-    def prove(self, reader: Reader | None = None) -> bool:
-        """Return whether no further attempt is needed."""
+    def prove(self, reader: Reader) -> bool:
+        """Start an attempt, beside those of other resources. Returns whether no further one is needed."""
+        if self._attempt is None or self._attempt.ready():
+            if self.proof is not None or self._proofs >= _MAX_PROOFS:
+                reader.is_proved = self.proof is not None
+                return True
+            self._attempt = gevent.spawn(self._prove, is_last=self._proofs + 1 == _MAX_PROOFS)
+        return False
+
+    def finish_proof(self) -> None:
+        """After the load."""
+        if self._attempt is not None:
+            self._attempt.join()
+        self._prove(is_last=True)
+
+    def _prove(self, *, is_last: bool) -> None:
         with self._lock:
-            if self.proof is None and self._examples and (reader is None or self._proofs < _MAX_PROOFS):
+            if self.proof is None and self._examples:
                 self._proofs += 1
                 self._try_proof()
-                if self.proof is None and (reader is None or self._proofs == _MAX_PROOFS):
+                if self.proof is None and is_last:
                     self.phase.say(f"resource {self.name}: not proved: {self.failure}")
-        if reader is not None:
-            reader.is_proved = self.proof is not None
-        return self.proof is not None or self._proofs >= _MAX_PROOFS
 
     def _try_proof(self) -> None:
         declared, routes = self.declared, self.declared.routes
@@ -194,6 +210,7 @@ class Auditor:
         self.close()
         created = sorted((one for one in writes if one.server_id), key=lambda one: (one.status == OK, one.at_ns))
         self.refs, self._paths = {one.key: one.ref for one in created}, {}
+        self._acknowledged = {one.ref for one in created if one.status == OK}
         for key, ref in self.refs.items():
             self._paths.setdefault(next(iter(self._logins_of(ref)), None), []).append(key)
 
@@ -206,22 +223,23 @@ class Auditor:
         """Return the fields of an object that this test created, or None if it is absent. Raises ReadError."""
         if key not in self.refs:
             return None
-        # A user whose only creates failed has no known login, and none of its objects is required.
+        assert self.proof is not None
         logins = self._logins_of(self.refs[key])
-        if not logins and not self.declared.routes.chosen:
+        if not logins and self.refs[key] in self._acknowledged and self.declared.login is None:
             raise ReadError(f"the login that created {key} did not reach the reader; pass login=")
-        errors, is_absent = [], False
-        for login in logins or [self.own_login()]:
+        creator, errors, is_absent = next(iter(logins), None), [], False
+        # A user whose creates all failed has no known login, and none of its objects is required.
+        given = [self.own_login()] if self.declared.login is not None or not logins else []
+        for login in dict.fromkeys([*given, *logins]):
             read = self._get(login, key)
             if self._is_present(read):
-                self._can_read.add(login)
+                self._can_read.add((login, creator))
                 values = {name: value_at(read.document, name) for name in self.declared.fields}
                 return {name: value for name, value in values.items() if value is not MISSING}
             login.hide_secrets()
-            assert self.proof is not None
             if not self.proof.shows_absence(read.status, read.document):
                 errors.append(f"{read}{'; log in with login=' if read.status in (401, 403) else ''}")
-            elif why := self._why_blind(login, key):
+            elif creator and (why := self._why_blind(login, creator, key)):
                 errors.append(f"{read}, but the login may have ended, because {why}; log in with login=")
             else:
                 is_absent = True
@@ -236,28 +254,31 @@ class Auditor:
         return is_object and not self.proof.shows_absence(read.status, read.document)
 
     def _get(self, login: Login, key: str) -> Exchange:
-        if login not in self._apis:
-            self._apis[login] = Api(login.session(), login.base_url)
+        api = self._apis[login] = self._apis.pop(login, None) or Api(login.session(), login.base_url)
+        if len(self._apis) > _MAX_SESSIONS:
+            self._apis.pop(next(iter(self._apis))).session.close()
         path = quote(key) + "/" * self.declared.routes.item.endswith("/")
-        read = self._apis[login].send("GET", path)
+        read = api.send("GET", path)
         if read.status == 200:
             with self._lock:  # a control object may have had this id for a moment
                 if key in self._borrowed:
-                    return self._apis[login].send("GET", path)
+                    return api.send("GET", path)
         return read
 
-    def _why_blind(self, login: Login, key: str) -> str:
-        """Return "" if the login can read some object now, so that absence can be believed."""
+    def _why_blind(self, login: Login, creator: Login, key: str) -> str:
+        """Return "" if the login can now read an object of that creator, so that absence can be believed."""
         with self._lock:
-            paths = self._paths.get(login, [])
-            others = dict.fromkeys([*paths[: -_CONTROLS - 1 : -1], *paths[:: len(paths) // _CONTROLS + 1]])
-            if login in self._can_read or any(self._is_present(self._get(login, one)) for one in others):
-                self._can_read.add(login)
-                return ""
-            why = self._create_control(login, key)
-            if not why:
-                self._can_read.add(login)
-            return why
+            if (login, creator) not in self._can_read:
+                paths = self._paths[creator]
+                if login == self._given_login and len(paths) == 1:  # it has no other, so that of any user must do
+                    paths = list(self.refs)
+                others = dict.fromkeys([*paths[: -_CONTROLS - 1 : -1], *paths[:: len(paths) // _CONTROLS + 1]])
+                if not any(self._is_present(self._get(login, one)) for one in others):
+                    why = self._create_control(login, key) if login == creator else "it shows no object of that user"
+                    if why:
+                        return why
+            self._can_read.add((login, creator))
+            return ""
 
     def _create_control(self, login: Login, key: str) -> str:
         routes = self.declared.routes

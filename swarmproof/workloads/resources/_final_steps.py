@@ -52,7 +52,7 @@ class ResourceProofs(FinalReader):
 
     def read(self) -> None:
         for auditor in self.auditors.values():
-            auditor.prove()
+            auditor.finish_proof()
 
 
 class ResourceRaces(FinalReader):

@@ -1,0 +1,71 @@
+"""Each case is a collection of application.py, a script of users.py, and what must be said about it."""
+
+from typing import NamedTuple
+
+ROUNDS = 4
+#: One for each kind of client, each with another kind of login.
+USERS = 3
+SECRET = "hunter2hunter2"
+
+
+class Case(NamedTuple):
+    script: str = "edit"
+    verdict: str = "valid"
+    #: A part of the reason, or of what is not checked.
+    says: str = ""
+    options: dict = {}  # noqa: RUF012
+    #: The verdicts of its races. Without any, it has none.
+    races: dict = {}  # noqa: RUF012
+
+
+_HOLDS, _FAILS = (dict.fromkeys(("fields", "delete", "etag"), verdict) for verdict in ("valid", "invalid"))
+
+#: Its final read is retried for 20 s.
+SLOW = "ended-login"
+
+CASES = {
+    "etag-login": Case(races=_HOLDS),
+    "etag-racy": Case(races=_FAILS),
+    "damaged-login": Case("damage", "invalid"),
+    "damaged-soft": Case("damage", "invalid"),
+    "damaged-forbidden": Case("damage", "invalid"),
+    "damaged-chosen": Case("damage", "invalid"),
+    "emptied": Case("lose_all", "invalid"),
+    "deleted": Case("delete_all"),
+    "duplicates": Case("duplicate", "invalid", options={"list": "GET /duplicates"}),
+    "retries": Case("retry", options={"list": "GET /retries"}),
+    "hangs": Case("hang"),
+    "auditor-login": Case(options={"login": lambda client: client.headers.update(Authorization="Bearer auditor")}),
+    # The soundness traps.
+    "nested-twin": Case("two_parents", "unknown", "does not lead to it"),
+    "reuse-put": Case("replace", says="replaces the whole object", races={"delete": "valid"}),
+    "chosen-put": Case("replace", says="also succeeds after the deletion", races={"": ""}),
+    "partly": Case("partly_applied"),
+    "ignored": Case("set_state", says="the field state", options={"fields": ["title", "state"]}),
+    "trims": Case("pad", says="another form"),
+    "trims-silent": Case("pad", says="another form"),
+    "moves": Case("rename", "unknown", "moves the object"),
+    "forbidden": Case(),
+    "ended-login": Case("log_out", "unknown", "the login may have ended"),
+    "soft": Case(),
+    "sticky": Case(says="does not look absent"),
+    "async": Case("create", "unknown", "within="),
+    "async-within": Case("create", options={"within": 1}),
+    "upsert": Case("upsert", "unknown", "upsert"),
+    "unique": Case("own_names"),
+    "nested": Case("delete_parent", says="DELETE /nested/*"),
+    "etag-refusals": Case("outdated_etag"),
+    "cached": Case("read_cached"),
+    "busy": Case("create", "unknown", "429"),
+    "resets": Case(says="the field title"),
+    "noid": Case("create", "unknown", "id="),
+    "racy-shared": Case("two_writers", says="one writer"),
+    # Requests that cannot be mapped.
+    "forms": Case("send_form", says="no JSON object"),
+    "patches": Case("send_json_patch", says="no JSON object"),
+    "others": Case("other_client", says="another HTTP client"),
+    "actions": Case("archive", says="/actions/*/archive"),
+    "cleared": Case("clear", "unknown", "DELETE /cleared"),
+    "rejected": Case("reject", says="the script failed"),
+    "unused": Case("nothing", "unknown", "created no object"),
+}

@@ -1,0 +1,204 @@
+"""Three users, each with another client and login, play each case's script. Each then leaves a file `done-NAME`."""
+
+import json
+import os
+from pathlib import Path
+
+import gevent
+import locust
+import requests
+from locust import task
+
+import swarmproof
+from tests.ground_truth.resources.cases import CASES, ROUNDS, SECRET
+from tests.processes import wait_until
+
+ONLY = os.environ.get("CASES", ",".join(CASES)).split(",")
+
+
+def declare(name, case):
+    base = f"/{name}/{{parent}}/items" if "nested" in name else f"/{name}"
+    create = f"PUT {base}/{{id}}" if "chosen" in name else f"POST {base}"
+    options = {"fields": ["title", "body"], "races": bool(case.races), "name": name} | case.options
+    return swarmproof.Resource(f"{base}/{{id}}", create=create, **options)
+
+
+RESOURCES = {name: declare(name, CASES[name]) for name in ONLY}
+
+
+class Script:
+    """One round of one case."""
+
+    def __init__(self, user, name, number):
+        self.user, self.client, self.name, self.number = user, user.client, name, number
+        self.text = RESOURCES[name].text
+
+    def create(self, base="", **body):
+        base, body = base or f"/{self.name}", {"title": self.text(), "body": "first"} | body
+        if "chosen" in self.name:
+            self.client.put(path := f"{base}/{self.text()}", json=body)
+            return path
+        reply = self.client.post(base, json=body).json()
+        return f"{base}/{reply.get('id')}"
+
+    def edit(self):
+        path = self.create()
+        self.client.patch(self.user.host + path, data=json.dumps({"body": self.text()}))
+        with self.client.patch(path, json={"title": self.text()}, catch_response=True) as response:
+            response.success()
+        self.client.get(path)
+        if self.number % 2:
+            self.client.delete(path)
+        return path
+
+    def harm(self, path, kind):
+        self.client.get(f"/_damage{path}/{kind}")
+
+    def damage(self):
+        self.harm(self.edit(), ("lost_edits", "came_back", "wrong_contents", "came_back")[self.number])
+        self.harm(self.create(), "lost")
+
+    def lose_all(self):
+        self.harm(self.create(), "lost")
+
+    def delete_all(self):
+        self.client.delete(self.create())
+
+    def duplicate(self):
+        self.harm(self.create(), "duplicated")
+
+    def retry(self):
+        self.create(title=(title := self.text()))
+        self.create(title=title)
+
+    def hang(self):
+        path = self.create()
+        if not self.number:
+            gevent.spawn(self.client.delete, path, headers={"X-Hang": "yes"})
+            gevent.sleep(0)
+            wait_until(lambda: self.client.get(path).status_code == 404, "the deletion", 50)
+
+    def two_parents(self):
+        self.create(f"/{self.name}/{'second' if self.number else 'first'}/items")
+
+    def replace(self):
+        path = self.create()
+        self.client.put(path, json={"title": self.text(), "body": self.text()})
+        self.client.put(path, json={"title": self.text()} | ({"body": "same"} if self.number else {}))
+        if self.number % 2:
+            self.client.delete(path)
+            self.client.get(path)
+
+    def partly_applied(self):
+        self.client.patch(path := self.create(), json={"title": self.text()})
+        if not self.number:
+            self.client.patch(path, json={"title": self.text(), "fail": True})
+
+    def set_state(self):
+        self.client.patch(self.create(), json={"state": "closed", "title": self.text()})
+
+    def pad(self):
+        self.client.patch(self.create(), json={"body": " Padded "})
+
+    def rename(self):
+        self.client.patch(self.create(), json={"title": self.text()})
+
+    def log_out(self):
+        if self.number == ROUNDS - 1:
+            path = f"/{self.name}/_logout/now"
+            wait_until(lambda: self.client.get(path).status_code == 204, "the end of the proof", 50, poll_s=0.3)
+        else:
+            self.create()
+
+    def upsert(self):
+        self.create(**({"again": True} if self.number else {}))
+
+    def own_names(self):
+        self.create(title=f"{self.user.kind} {self.number}")
+
+    def delete_parent(self):
+        parent = f"/{self.name}/{self.user.kind}{self.number}"
+        self.create(f"{parent}/items")
+        if self.number == ROUNDS - 1:
+            self.client.delete(parent)
+
+    def outdated_etag(self):
+        path = self.create()
+        for _ in range(2):
+            self.client.patch(path, json={"title": self.text()}, headers={"If-Match": '"1"'})
+
+    def read_cached(self):
+        self.client.patch(path := self.create(), json={"title": self.text()})
+        self.client.get(path, headers={"X-Cached": "yes"})
+
+    def two_writers(self):
+        path = self.create()
+        gevent.joinall([gevent.spawn(self.client.patch, path, json={one: self.text()}) for one in ("title", "body")])
+
+    def once(self, action):
+        path = self.create()
+        if not self.number:
+            action(path)
+
+    def send_form(self):
+        self.once(lambda path: self.client.patch(path, data="title=form"))
+
+    def send_json_patch(self):
+        self.once(lambda path: self.client.patch(path, json=[{"op": "replace", "path": "/title", "value": "x"}]))
+
+    def other_client(self):
+        self.once(lambda path: requests.delete(self.user.host + path, headers=self.user.login, timeout=30))
+
+    def archive(self):
+        self.once(lambda path: self.client.post(f"{path}/archive"))
+
+    def clear(self):
+        self.create()
+        if self.number == ROUNDS - 1:
+            self.client.delete(f"/{self.name}")
+
+    def reject(self):
+        def fail(path):
+            with self.client.patch(path, json={"title": self.text()}, catch_response=True) as response:
+                response.failure("an error in the body")
+
+        self.once(fail)
+
+    def nothing(self):
+        pass
+
+
+def play(user):
+    for number in range(ROUNDS):
+        for name in RESOURCES:
+            getattr(Script(user, name, number), CASES[name].script)()
+    Path(f"done-{user.kind}").touch()
+    gevent.sleep(600)
+
+
+class WithHeader(locust.HttpUser):
+    kind, fixed_count, login = "header", 1, {"Authorization": f"Bearer {SECRET}"}  # noqa: RUF012
+
+    @task
+    def play(self):
+        self.client.headers.update(self.login)
+        play(self)
+
+
+class WithCookie(locust.FastHttpUser):
+    kind, fixed_count, login = "cookie", 1, {"Cookie": f"sid={SECRET}a"}  # noqa: RUF012
+    network_timeout = 600
+
+    @task
+    def play(self):
+        self.client.post("/_login", json={"secret": f"{SECRET}a"})
+        play(self)
+
+
+class WithOwnClient(swarmproof.FastHttpUser):
+    kind, fixed_count, login = "own", 1, {"Cookie": f"sid={SECRET}b"}  # noqa: RUF012
+
+    @task
+    def play(self):
+        self.client.post("/_login", json={"secret": f"{SECRET}b"})
+        play(self)
