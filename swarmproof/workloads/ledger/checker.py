@@ -244,7 +244,7 @@ class _Audit:
             **{name: int((self.outcomes == outcome).sum()) for outcome, name in OUTCOME_NAMES.items()},
             "stopped": sum(cause == STOPPED for cause in ledger.writes.causes.values()),
             "retries": sum(ledger.writes.attempts.values()) - len(ledger.writes.attempts),
-            "at_risk": [] if ledger.follows else at_risk(self.writes, self.asked),
+            "at_risk": [] if ledger.follows else at_risk(self.writes, self.asked, self._steps),
             **dict.fromkeys(("found", "lost", "duplicated", "refused_present")),
         }
         if self.how.has_values or (self._steps and not ledger.follows):

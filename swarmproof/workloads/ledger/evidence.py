@@ -8,7 +8,8 @@ import numpy as np
 from swarmproof.judge.checker import Asked
 from swarmproof.judge.foreign.events import LARGEST
 from swarmproof.judge.run_events import Ints
-from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, Writes
+from swarmproof.records.ledgers import _SAW
+from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, Writes, _Step
 
 #: For each kind of violation. Beyond `MAX_MARKS`, a mark stands for all writes in a short period.
 MAX_REFS: Final = 1000
@@ -20,12 +21,16 @@ RECENT_NS: Final = 2_000_000_000
 OUTCOME_NAMES: Final = {ACKNOWLEDGED: "acknowledged", INDETERMINATE: "indeterminate", REFUSED: "refused"}
 
 
-def at_risk(writes: Writes, asked: Asked) -> list[dict[str, Any]]:
+def at_risk(writes: Writes, asked: Asked, steps: Sequence[_Step] = ()) -> list[dict[str, Any]]:
     """For each fault, the writes that were acknowledged just before it, in flight, or sent while it lasted."""
     if not asked.faults:
         return []
     call, end = np.asarray(writes.call_ns), writes.ends()
     acknowledged = end[np.asarray(writes.outcomes) == ACKNOWLEDGED]
+    if edits := [(one.call_ns, one.return_ns, one.outcome) for one in steps if one.kind != _SAW]:
+        sent, done, outcomes = np.array(edits).T  # the end of an indeterminate edit is not recorded
+        call, end = np.append(call, sent), np.append(end, np.where(outcomes == INDETERMINATE, sent, done))
+        acknowledged = np.append(acknowledged, done[outcomes == ACKNOWLEDGED])
     return [
         {
             "fault": fault.title,

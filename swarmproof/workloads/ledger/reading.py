@@ -293,15 +293,18 @@ class FinalRead:
         return ""
 
     def _why_cut_off(self) -> str:
-        """Recognize a list that a user fills, and so ends with the load."""
+        """Recognize a list that a user fills, and so begins and ends with the load."""
         is_fixed = self._changed_at == self._first_at and not self.reader.trace.responses
         if not (self._parent and self._within_s and is_fixed) or self._faults_ns:
             return ""
         missing = [one.at_ns for one in self._expected if not self.snapshot.has(one)]
         arrived = [one.at_ns for one in self._expected if self.snapshot.has(one)]
-        if not arrived or min(missing) < max(max(missing) - self._within_s * 1e9, max(arrived) - _REORDERED_NS):
+        if not arrived:
             return ""
-        return "only the last writes are missing, and none came after the load; if a user receives them, use listen="
+        ended_ns = max(max(missing) - self._within_s * 1e9, max(arrived) - _REORDERED_NS)
+        if max(missing) < ended_ns or any(min(arrived) + _REORDERED_NS < at_ns < ended_ns for at_ns in missing):
+            return ""
+        return "the last writes are missing, and none arrived after the load; if a user receives them, use listen="
 
 
 def _counted(values: Collection[str]) -> list[int | str]:
