@@ -69,6 +69,8 @@ class Incident:
     is_remarkable: bool = True
     #: For failures and hangs: whether too little shows that they were unusual, or how long they lasted.
     is_suspicion: bool = False
+    #: For failures and hangs: whether they began before the name had worked for a second.
+    is_cold_start: bool = False
 
     @property
     def is_doubtful(self) -> bool:
@@ -195,7 +197,8 @@ def _troubles(
         if is_over and line.counts(first - BASELINE_S, first).ok >= STEADY_PER_S * BASELINE_S:
             last = line.success_after(last - 1) or last  # clients that back off send nothing that could fail
         period = max(first, line.begin_s), min(last + 1, line.end_s)
-        yield trouble, Incident(name, symptom, *period, is_over, is_suspicion=not is_proven)
+        is_cold = first <= line.good[0]
+        yield trouble, Incident(name, symptom, *period, is_over, is_suspicion=not is_proven, is_cold_start=is_cold)
 
 
 def _witnessed(

@@ -162,7 +162,7 @@ def _unplanned(incidents: Iterable[Incident], impacts: Sequence[Impact], facts: 
 def _beside_faults(
     incidents: Iterable[Incident], impacts: Sequence[Impact], facts: Mapping[str, Any]
 ) -> list[Incident]:
-    """Return the incidents that are no part of a fault's impact, without unremarkable silences and the warm-up's."""
+    """Return the incidents that are no part of a fault's impact, without unremarkable silences and cold starts."""
     info = RunInfo.from_json(facts)
     bound_s, warm_s = _bound_s(info), (info.load.warm_up_end_ns or 0) / NS_PER_S
 
@@ -184,9 +184,14 @@ def _beside_faults(
         one
         for one in incidents
         if (one.is_remarkable or not one.is_doubtful)
-        and not ((one.has_ended or one.is_suspicion) and one.end_s <= warm_s + 1)
+        and not (one.end_s <= warm_s + 1 and _may_be_warming_up(one))
         and not any(is_covered(one, impact) for impact in impacts)
     ]
+
+
+def _may_be_warming_up(incident: Incident) -> bool:
+    """Whether the warm-up of --reset-stats excuses it. It does not excuse a name that worked and then broke."""
+    return incident.is_suspicion or (incident.has_ended and (incident.is_cold_start or incident.is_doubtful))
 
 
 def _bound_s(info: RunInfo) -> float:

@@ -130,7 +130,7 @@ def _lost_worker(world: World) -> World:
 
 def _warm_up(world: World) -> World:
     world.load["warm_up_end_ns"] = world.ns(8)
-    return world.breaks("fails", 3, 6).users("GET /")
+    return world.breaks("fails", 0, 6).users("GET /")
 
 
 def _weighted(world: World) -> World:

@@ -33,7 +33,8 @@ def test_the_phases_are_those_of_the_thresholds(valid: RunDirectory) -> None:
     assert effect_ns is not None
     assert end == effect_ns // 10**9
     assert len(phases["during faults"]) == 2
-    assert phases["after faults"][0][1] == last
+    assert phases["after faults"][0][1] == phases["during faults"][1][0]
+    assert phases["after faults"][1][1] == last
 
 
 def test_slow_operations_are_those_beyond_the_p99(valid: RunDirectory) -> None:

@@ -1,6 +1,6 @@
 """The check `observations`: what the run's processes reported as abnormal, and failed requests."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Final
 
 from swarmproof.judge._accounting import Accounting
@@ -10,8 +10,9 @@ from swarmproof.judge.case import NS_PER_S, Case
 from swarmproof.judge.checks import _services
 from swarmproof.judge.checks._unproven_requests import never_worked, unanswered
 from swarmproof.judge.checks.thresholds import limited_failures
-from swarmproof.judge.verdict import VALID, Check, Examined, grouped
+from swarmproof.judge.verdict import VALID, Check, Examined, grouped, plural
 from swarmproof.records._observations import Observation
+from swarmproof.records.latency import LatencyStore
 
 NAME: Final = "observations"
 
@@ -44,20 +45,31 @@ def _failed_requests(case: Case) -> Iterator[Observation]:
     if case.latency is None:
         return
     latency, accounting = case.latency.measured(), Accounting(case)
-    limited = limited_failures(case)
-    limited |= {one.subject for one in accounting.tolerances if one.name in ("failures", OVERLOAD) and one.subject}
+    tolerated = {one.subject for one in accounting.tolerances if one.name in ("failures", OVERLOAD) and one.subject}
+    if latency is not case.latency:  # no threshold covers the warm-up
+        names = [name for name in case.latency.operations() if name not in tolerated]
+        whole, later = (_outside_faults(store, names, accounting) for store in (case.latency, latency))
+        if whole > later:
+            yield Observation(FAILED_REQUESTS, "", f"{plural(whole - later, 'request')} failed in the warm-up")
+    limited = limited_failures(case) | tolerated
     if None in limited:
         return
     names = [name for name in latency.operations() if name not in limited]
     yield from never_worked(case, latency, names)
     total = sum(latency.outcomes()[:3])
     failed = sum(latency.outcomes(name)[1] for name in names)
-    in_faults = 0
+    outside = _outside_faults(latency, names, accounting)
+    if failed > total * _MOST or 0 < failed == outside:
+        yield Observation(FAILED_REQUESTS, "", f"{grouped(failed)} of {grouped(total)} requests failed")
+    elif outside > 0:
+        text = f"{grouped(outside)} of {grouped(total)} requests failed outside the faults"
+        yield Observation(FAILED_REQUESTS, "", text)
+
+
+def _outside_faults(latency: LatencyStore, names: Sequence[str], accounting: Accounting) -> int:
+    """Count the failures of these names that no fault explains."""
+    failed = sum(latency.outcomes(name)[1] for name in names)
     for begin, end, _ in accounting.windows:
         stop = None if end == float("inf") else int(end // NS_PER_S) + 1
-        in_faults += sum(latency.outcomes(name, int(begin // NS_PER_S), stop)[1] for name in names)
-    if failed > total * _MOST or (failed and not in_faults):
-        yield Observation(FAILED_REQUESTS, "", f"{grouped(failed)} of {grouped(total)} requests failed")
-    elif failed > in_faults:
-        outside = grouped(failed - in_faults)
-        yield Observation(FAILED_REQUESTS, "", f"{outside} of {grouped(total)} requests failed outside the faults")
+        failed -= sum(latency.outcomes(name, int(begin // NS_PER_S), stop)[1] for name in names)
+    return failed

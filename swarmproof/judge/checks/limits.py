@@ -270,9 +270,8 @@ def _times(store: LatencyStore, names: Sequence[str | None], stretches: Sequence
 def measure(store: LatencyStore, limit: Limit, stretches: Sequence[Stretch], load: Span | None = None) -> float | None:
     """What a limit measures in these stretches of a run (the worst of its windows); None: nothing was.
 
-    With `load`, of seconds that the load did not fill only its part counts for a rate, and windows begin and end with
-    seconds that it filled; without, all are filled. Events without a response time do not lower a time or a ratio of
-    all requests.
+    With `load`, of seconds that the load did not fill only its part counts for a rate; without, all are filled. Events
+    without a response time do not lower a time or a ratio of all requests.
     """
     name = None
     if limit.operation is not None:
@@ -280,14 +279,19 @@ def measure(store: LatencyStore, limit: Limit, stretches: Sequence[Stretch], loa
         if name is None:
             return None
     timed = _timed_names(store) if name is None else [name]
-    windows = [stretches] if limit.window_s is None else [[one] for one in _windows(stretches, limit.window_s, load)]
+    windows = [stretches] if limit.window_s is None else [[one] for one in _windows(stretches, limit, load)]
     values = (_measure(store, limit.metric, name, timed=timed, stretches=window, load=load) for window in windows)
     found = [value for value in values if value is not None]
     return limit.worst(found) if found else None
 
 
-def _windows(stretches: Sequence[Stretch], window_s: int, load: Span | None) -> Iterator[Stretch]:
-    """All windows within the stretches; of a stretch that has no room for one, itself."""
+def _windows(stretches: Sequence[Stretch], limit: Limit, load: Span | None) -> Iterator[Stretch]:
+    """Yield the sliding windows of each stretch, or the stretch itself if it has no room for one.
+
+    The load fills its first and last second only in part. Each gets a window that is as near to the wanted length as
+    possible, so every request is in one. A rate gets none: over part of a second it depends on the users' rhythm.
+    """
+    window_s = limit.window_s or 0
     for start, end in stretches:
         first, last = start, end
         if load is not None:
@@ -295,8 +299,12 @@ def _windows(stretches: Sequence[Stretch], window_s: int, load: Span | None) -> 
             first, last = max(start, whole_from), min(end, whole_to)
         if last - first < window_s:
             yield start, end
+            continue
         for at in range(first, last - window_s + 1):
             yield at, at + window_s
+        if load is not None and limit.metric != "rate":
+            yield start, first + window_s - min(1, round(load.overlap_s(start, first)))
+            yield last - window_s + min(1, round(load.overlap_s(last, end))), end
 
 
 def _measure(

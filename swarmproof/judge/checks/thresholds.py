@@ -18,6 +18,7 @@ from swarmproof.judge.checks.limits import (
     _NOT_TIMES,
     AFTER,
     BEFORE,
+    DURING,
     RECOVERY,
     Limit,
     Stretch,
@@ -91,7 +92,7 @@ def check(case: "Case") -> Check:
 
 
 def limited_failures(case: "Case") -> set[str | None]:
-    """Return the request names whose failures a threshold limits for the whole run; None stands for all names."""
+    """Return the request names whose failures a threshold limits after the warm-up; None stands for all names."""
     operations = case.latency.operations() if case.latency else []
     return {
         None if one.operation is None else find_operation(operations, one.operation) or one.operation
@@ -156,7 +157,13 @@ def _measure(case: "Case", limit: Limit) -> float | None:
     if (samples := _samples(case, limit)) is None:
         return None
     store, stretches = samples
-    return measure(store, limit, stretches, store.span())
+    measured = measure(store, limit, stretches, store.span())
+    if limit.phase != AFTER or measured is None:
+        return measured
+    # The time between faults must neither dilute what followed the last one, nor stand in for it.
+    last_s = stretches_of(case.faults, DURING, _whole(store))[-1][1]
+    final = measure(store, limit, [one for one in stretches if one[0] >= last_s], store.span())
+    return None if final is None else limit.worst([measured, final])
 
 
 def _samples(case: "Case", limit: Limit) -> tuple[LatencyStore, list[Stretch]] | None:
@@ -165,16 +172,19 @@ def _samples(case: "Case", limit: Limit) -> tuple[LatencyStore, list[Stretch]] |
         return None
     # A fault may fall into the warm-up of --reset-stats; a limit on its effect must still see it.
     store = case.latency.measured() if limit.phase in (None, BEFORE) else case.latency
-    seconds = store.seconds()
-    if not seconds:
-        return None
-    load = store.span()
-    whole = (min(seconds[0], math.floor(load.begin_s)), max(seconds[-1] + 1, math.ceil(load.end_s)))
-    return store, stretches_of(case.faults, limit.phase, whole)
+    return (store, stretches_of(case.faults, limit.phase, _whole(store))) if store.seconds() else None
+
+
+def _whole(store: LatencyStore) -> Stretch:
+    seconds, load = store.seconds(), store.span()
+    return min(seconds[0], math.floor(load.begin_s)), max(seconds[-1] + 1, math.ceil(load.end_s))
 
 
 def stretches_of(faults: Sequence[FaultRecord], phase: str | None, whole: Stretch) -> list[Stretch]:
-    """The whole seconds of a phase. A second in which a fault struck or was healed is a second of the fault."""
+    """Return the whole seconds of a phase. In a run with faults, each second is in exactly one.
+
+    A second in which a fault was injected or healed is `during` it; the time between faults is `after`.
+    """
     if phase is None:
         return [whole]
     first, last = whole
@@ -182,13 +192,14 @@ def stretches_of(faults: Sequence[FaultRecord], phase: str | None, whole: Stretc
     for fault in faults:
         if fault.effect_ns is not None:
             end_s = fault.healed_ns // _NS_PER_S if fault.healed_ns is not None else last
-            disturbed.update(range(max(first, fault.effect_ns // _NS_PER_S), min(last, end_s + 1)))
+            begin_s = min(fault.requested_ns or fault.effect_ns, fault.effect_ns) // _NS_PER_S
+            disturbed.update(range(max(first, begin_s), min(last, end_s + 1)))
     if not disturbed:
         return []
     if phase == BEFORE:
         chosen = set(range(first, min(disturbed)))
     elif phase == AFTER:
-        chosen = set(range(max(disturbed) + 1, last))
+        chosen = set(range(min(disturbed), last)) - disturbed
     else:
         chosen = disturbed
     return _joined(sorted(chosen))
