@@ -3,22 +3,25 @@
 A limit fails when the whole run is beyond it, unless noise explains the excess. Noise is measured in the base alone: an
 outage in the run is a regression, however good the rest of that run was. A smaller excess fails too when the run's
 stretches rank clearly beyond those of the base (`swarmproof.report.variation`).
+
+No limit passes on a run that is invalid or unproven, or on figures that its failures may have flattered.
 """
 
 import itertools
 import math
 import re
 from collections.abc import Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from statistics import median
 from typing import Any, Final
 
 from swarmproof.exit_codes import EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
-from swarmproof.judge.checks.limits import PERCENTILES, RECOVERY, SUBJECT, _timed_names, find_operation
+from swarmproof.judge._rules import FAILED_REQUESTS, NOTED
+from swarmproof.judge.checks.limits import PERCENTILES, RECOVERY, SUBJECT, Stretch, _timed_names, find_operation
 from swarmproof.outages.recovery import SECONDS
 from swarmproof.records.histogram import Histogram, merge
 from swarmproof.records.latency import RESPONSE, LatencyStore
-from swarmproof.report.contents import Contents
+from swarmproof.report.contents import NS_PER_S, Contents
 from swarmproof.report.numbers import count, in_words
 from swarmproof.report.variation import (
     LEAST_BEYOND,
@@ -36,6 +39,11 @@ EXAMPLE: Final = "'p99{GET /} > +10%'"
 
 #: The standard deviation of a normal distribution, in median absolute deviations.
 _DEVIATIONS_PER_MAD: Final = 1.4826
+
+#: Errors are often fast and count towards a rate. The share of failures may rise by this much before times and rates
+#: are not comparable: if nothing accounts for them, and if a fault, a tolerance or a limit does.
+_FEW_FAILURES: Final = 0.01
+_MANY_FAILURES: Final = 0.1
 
 FAILED: Final = "FAILED"
 KEPT: Final = "kept"
@@ -114,7 +122,44 @@ def judge_changes(changes: Sequence[Change], base: Contents, run: Contents) -> l
         if problem := next(iter(contents.damage.values()), ""):
             why = f"the records of the {which} are damaged: {problem}"
             return [Outcome(change.text, UNKNOWN, f"{change.text}: {why}") for change in changes]
-    return [_judge(change, base, run) for change in changes]
+    limited = {change.operation for change in changes if change.metric == "fail_ratio" and change.above}
+    outcomes = []
+    for change in changes:
+        found, why = _judge(change, base, run), _why_unproven(run)
+        if found.outcome == KEPT and not why:
+            why = _why_flattered(change, base, run, is_limited=bool(limited & {None, change.operation}))
+        if why and found.outcome != FAILED:
+            found = replace(found, outcome=UNKNOWN, text=f"{found.text}; {why}")
+        outcomes.append(found)
+    return outcomes
+
+
+def _why_unproven(run: Contents) -> str:
+    """Return why no figure of this run can pass, or "". A plain load test has no verdict, and needs none."""
+    result = run.result
+    if result.exit_code not in (None, EXIT_VALID, EXIT_THRESHOLD):
+        return f"the run is {result.headline}: {result.reason.partition('; ')[0]}"
+    return "the run has not finished" if run._is_unfinished else ""
+
+
+def _why_flattered(change: Change, base: Contents, run: Contents, *, is_limited: bool) -> str:
+    """Return why failed requests make a time or a rate incomparable, or "". `is_limited`: by another `--fail-if`."""
+    if change.metric in (*_SHARES, RECOVERY):
+        return ""
+    shares, sizes = [], []
+    for store in (base.latency, run.latency):
+        names = [find_operation(store.operations(), change.operation)] if change.operation else _timed_names(store)
+        sizes.append(max(1, sum(sum(store.outcomes(name)[:3]) for name in names)))
+        failed = sum(store.outcomes(name)[1] for name in (names if change.operation else [None]))
+        shares.append(min(1.0, failed / sizes[-1]))
+    before, after = shares
+    result = run.result
+    is_noted = any(one.get("kind") == FAILED_REQUESTS and one.get("effect") == NOTED for one in result.observations)
+    is_unaccounted = (is_noted or result.exit_code is None) and not is_limited
+    allowed = before + SURE_Z * _share_noise(before, sizes) + (_FEW_FAILURES if is_unaccounted else _MANY_FAILURES)
+    if after <= (min(allowed, _MANY_FAILURES) if is_noted and not is_limited else allowed):
+        return ""
+    return f"{after:.1%} of the run's requests failed (baseline {before:.1%}), and the figure includes them"
 
 
 def _judge(change: Change, base: Contents, run: Contents) -> Outcome:
@@ -141,9 +186,12 @@ def _judge(change: Change, base: Contents, run: Contents) -> Outcome:
         for store, name in zip(stores, names, strict=True)
     ]
     parts = [_stretches(change.metric, store, name) for store, name in zip(stores, names, strict=True)]
-    needed = f"this requires {LEAST_STRETCHES * LEAST_STRETCH_S} s or more of load in each run"
-    if change.metric in PERCENTILES:
-        needed += f", with {count(math.ceil(_least_samples(change.metric) * LEAST_STRETCHES))} requests"
+    lacks = (
+        _lack(change.metric, which, contents, name)
+        for which, contents, name, found in zip(("base", "run"), (base, run), names, parts, strict=True)
+        if not found
+    )
+    needed = next(lacks, "no response time was recorded")
     sizes = [sum(store.outcomes(name)[:3]) for store, name in zip(stores, names, strict=True)]
     if change.metric != "rate" and sizes[1] < _least_samples(change.metric):
         whole[1] = None
@@ -180,23 +228,58 @@ def _decide(
 def _noise(change: Change, base: float, stretches: Sequence[float], sizes: Sequence[int]) -> float:
     """One standard deviation of the figure. Medians keep an outage in the base from excusing a longer one."""
     if change.metric in _SHARES:
-        return math.sqrt(base * (1 - base) * sum(1 / size for size in sizes))
+        return _share_noise(base, sizes)
     middle = median(stretches)
     return _DEVIATIONS_PER_MAD * median([abs(value - middle) for value in stretches])
+
+
+def _share_noise(share: float, sizes: Sequence[int]) -> float:
+    return math.sqrt(share * (1 - share) * sum(1 / size for size in sizes))
+
+
+def _lack(metric: str, which: str, contents: Contents, name: str | None) -> str:
+    """Say why a run cannot be cut into enough stretches: it is too short, too small, or has a gap."""
+    store, least = contents.latency, math.ceil(round(_least_samples(metric), 6))
+    if not store.seconds(name):
+        return f"the {which} has no requests"
+    first, last = _extent(metric, store)
+    if last - first < LEAST_STRETCHES * LEAST_STRETCH_S:
+        span, least_s = store.span(), LEAST_STRETCHES * LEAST_STRETCH_S + (2 if metric == "rate" else 0)
+        ended_s = min(span.end_s, store.seconds()[-1] + 1) - span.begin_s
+        return (
+            f"this requires {least_s} s or more of load in each run, and the {which} had responses for {ended_s:.0f} s"
+        )
+    sizes = {part: _times(store, name, *part).total for part in _parts(first, last, LEAST_STRETCHES)}
+    if (total := sum(sizes.values())) < least * LEAST_STRETCHES:
+        return (
+            f"this requires {count(least * LEAST_STRETCHES)} requests in each run, and the {which} has {count(total)}"
+        )
+    thinnest = min(sizes, key=sizes.__getitem__)
+    from_s, to_s = (max(0.0, contents.elapsed_s(at_s * NS_PER_S)) for at_s in thinnest)
+    return (
+        f"each of {LEAST_STRETCHES} intervals needs {count(least)} responses, and the {which} has "
+        f"{count(sizes[thinnest])} from {from_s:.0f} s to {to_s:.0f} s"
+    )
+
+
+def _extent(metric: str, store: LatencyStore) -> Stretch:
+    seconds = store.seconds()
+    margin = 1 if metric == "rate" else 0  # the load began and ended somewhere within these
+    return seconds[0] + margin, seconds[-1] + 1 - margin
+
+
+def _parts(first: int, last: int, number: int) -> list[Stretch]:
+    return list(itertools.pairwise(first + (last - first) * place // number for place in range(number + 1)))
 
 
 def _stretches(metric: str, store: LatencyStore, name: str | None) -> list[float]:
     """The figure of as many equal stretches as hold enough; [] if too few do."""
     if not store.seconds(name):
         return []
-    everything = store.seconds()
-    first, last = everything[0], everything[-1] + 1
-    if metric == "rate":  # the load began and ended somewhere within these
-        first, last = first + 1, last - 1
+    first, last = _extent(metric, store)
     for number in range(min(MOST_STRETCHES, (last - first) // LEAST_STRETCH_S), LEAST_STRETCHES - 1, -1):
-        edges = [first + (last - first) * place // number for place in range(number + 1)]
         found = []
-        for start, end in itertools.pairwise(edges):
+        for start, end in _parts(first, last, number):
             histogram, outcomes = _times(store, name, start, end), store.outcomes(name, start, end)
             if metric != "rate" and histogram.total < _least_samples(metric):
                 break
