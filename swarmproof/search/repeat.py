@@ -74,4 +74,4 @@ def summary_of(title: str, trials: Sequence[Trial], wanted: int) -> Summary:
                 for one, number in counts.items()
             },
         },
-    )
+    ).qualified_by(samples)

@@ -162,7 +162,7 @@ class Series:
             self._printer.err.print(Text(printable(redact(text))))
 
     def say_verdict(self, trial: Trial) -> None:
-        reason = "" if trial.exit_code == EXIT_VALID else f": {textwrap.shorten(trial.reason, _REASON_CHARS)}"
+        reason = "" if trial.colour == "valid" else f": {textwrap.shorten(trial.reason, _REASON_CHARS)}"
         self.say(f"     {trial.headline}{reason}")
 
     def _new_trial(self, label: str, seed: int, load_s: float) -> Trial:

@@ -6,18 +6,19 @@ import shlex
 import shutil
 import textwrap
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 from urllib.parse import quote
 
 from swarmproof.exit_codes import EXIT_INVALID, EXIT_VALID
+from swarmproof.judge.verdict import _NOTHING_CLAIMED
 from swarmproof.records._formats import SUMMARY_FORMAT
 from swarmproof.records.run_directory import write_atomically
 from swarmproof.redaction import redact, redact_data
 from swarmproof.report import markdown
 from swarmproof.report.lines import STYLE_OF_VERDICT
-from swarmproof.report.numbers import count, in_words
+from swarmproof.report.numbers import count, in_words, some
 from swarmproof.report.page import render
 from swarmproof.report.printer import Printer
 from swarmproof.report.terminal import printable, printable_lines
@@ -57,10 +58,29 @@ class Summary:
     fills_budget: bool = False
     #: What `latest` points at, unless a run was invalid; by default the worst run.
     main_run: Trial | None = None
+    has_reservations: bool = False
 
     @property
     def colour(self) -> str:
-        return {EXIT_VALID: "valid", EXIT_INVALID: "invalid"}.get(self.exit_code, "unknown")
+        valid = "unknown" if self.has_reservations else "valid"
+        return {EXIT_VALID: valid, EXIT_INVALID: "invalid"}.get(self.exit_code, "unknown")
+
+    def qualified_by(self, trials: Sequence[Trial], *, with_claims: bool = True) -> "Summary":
+        """Return it with what the runs that it rests on said after their own VALID."""
+        noted = [trial for trial in trials if trial.reservations]
+        clauses = []
+        if noted:
+            others = f" ({some(len(noted), 'run')} had observations)" if noted[1:] else ""
+            clauses.append(f"in run {noted[0].number:03}, {noted[0].reservations[0]}{others}")
+        if with_claims and any(trial.claims_nothing for trial in trials):
+            clauses.append(_NOTHING_CLAIMED)
+        items = ["\n".join([f"{one.number:03} {one.label}", *one.reservations]) for one in noted]
+        return replace(
+            self,
+            lead=f"{self.lead}; but {', and '.join(clauses)}" if clauses else self.lead,
+            lists=[*self.lists, ("Runs that passed with observations", items)],
+            has_reservations=bool(noted),
+        )
 
 
 def shown_path(path: Path) -> str:

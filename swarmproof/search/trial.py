@@ -6,7 +6,9 @@ from pathlib import Path
 from typing import Any, Final
 
 from swarmproof.api.result import RunResult
-from swarmproof.exit_codes import _BY_SEVERITY, EXIT_HARNESS, EXIT_UNKNOWN
+from swarmproof.exit_codes import _BY_SEVERITY, EXIT_HARNESS, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.judge._rules import NOTED
+from swarmproof.judge.verdict import _NOTHING_CLAIMED
 from swarmproof.outages.affected import is_connection_attempt
 from swarmproof.records.run_directory import REPORT_HTML
 from swarmproof.report.result import headline_of
@@ -43,7 +45,18 @@ class Trial:
 
     @property
     def colour(self) -> str:
-        return headline_of(self.exit_code)[1]
+        return "unknown" if self.reservations else headline_of(self.exit_code)[1]
+
+    @property
+    def reservations(self) -> list[str]:
+        """The observations that made a passing run "VALID but"."""
+        observations = self.result.observations if self.result is not None and self.exit_code == EXIT_VALID else ()
+        return [str(one.get("sentence")) for one in observations if one.get("effect") == NOTED]
+
+    @property
+    def claims_nothing(self) -> bool:
+        """Whether it passed without a ledger, an invariant or a threshold."""
+        return self.exit_code == EXIT_VALID and _NOTHING_CLAIMED in self.reason
 
     @property
     def reason(self) -> str:
@@ -105,6 +118,7 @@ class Trial:
             "headline": self.headline,
             "exit_code": self.exit_code,
             "reason": self.reason,
+            "reservations": self.reservations,
             "counts": self.counts,
             "outage_s": self.outage_s,
             "failed_requests": self.requests("failed"),
@@ -120,8 +134,9 @@ class Trial:
 def worst_of(trials: Iterable[Trial]) -> Trial | None:
     """Of the runs with the worst outcome, the one that damaged most writes: it is the most likely to repeat."""
 
-    def badness(trial: Trial) -> tuple[int, int]:
-        return trial.severity, (trial.writes("lost") or 0) + (trial.writes("duplicated") or 0)
+    def badness(trial: Trial) -> tuple[int, int, bool]:
+        damaged = (trial.writes("lost") or 0) + (trial.writes("duplicated") or 0)
+        return trial.severity, damaged, bool(trial.reservations)
 
     return max(trials, key=badness, default=None)
 

@@ -7,20 +7,22 @@ from types import SimpleNamespace
 import pytest
 
 from swarmproof.api.result import CheckResult
+from swarmproof.judge.verdict import _NOTHING_CLAIMED
 from swarmproof.redaction import remember_secret
 from swarmproof.search.disk_limit import DiskLimit
 from swarmproof.search.repeat import summary_of
 from swarmproof.search.summary import write_summary
-from swarmproof.search.trial import Trial
+from swarmproof.search.trial import Trial, worst_of
 from tests.browser import chromium, too_faint
 
 VERDICTS = {0: "valid", 1: "invalid", 2: "unknown", 3: "unknown", 4: "valid"}
 
 
-def trial_in(folder, number, code, reason="", checks=()):
+def trial_in(folder, number, code, reason="", checks=(), *, observations=()):
     result = SimpleNamespace(
         exit_code=code, verdict=VERDICTS[code], reason=reason, checks=dict(enumerate(checks)), outages=(), requests={}
     )
+    result.observations = observations
     trial = Trial(number, f"seed {number}", number, folder / f"{number:03}-run", result)
     (trial.directory / "nodes/n1/data").mkdir(parents=True)
     (trial.directory / "nodes/n1/data/file").write_bytes(os.urandom(100_000))
@@ -56,6 +58,18 @@ def test_zero_is_shown_only_if_it_was_checked(tmp_path, checks, lost, duplicated
 def test_only_valid_runs_pass(tmp_path, codes, wanted, exit_code):
     summary = summary_of("plan", [trial_in(tmp_path, number, code) for number, code in enumerate(codes)], wanted)
     assert (summary.exit_code, summary.data["outcomes"]["valid"]["count"]) == (exit_code, codes.count(0))
+
+
+@pytest.mark.parametrize(("effect", "colour"), [("noted", "unknown"), ("explained", "valid")])
+@pytest.mark.parametrize("reason", ["", _NOTHING_CLAIMED])
+def test_a_series_keeps_the_reservations_of_its_runs(tmp_path, effect, colour, reason):
+    seen = [{"effect": effect, "sentence": "5 of 9 requests failed"}]
+    trials = [trial_in(tmp_path, 1, 0, reason), trial_in(tmp_path, 2, 0, reason, observations=seen)]
+    summary, is_noted = summary_of("plan", trials, 2), effect == "noted"
+    assert (summary.exit_code, summary.colour, [row.colour for row in summary.rows]) == (0, colour, ["valid", colour])
+    assert (seen[0]["sentence"] in summary.lead, _NOTHING_CLAIMED in summary.lead) == (is_noted, bool(reason))
+    assert len(trials[1].to_json()["reservations"]) == is_noted
+    assert worst_of(trials) is trials[is_noted]
 
 
 @pytest.mark.parametrize(

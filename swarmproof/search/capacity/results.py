@@ -68,7 +68,7 @@ class _Result:
             data=self._data(bounds, breach),
             main_run=self._passing.trial if self._passing is not None else None,
             charts=[(f"Response time ({metric}) against throughput", chart)] if chart else [],
-        )
+        ).qualified_by([self._passing.trial] if self._passing else [], with_claims=False)  # the search has the limits
 
     def _limit_names(self) -> list[str]:
         return list(dict.fromkeys(map(name_of, (*self._goal.limits, self._goal.failure_limit))))

@@ -44,7 +44,7 @@ def summary_of(explorer: Explorer, series: Series) -> Summary:
         ],
         data={"rows": list(map(_row_json, shown)), "not_tried": untried},
         fills_budget=True,
-    )
+    ).qualified_by(series.trials)
 
 
 def _lead(explorer: Explorer, tried: list[Experiment]) -> str:
