@@ -109,6 +109,7 @@ def test_only_a_finished_search_says_not_reproduced(folder, tmp_path, monkeypatc
             reason="",
             checks=dict(enumerate(checks)),
             outages=(),
+            observations=(),
             requests={},
             output="",
         )
