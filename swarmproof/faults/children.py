@@ -99,6 +99,8 @@ class KillChild(EndsTheProcess):
             if passed_s >= heal_after_s or (injection.healing.is_set() and (has_exited or passed_s > NOTICED_WITHIN_S)):
                 # A parent that another fault has killed or paused is healed by that fault.
                 memory["restart"] = has_exited or member.process.state is State.RUNNING
+                if memory["restart"] and injection.heal_after_s is None:
+                    injection.figures["unreplaced_s"] = round(passed_s, 4)
                 what = member.process.describe_end() if has_exited else "did not replace the child"
                 injection.report(f"{member.name} {what}")
                 return
@@ -106,8 +108,13 @@ class KillChild(EndsTheProcess):
 
     def heal_one(self, injection: Injection, member: Member) -> None:
         if injection.memory.get("restart") or member in injection.exited:
+            has_exited = member in injection.exited
             member.process.stop()
             super().heal_one(injection, member)
+            if not has_exited:  # the child has been away since the kill, not since this stop
+                away_s = round(member.process.started_ns / 1e9 - injection.memory["killed_at"], 4)
+                injection.figures["away_s"] = away_s
+                injection.memory["after"] = f"; swarmproof restarted {member.name} {show_s(away_s)} after the kill"
 
     def healed(self, members: Sequence[Member]) -> str:
         return ""

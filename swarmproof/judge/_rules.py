@@ -100,6 +100,22 @@ RULES: Final[dict[str, Rule]] = {
         is_always_listed=True,
     ),
     services.UNRECOVERED: Rule("One of the four above, not tolerated, outlasted the recovery deadline", INVALID),
+    services.CRASHED_CHILD: Rule("A long-lived child process of a service crashed", NOTED, True, ("children",)),
+    services.MISSING_CHILD: Rule(
+        "A child process from before the load ended for an unknown reason, and was not replaced",
+        NOTED,
+        tolerances=("children",),
+    ),
+    services.UNREPLACED_CHILD: Rule(
+        "A child process crashed or was killed by `kill-child`, and was not replaced in time",
+        UNKNOWN,
+        tolerances=("children",),
+        is_always_listed=True,
+    ),
+    services.PAUSED_CHILD: Rule("A child process was stopped for a second or more", NOTED, True, ("children",)),
+    services.FROZEN_CHILD: Rule(
+        "A child process was still stopped at the end", UNKNOWN, tolerances=("children",), is_always_listed=True
+    ),
     services.FAILED_HEAL: Rule("A fault could not be healed as planned", UNKNOWN),
     services.LEADER_CHANGE: Rule("Another node became the leader", NOTED, True, ("elections", OVERLOAD)),
     services.FAILED_HARNESS: Rule("swarmproof's proxy, network, simulated disk or health probe failed", UNKNOWN),

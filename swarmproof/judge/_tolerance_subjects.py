@@ -6,7 +6,7 @@ from typing import Final
 
 from swarmproof.judge._rules import OVERLOAD, Tolerance
 
-OF_SERVICES: Final = ("restarts", "exits", "unhealthy", "elections")
+OF_SERVICES: Final = ("restarts", "exits", "unhealthy", "elections", "children")
 #: `overload` may name a service too.
 OF_REQUESTS: Final = ("failures", "outages", "resends", "unrecovered", OVERLOAD)
 

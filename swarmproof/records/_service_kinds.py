@@ -11,6 +11,14 @@ UNHEALTHY_AT_END: Final = "service unhealthy at the end"
 #: The proxy, the namespaces, a simulated disk, or what finds a cluster's leader.
 FAILED_HARNESS: Final = "failed harness part"
 
+# About a child process. The subject is its service.
+CRASHED_CHILD: Final = "crashed child"
+MISSING_CHILD: Final = "missing child"
+UNREPLACED_CHILD: Final = "unreplaced child"
+PAUSED_CHILD: Final = "paused child"
+FROZEN_CHILD: Final = "frozen child"
+OF_CHILDREN: Final = frozenset({CRASHED_CHILD, MISSING_CHILD, UNREPLACED_CHILD, PAUSED_CHILD, FROZEN_CHILD})
+
 # The judge derives these.
 UNRECOVERED: Final = "unrecovered service"
 FAILED_HEAL: Final = "failed heal"

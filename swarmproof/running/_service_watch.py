@@ -1,12 +1,13 @@
 """Follows the exits and the health of all services during one test, and checks each of them at its end.
 
-During the load it only reads what the container engine has found, so it sends nothing to a service. Readiness probes
-come after the final reads, when the traffic has been saved. `judge.checks._services` applies the recovery deadline.
+During the load it only reads the process table and what the container engine has found, so it sends nothing to a
+service. Readiness probes come after the final reads, when the traffic has been saved. `judge.checks._services` applies
+the recovery deadline.
 """
 
 import threading
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import Final
@@ -14,9 +15,12 @@ from typing import Final
 from swarmproof.judge._rules import parse_tolerance
 from swarmproof.records._observations import Observation
 from swarmproof.records._service_kinds import EXIT, FAILED_HARNESS, RESTART, UNHEALTHY, UNHEALTHY_AT_END, in_one_line
+from swarmproof.running._child_watch import ChildWatch
 from swarmproof.runtime.errors import TargetError
 from swarmproof.runtime.memory import join, start_or_run
 from swarmproof.runtime.node import Node, State
+from swarmproof.runtime.process import ChildProcess
+from swarmproof.runtime.usage import SCAN_FRESH_S
 from swarmproof.targets.base import Member, Target
 from swarmproof.targets.cluster import ClusterTarget
 from swarmproof.targets.disks import _is_disk_failure
@@ -32,6 +36,8 @@ _MAX_WAIT_S: Final = 30.0
 _MIN_UPTIME_S, _MAX_UPTIME_S = 2.0, 10.0
 #: With restarts tolerated, it takes this many failures in quick succession to make a crash loop.
 _LOOP_EXITS: Final = 3
+#: A child process that is missing at the end gets this long to be replaced.
+_CHILDREN_WAIT_S: Final = 7.0
 _LOOPS: Final = "it keeps exiting and being restarted"
 
 
@@ -142,6 +148,9 @@ class ServiceWatch:
         self._has_ended = threading.Event()
         self._thread: threading.Thread | None = None
         self._load_end_ns = 0
+        self._children: list[ChildWatch] = []
+        self._children_thread: threading.Thread | None = None
+        self._not_checked: list[str] = []
 
     def next_test(self) -> "ServiceWatch":
         """Return the watch for a further test on the same targets. What is still broken counts for that too."""
@@ -153,7 +162,16 @@ class ServiceWatch:
             watch._service(service.member).exits = [one for one in service.exits[-1:] if one.back_ns is None]
         return watch
 
-    def start(self) -> None:
+    def start(self, load_start_ns: int, follows_fault: Callable[[], bool]) -> None:
+        """`follows_fault` tells whether a fault is active, or its recovery deadline has yet to pass."""
+        parents = [one.member for one in self._all() if one.member._has_unknown_children]
+        local = [one.process for one in parents if isinstance(one.process, ChildProcess)]
+        self._children = [ChildWatch(node, load_start_ns, follows_fault) for node in local]
+        self._not_checked = ["the child processes in containers"] if len(local) < len(parents) else []
+        if self._children:
+            self._poll_children()  # before any fault
+            self._children_thread = threading.Thread(target=self._follow_children, name="children", daemon=True)
+            self._children_thread.start()
         if any(service.member._has_health_check for service in self._all()):
             self._thread = threading.Thread(target=self._follow, name="health", daemon=True)
             self._thread.start()
@@ -210,13 +228,38 @@ class ServiceWatch:
         ]
         for thread in threads:
             start_or_run(thread)
+        self._settle_children(_CHILDREN_WAIT_S if within_s else 0.0)
         for thread in threads:
             join(thread)
 
     def observations(self) -> list[Observation]:
         self.poll_restarts()
         found = [one for service in self._all() for one in (*service.exit_observations(), *service.observations)]
-        return [*self._failures, *found]
+        return [*self._failures, *found, *(one for watch in self._children for one in watch.observations())]
+
+    def not_checked(self) -> list[str]:
+        return [*self._not_checked, *(one for watch in self._children for one in watch.not_checked())]
+
+    def _poll_children(self) -> None:
+        for watch in self._children:
+            watch.poll()
+
+    def _follow_children(self) -> None:
+        while not self._has_ended.wait(_POLL_S):
+            self._poll_children()
+
+    def _settle_children(self, within_s: float) -> None:
+        if self._children_thread is None:
+            return
+        self._children_thread.join(_MIN_WAIT_S)
+        if self._children_thread.is_alive():  # reading about a process that hangs in the kernel can block
+            self._children = []
+            self._failures.append(Observation(FAILED_HARNESS, "", "the child processes could not be inspected"))
+        deadline = time.monotonic() + within_s
+        self._poll_children()
+        while not all(watch.is_settled() for watch in self._children) and time.monotonic() < deadline:
+            time.sleep(SCAN_FRESH_S)
+            self._poll_children()
 
     def _allows(self, name: str, member: Member) -> bool:
         """Whether the plan has this tolerance for the member or its target."""

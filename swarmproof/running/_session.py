@@ -206,7 +206,7 @@ class Session:
             end_ns=time.monotonic_ns(),
             end_time=time.time(),
             interrupted=self._interrupted,
-            limits=_limits(self._schedule, self._supervisor.targets),
+            limits=[*_limits(self._schedule, self._supervisor.targets), *self._supervisor._service_watch.not_checked()],
             final_reads={name: FinalRead.from_json(one) for name, one in self._reads.items()},
             unexpected_deaths=[*(sentence for _, sentence in self._supervisor.deaths), *self._lost_disks],
             actions=[Action(at_ns=at_ns, what=sentence) for at_ns, sentence in self._supervisor.actions],
@@ -265,7 +265,7 @@ class Session:
 
     def _begin(self, start_ns: int) -> None:
         self.tell_settings()
-        self._supervisor._service_watch.start()
+        self._supervisor._service_watch.start(start_ns, self._supervisor._follows_fault)
         if self._traffic:
             self._traffic.note_load()
         self._supervisor.engine.hold = self._read_phase.why_faults_wait

@@ -304,11 +304,13 @@ class Supervisor(AbstractContextManager["Supervisor"]):
     def _on_death(self, child: Node, message: str) -> None:
         if self.engine.explains_death(child):
             return
-        is_recovering = time.monotonic_ns() < self._last_healed_ns + self._recovery_within_s * 1e9
-        follows_fault = bool(self.engine.active() or (self._last_healed_ns and is_recovering))
-        self._service_watch.note_exit(child, message, follows_fault=follows_fault)
+        self._service_watch.note_exit(child, message, follows_fault=self._follows_fault())
         self.deaths.append((child, message))
         self.say(message)
+
+    def _follows_fault(self) -> bool:
+        is_recovering = time.monotonic_ns() < self._last_healed_ns + self._recovery_within_s * 1e9
+        return bool(self.engine.active() or (self._last_healed_ns and is_recovering))
 
     def _on_action(self, message: str) -> None:
         self.actions.append((time.monotonic_ns(), message))

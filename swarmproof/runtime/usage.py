@@ -1,4 +1,4 @@
-"""CPU time and memory of all processes below a keeper, read from /proc (see proc(5))."""
+"""CPU time, memory and states of all processes below a keeper, read from /proc (see proc(5))."""
 
 import contextlib
 import os
@@ -8,7 +8,7 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from swarmproof.runtime.keeper import all_processes
+from swarmproof.runtime.keeper import all_processes, entry_of
 from swarmproof.runtime.node import Usage
 
 #: Nodes that are sampled together share one scan of the process table.
@@ -28,6 +28,27 @@ class _Times(NamedTuple):
     is_zombie: bool = False
 
 
+class _Descendant(NamedTuple):
+    """A process of a node other than its main one."""
+
+    pid: int
+    started_ticks: int
+    #: On the monotonic clock.
+    born_ns: int
+    #: The name of its executable, which stays the same when it changes its title.
+    program: str
+    command: str
+    cpu_ticks: int
+    is_stopped: bool
+    #: How it ended, while it is a zombie; None while it lives.
+    wait_status: int | None
+
+    @property
+    def key(self) -> tuple[int, int]:
+        """Unlike the id alone, it is never reused."""
+        return self.pid, self.started_ticks
+
+
 class UsageMeter:
     """Measures one start of a node. Not thread-safe."""
 
@@ -40,10 +61,7 @@ class UsageMeter:
         self._memory_due = 0.0
 
     def read(self) -> Usage:
-        children = _children(int(time.monotonic() / SCAN_FRESH_S))
-        pids = [self._keeper]
-        for pid in pids:  # parents first, so that a child is never counted both alive and reaped
-            pids.extend(children.get(pid, ()))
+        pids = _tree(self._keeper)  # parents first, so that a child is never counted both alive and reaped
         now = {(pid, times.started): times for pid in pids if (times := _times(pid))}
         for pid, started in self._last.keys() - now.keys():  # a scan can miss a process whose parent is exiting
             if (times := _times(pid)) and times.started == started:
@@ -71,6 +89,38 @@ class UsageMeter:
         reaped = max(0, reaped - self._ended_ticks)
         self._ticks += max(0, reaped - ended)
         self._last, self._ended_ticks = now, max(0, ended - reaped)
+
+
+def _descendants(main: int) -> list[_Descendant] | None:
+    """Return what a node's main process has started, with orphans and zombies; None if that cannot be read."""
+    if (entry := entry_of(main)) is None:
+        return None
+    root = main if entry.parent == os.getpid() else entry.parent  # its keeper adopts the orphans
+    return [one for pid in _tree(root)[1:] if pid != main and (one := _descendant(pid))]
+
+
+def _descendant(pid: int) -> _Descendant | None:
+    with contextlib.suppress(OSError, ValueError, IndexError):
+        command = Path(f"/proc/{pid}/cmdline").read_bytes().replace(b"\0", b" ").decode(errors="replace")
+        head, _, rest = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")
+        program, fields = head.partition(b"(")[2].decode(errors="replace"), rest.split()
+        with contextlib.suppress(OSError):  # it requires permission to trace the process
+            program = Path(f"/proc/{pid}/exe").readlink().name.removesuffix(" (deleted)")
+        started, ticks = int(fields[19]), int(fields[11]) + int(fields[12])
+        age_s = time.clock_gettime(time.CLOCK_BOOTTIME) - started / os.sysconf("SC_CLK_TCK")
+        born_ns = time.monotonic_ns() - int(age_s * 1e9)
+        # The first thread alone may have ended.
+        status = int(fields[49]) if fields[0] in b"ZX" and int(fields[17]) <= 1 else None
+        return _Descendant(pid, started, born_ns, program, command, ticks, fields[0] == b"T", status)
+    return None
+
+
+def _tree(root: int) -> list[int]:
+    """Return the process and all below it, parents first."""
+    children, pids = _children(int(time.monotonic() / SCAN_FRESH_S)), [root]
+    for pid in pids:
+        pids.extend(children.get(pid, ()))
+    return pids
 
 
 @lru_cache(maxsize=1)

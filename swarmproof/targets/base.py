@@ -78,6 +78,8 @@ class Member(ABC):
     observation_lag_s: ClassVar[float] = 0.0
     #: How it is paused, for the evidence of the fault `pause`.
     paused_by: ClassVar[str] = "SIGSTOP"
+    #: Whether it runs a program of the user's, whose workers may fail unnoticed. Built-in systems supervise theirs.
+    _has_unknown_children: ClassVar[bool] = False
     #: Sets its wall clock; None unless a fault needs that.
     clock: NodeClock | None = None
     #: Its host and port, if the server that listens there may be a process other than its own.

@@ -146,6 +146,8 @@ def test_a_killed_child_is_replaced_by_its_parent_or_by_a_restart(
     assert not completed(supervisor, "kill child of app match=no-such-child").took_effect
     record = completed(supervisor, "kill child of app" + " restart 0.5s" * restarts)
     assert (record.took_effect, record.error, "replaced_s" in record.figures) == (True, "", not restarts)
+    assert "unreplaced_s" not in record.figures  # the restart was planned
+    assert option != "careless" or (record.figures["away_s"] or 0) >= 0.5
     assert sum(starts(supervisor)) == 2 + restarts
     assert [len(member.process.family()) for member in supervisor.targets[0].members] == [3, 3]
     assert restarts or events(tmp_path) == [f"{record.chosen} SIGCHLD"]

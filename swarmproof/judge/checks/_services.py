@@ -9,6 +9,7 @@ from itertools import pairwise
 from typing import Final
 
 from swarmproof.judge._accounting import Accounting
+from swarmproof.judge._rules import NOTED, RULES
 from swarmproof.judge.case import NS_PER_S, Case
 from swarmproof.judge.verdict import VALID, Check
 from swarmproof.records._observations import Observation
@@ -16,17 +17,19 @@ from swarmproof.records._service_kinds import (
     EXIT,
     FAILED_HARNESS,
     LEADER_CHANGE,
+    OF_CHILDREN,
     RESTART,
     UNHEALTHY,
     UNHEALTHY_AT_END,
     UNRECOVERED,
+    UNREPLACED_CHILD,
     in_one_line,
 )
 
 NAME: Final = "services"
 
 #: The kinds of `Case.observations` that this check accounts for.
-KINDS: Final = frozenset({RESTART, EXIT, UNHEALTHY, UNHEALTHY_AT_END, FAILED_HARNESS})
+KINDS: Final = frozenset({RESTART, EXIT, UNHEALTHY, UNHEALTHY_AT_END, FAILED_HARNESS, *OF_CHILDREN})
 
 _TOO_EARLY: Final = ", and the load ended before the recovery deadline"
 
@@ -34,17 +37,39 @@ _TOO_EARLY: Final = ", and the load ended before the recovery deadline"
 def check(case: Case) -> Check | None:
     """Return None if nothing happened to a service. The rules make the verdict worse where they have to."""
     accounting = Accounting(case)
-    found = [_as_tolerated(case, accounting, one) for one in case.observations if one.kind in KINDS]
+    found = [*(one for one in case.observations if one.kind in KINDS), *_unreplaced_children(case)]
+    found = [_as_tolerated(case, accounting, one) for one in found]
     found += _deaths_without_observation(case, found)
     if all(one.kind != FAILED_HARNESS for one in found):  # otherwise the services may not be to blame
         found = [_with_deadline(case, accounting, one) for one in found]
     found += [one for one in _leader_changes(case) if not accounting.explanation(one)]
     if not found:
         return None
-    open_texts = [one.text for one in found if one.kind != LEADER_CHANGE and not accounting.explanation(one)]
+    open_texts = [one.text for one in found if _decides(one) and not accounting.explanation(one)]
     evidence = {"ended_before_deadline": bool(open_texts) and all(text.endswith(_TOO_EARLY) for text in open_texts)}
     reason = "no service was down or unhealthy without an explanation"
     return Check(NAME, VALID, reason, evidence, observations=tuple(found))
+
+
+def _decides(observation: Observation) -> bool:
+    return RULES[observation.kind].effect != NOTED
+
+
+def _unreplaced_children(case: Case) -> Iterator[Observation]:
+    """Nothing heals `kill-child` but the service itself, so its deadline counts from the kill."""
+    within_s = case._recovery_bound_s
+    for fault in case.faults:
+        name, killed_ns, late_s = fault.chosen, fault.requested_ns, fault.figures.get("replaced_s")
+        if (waited_s := fault.figures.get("unreplaced_s")) is not None:
+            text = f"{name} had not replaced its killed child after {waited_s:.1f} s"
+            yield Observation(UNREPLACED_CHILD, name, text + (_TOO_EARLY if waited_s < within_s else ""), killed_ns)
+        elif late_s is not None and late_s > within_s:
+            others = [
+                one for one in case.faults if one is not fault and one.requested_ns < killed_ns + late_s * NS_PER_S
+            ]
+            if all(one.healed_ns is not None and one.healed_ns < killed_ns for one in others):
+                text = f"{name} replaced its killed child after {late_s:.1f} s, past the deadline of {within_s:g} s"
+                yield Observation(UNREPLACED_CHILD, name, text, killed_ns)
 
 
 def _as_tolerated(case: Case, accounting: Accounting, observation: Observation) -> Observation:
@@ -68,6 +93,8 @@ def _with_deadline(case: Case, accounting: Accounting, observation: Observation)
     """Return the observation, as a violation if the service was down or unhealthy beyond a deadline."""
     from_ns, load_end_ns = observation.from_ns, case.info.load.end_ns
     if from_ns is None or load_end_ns is None or accounting.explanation(observation):
+        return observation
+    if observation.kind in OF_CHILDREN:  # the service may not need that child
         return observation
     to_ns = load_end_ns if observation.kind == EXIT else min(observation.to_ns or from_ns, load_end_ns)
     within_s, windows = case._recovery_bound_s, accounting.windows

@@ -20,6 +20,8 @@ _BOUND_WITHIN_S = 3.0
 class CommandMember(Member):
     """The process of the command."""
 
+    _has_unknown_children = True
+
     def __init__(
         self,
         name: str,

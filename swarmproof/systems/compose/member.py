@@ -28,6 +28,7 @@ class ContainerMember(Member):
     process: Container
     observation_lag_s = EXIT_REPORTED_WITHIN_S
     paused_by = "its container is frozen"
+    _has_unknown_children = True
 
     def __init__(self, container: Container, service: Service, ports: Mapping[int, int], ready_within_s: float) -> None:
         self.name, self.process, self.service, self.ports = container.name, container, service, ports

@@ -61,6 +61,22 @@ def test_by_the_deadline_every_service_is_healthy(tmp_path, *, kind, from_s, to_
     assert [(one.subject, one.is_listed) for one in check.rulings] == [("worker", True)]
 
 
+@pytest.mark.parametrize(
+    ("figures", "tolerate", "verdict"),
+    [
+        ({"replaced_s": 4.0}, [], "valid"),
+        ({"replaced_s": 12.0}, [], "unknown"),
+        ({"unreplaced_s": 18.0}, [], "unknown"),
+        ({"unreplaced_s": 18.0}, ["children"], "valid"),
+    ],
+)
+def test_a_killed_child_must_be_replaced_by_the_deadline(tmp_path, figures, tolerate, verdict):
+    run, kill = a_run(tmp_path, tolerate=tolerate), fault(1, 4.0, START)
+    kill.kind, kill.figures, kill.healed_ns = "kill-child", figures, START + 22 * S
+    append_fault(run, kill)
+    assert {one.verdict for one in judge(run).checks if one.name == "services"} | {"valid"} == {verdict, "valid"}
+
+
 def test_a_tolerance_for_a_service_covers_its_replicas(tmp_path):
     run = a_run(tmp_path, tolerate=["restarts{web}"], targets=[{"name": "web", "members": [{"name": "web2"}]}])
     observe(run, RESTART, 20, 21, "web2")

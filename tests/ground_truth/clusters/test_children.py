@@ -1,0 +1,86 @@
+"""Real runs in which a service's worker crashes, freezes or is recycled: the verdict against the parent's own notes."""
+
+import sys
+
+import pytest
+
+from swarmproof.running._child_watch import _Child, _crash_of
+from swarmproof.runtime.usage import _Descendant
+from tests.ground_truth.clusters import parent
+from tests.ground_truth.clusters.test_services import CODES, SCENARIO
+from tests.ground_truth.harness import DEADLINE_S, Harness, table
+from tests.leftovers import await_nothing_left
+from tests.verdicts import code_without_lag
+
+pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="child processes are read from /proc")
+
+KILL = table("[[fault]]", kind="kill-child", target="app", at=1)
+RESTART = table("[[fault]]", kind="kill", target="app", at=1, for_=0.2)
+PAUSE = table("[[fault]]", kind="pause", target="app", at=1, for_=2)
+CRASHED, UNREPLACED = ("crashed child", "noted"), ("unreplaced child", "unknown")
+
+
+class ParentRun(Harness):
+    def outcome(self, behaviour, fault):
+        (self._folder / "scenario.py").write_text(SCENARIO.replace('"/"', '"/load"'))
+        command = [sys.executable, parent.__file__, "{port}", *behaviour.split()]
+        run_time = 8 if behaviour in ("grows", "pauses") else 5
+        (self._folder / "plan.toml").write_text(
+            table("[[target]]", kind="command", name="app", command=command, ready="http://127.0.0.1:{port}/")
+            + table("[load]", locustfile="scenario.py", users=2, run_time=run_time, host="{app.url}")
+            + fault
+        )
+        code = self._start("main", "swarmproof", "run", "plan.toml").wait(DEADLINE_S)
+        await_nothing_left(self._mark)
+        return code, self._json("verdict.json"), " ".join((self._folder / "truth").read_text().split())
+
+
+def case(behaviour, truth, *found, fault="", is_open=False, mark=pytest.mark.soak):
+    """`is_open`: whether the run says that it cannot tell why a child ended."""
+    name = "-".join([*behaviour.split(), *fault.split('"')[1:2]])
+    return pytest.param(behaviour, fault, (truth, set(found), is_open), id=name, marks=mark)
+
+
+@pytest.mark.parametrize(
+    ("behaviour", "fault", "expected"),
+    [
+        case("freezes", "started stopped", ("frozen child", "unknown"), mark=()),
+        case("finishes logs replaces", "started finished started", is_open=True, mark=pytest.mark.extended),
+        case("crashes logs replaces", "started crashed started", CRASHED, mark=pytest.mark.extended),
+        case("crashes neglects", "started crashed", CRASHED, UNREPLACED, mark=pytest.mark.extended),
+        case("crashes", "started crashed", ("missing child", "noted"), is_open=True),
+        case("finishes neglects", "started finished"),
+        case("grows", "started started finished", is_open=True),
+        case("pauses", "started stopped continued", ("paused child", "noted")),
+        case("works", "started started", UNREPLACED, fault=KILL, mark=pytest.mark.extended),
+        case("works replaces", "started started", fault=KILL),
+        case("works", "started started", fault=RESTART),
+        case("works", "started", fault=PAUSE),
+    ],
+)
+def test_the_verdict_agrees_with_the_fate_of_the_worker(tmp_path, behaviour, fault, expected):
+    with ParentRun(tmp_path) as run:
+        code, verdict, truth = run.outcome(behaviour, fault)
+    found = {(one["kind"], one["effect"]) for one in verdict["observations"] if one["check"] == "services"}
+    assert (truth, found, any("child processes" in one for one in verdict["not_checked"])) == expected
+    is_unknown = any(effect == "unknown" for _, effect in found)
+    assert code_without_lag(code, verdict) == CODES["unknown" if is_unknown else "valid"], verdict["summary"]
+
+
+@pytest.mark.parametrize(
+    ("line", "has_crashed"),
+    [
+        ("[7] [ERROR] Worker (pid:123) exited with code 1", True),
+        ("[7] [ERROR] Worker (pid:123) was sent SIGKILL! Perhaps out of memory?", True),
+        ("[alert] 7#7: worker process 123 exited on signal 11 (core dumped)", True),
+        ("Process 'ForkPoolWorker-2' pid:123 exited with 'exitcode 1'", True),
+        ("child 0 (pid 123) exited with status 1, restarting", True),
+        ("[123] [INFO] Worker exiting (pid: 123)", False),
+        ("[7] [ERROR] Worker (pid:123) was sent SIGTERM!", False),
+        ("[notice] 7#7: worker process 123 exited with code 0", False),
+        ("[alert] 7#7: worker process 1234 exited on signal 9", False),
+    ],
+)
+def test_a_crash_is_read_from_the_log(line, has_crashed):
+    child = _Child(_Descendant(123, 0, 0, "worker", "worker", 0, is_stopped=False, wait_status=None), 0, 0)
+    assert bool(_crash_of(child, [line.encode()])) == has_crashed
