@@ -102,7 +102,7 @@ RULES: Final[dict[str, Rule]] = {
     services.UNRECOVERED: Rule("One of the four above, not tolerated, outlasted the recovery deadline", INVALID),
     services.CRASHED_CHILD: Rule("A long-lived child process of a service crashed", NOTED, True, ("children",)),
     services.MISSING_CHILD: Rule(
-        "A child process from before the load ended for an unknown reason, and was not replaced",
+        "A child process from before the load ended without a known crash, and was not replaced",
         NOTED,
         tolerances=("children",),
     ),

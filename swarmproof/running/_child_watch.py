@@ -1,8 +1,8 @@
 """Follows the child processes of one service, which can die or freeze while its main process looks healthy.
 
-Only a parent learns why its child ended, and healthy services end children all the time. So there are three findings:
-a child is stopped; it is known to have crashed, from its zombie or the service's log; or the service has fewer children
-than before the load. Any other end of a long-lived child is listed as not checked.
+Healthy services end children all the time, so there are only three findings: a child is stopped; it is known to have
+crashed, from the kernel or the service's log; or the service has fewer children than before the load. An end that
+cannot be told from a planned one is listed as not checked.
 """
 
 import re
@@ -14,6 +14,7 @@ from typing import Final
 
 from swarmproof.records._observations import Observation
 from swarmproof.records._service_kinds import CRASHED_CHILD, FROZEN_CHILD, MISSING_CHILD, PAUSED_CHILD, UNREPLACED_CHILD
+from swarmproof.runtime._exit_status import ExitStatus
 from swarmproof.runtime.node import Node, State
 from swarmproof.runtime.usage import _Descendant, _descendants
 
@@ -33,6 +34,8 @@ _MAX_OBSERVATIONS: Final = 1000
 _ROUTINE: Final = re.compile(
     r"postgres: |nginx: (cache loader|.* shutting down)|(redis|valkey)-(rdb|aof)-|(\S*/)?(sleep|inet_gethost)( |$)"
 )
+#: Exit codes after SIGINT or SIGTERM, and Celery's for a recycled worker.
+_PLANNED_CODES: Final = frozenset({15, 130, 143, 155, 241})
 # How gunicorn, nginx, Celery, PostgreSQL, PHP-FPM and Tornado report a crash, in a line with the child's process id.
 _FATAL_SIGNAL: Final = re.compile(rb"\b(signal (4|6|7|8|9|11)|SIG(ILL|ABRT|BUS|FPE|KILL|SEGV))\b")
 _ERROR_CODE: Final = re.compile(rb"\bexit(?:ed with '?(?:exit)?)? ?(?:code|status) ([1-9]\d{0,2})\b")
@@ -46,6 +49,8 @@ class _Child:
     log_bytes: int
     is_routine: bool = False
     stopped_ns: int | None = None
+    status: ExitStatus | None = None
+    wait_status: int | None = None
 
     @property
     def is_long_lived(self) -> bool:
@@ -62,6 +67,8 @@ class _Place:
     vacant_ns: int = 0
     #: How the last holder crashed, if that is known.
     crash: str = ""
+    #: Whether it seems to have been a job, such as one of a start script.
+    has_finished: bool = False
 
 
 class ChildWatch:
@@ -75,24 +82,26 @@ class ChildWatch:
         #: Those that had ended at the last poll, with their places. Their parent has until the next one to log why.
         self._ended: list[tuple[_Child, _Place | None]] = []
         self._found: list[Observation] = []
-        self._has_unexplained_ends = False
+        self._not_checked: dict[str, None] = {}
+        self._polled_ns, self._is_running = 0, False
 
     def poll(self) -> None:
         node, now_ns = self._node, time.monotonic_ns()
         log_bytes, pid = self._log_size(), node.pid
         processes = None if pid is None or node.state is not State.RUNNING else _descendants(pid)
+        previous_ns, self._polled_ns, self._is_running = self._polled_ns, now_ns, processes is not None
         if processes is None or node.starts != self._starts:
             self._skip(now_ns)
         if processes is None:
             return
-        self._explain_ends()
+        self._explain_ends(previous_ns)
         known, self._children = self._children, {}
         for process in processes:
             child = known.get(process.key)
             if process.wait_status is None:
                 self._children[process.key] = self._update(child, process, now_ns, log_bytes)
             elif child is not None:
-                child.process = child.process._replace(wait_status=process.wait_status)
+                child.wait_status = process.wait_status
         if self._places is None:
             early = [one for one in self._children.values() if one.process.born_ns < self._load_start_ns]
             self._places = [_Place(one.process.program, one) for one in early if not one.is_routine]
@@ -103,36 +112,33 @@ class ChildWatch:
 
     def is_settled(self) -> bool:
         """Whether further polls would add nothing: no child is about to be replaced, or has only just been stopped."""
-        if self._node.state is not State.RUNNING or self._places is None:
-            return True
-        now_ns = time.monotonic_ns()
         stops = [one.seen_ns - one.stopped_ns for one in self._children.values() if one.stopped_ns is not None]
-        vacancies = [now_ns - one.vacant_ns for one in self._places or () if one.holder is None]
+        vacancies = [self._polled_ns - one.vacant_ns for one in self._vacancies() if not one.has_finished]
         is_waiting = any(one < _STOPPED_NS for one in stops) or any(one < _REPLACED_WITHIN_NS for one in vacancies)
         return not (is_waiting or self._ended)
 
     def observations(self) -> list[Observation]:
-        name, found, now_ns = self._node.name, list(self._found), time.monotonic_ns()
-        if self._node.state is not State.RUNNING:  # that is the finding
-            return found
+        name, found = self._node.name, list(self._found)
         for child in self._children.values():
             if child.stopped_ns is not None and child.seen_ns - child.stopped_ns >= _STOPPED_NS:
                 text = f"{self._title(child.process.program)} was still stopped at the end"
                 found.append(Observation(FROZEN_CHILD, name, text, child.stopped_ns))
-        for place in self._places or ():
-            if place.holder is None and now_ns - place.vacant_ns >= _REPLACED_WITHIN_NS:
+        for place in self._vacancies():
+            if not place.has_finished and self._polled_ns - place.vacant_ns >= _REPLACED_WITHIN_NS:
                 text = f"{self._title(place.program)} {place.crash or 'ended'} and was not replaced"
-                found.append(
-                    Observation(UNREPLACED_CHILD if place.crash else MISSING_CHILD, name, text, place.vacant_ns)
-                )
+                kind = UNREPLACED_CHILD if place.crash else MISSING_CHILD
+                found.append(Observation(kind, name, text, place.vacant_ns))
         return found
 
     def not_checked(self) -> list[str]:
         if self._places is None:
             return [f"the child processes of {self._node.name}: they could not be inspected"]
-        if self._has_unexplained_ends:
-            return [f"why child processes of {self._node.name} ended: a silent crash looks like a planned exit"]
-        return []
+        finished = dict.fromkeys(self._title(one.program) for one in self._vacancies() if one.has_finished)
+        return [*self._not_checked, *(f"whether {one} was meant to finish during the load" for one in finished)]
+
+    def _vacancies(self) -> list[_Place]:
+        """None if the service was down at the last poll: that is a finding of its own."""
+        return [one for one in self._places or () if one.holder is None and self._is_running]
 
     def _skip(self, now_ns: int) -> None:
         """The service is paused, down or has been restarted. Its children share that fate, which is no finding."""
@@ -145,7 +151,7 @@ class ChildWatch:
                 place.holder, place.vacant_ns, place.crash = None, now_ns, ""
 
     def _update(self, child: _Child | None, process: _Descendant, now_ns: int, log_bytes: int) -> _Child:
-        child = child or _Child(process, now_ns, log_bytes)
+        child = child or _Child(process, now_ns, log_bytes, status=ExitStatus(process.pid))
         if not process.is_stopped or process.cpu_ticks != child.process.cpu_ticks:
             self._end_stop(child)
         if process.is_stopped and child.stopped_ns is None:
@@ -156,13 +162,13 @@ class ChildWatch:
 
     def _end_stop(self, child: _Child) -> None:
         if child.stopped_ns is not None and child.seen_ns - child.stopped_ns >= _STOPPED_NS:
-            self._note(PAUSED_CHILD, child, "was stopped for a while", child.stopped_ns)
+            self._note(PAUSED_CHILD, child, "was stopped for a while", child.stopped_ns, child.seen_ns)
         child.stopped_ns = None
 
     def _vacate(self, child: _Child, now_ns: int) -> _Place | None:
         place = next((one for one in self._places or () if one.holder is child), None)
         if place is not None:
-            place.holder, place.vacant_ns, place.crash = None, now_ns, ""
+            place.holder, place.vacant_ns, place.crash, place.has_finished = None, now_ns, "", False
         return place
 
     def _fill_places(self) -> None:
@@ -175,25 +181,28 @@ class ChildWatch:
                     free.remove(place.holder)
                     place.is_original = False
 
-    def _explain_ends(self) -> None:
+    def _explain_ends(self, ended_ns: int) -> None:
         ended, self._ended = [one for one in self._ended if one[1] or one[0].is_long_lived], []
         lines = self._log_lines(min(child.log_bytes for child, _ in ended)) if ended else []
         for child, place in ended:
-            crash, status = _crash_of(child, lines), child.process.wait_status
-            was_job = child.is_routine or status == 0 or not (crash or child.is_long_lived)
+            if child.wait_status is None and child.status is not None:
+                child.wait_status = child.status.read()
+            crash, is_known = _crash_of(child, lines), child.wait_status is not None
+            was_job = child.is_routine or not (crash or child.is_long_lived)
             if crash:
-                self._note(CRASHED_CHILD, child, crash, child.seen_ns)
-            elif not was_job and not self._follows_fault():
-                self._has_unexplained_ends = True
-            if place is not None and place.holder is None and self._places is not None:
-                place.crash = crash
-                if was_job and place.is_original:
-                    self._places = [one for one in self._places if one is not place]
+                self._note(CRASHED_CHILD, child, crash, ended_ns, ended_ns)
+            elif not (was_job or is_known or self._follows_fault()):
+                self._omit(f"why child processes of {self._node.name} ended: a silent crash looks like a planned exit")
+            if place is not None and place.holder is None:
+                place.crash, place.has_finished = crash, child.wait_status == 0 or (was_job and place.is_original)
 
-    def _note(self, kind: str, child: _Child, what: str, from_ns: int) -> None:
+    def _omit(self, phrase: str) -> None:
+        self._not_checked[phrase] = None
+
+    def _note(self, kind: str, child: _Child, what: str, from_ns: int, to_ns: int) -> None:
         if len(self._found) < _MAX_OBSERVATIONS:
             text = f"{self._title(child.process.program)} {what}"
-            self._found.append(Observation(kind, self._node.name, text, from_ns, time.monotonic_ns()))
+            self._found.append(Observation(kind, self._node.name, text, from_ns, to_ns))
 
     def _title(self, program: str) -> str:
         """Without the arguments, which may hold secrets."""
@@ -213,12 +222,11 @@ class ChildWatch:
 
 def _crash_of(child: _Child, lines: list[bytes]) -> str:
     """Return how the child crashed, such as "exited with code 1"; "" if nothing shows that it did."""
-    if (status := child.process.wait_status) is not None:  # see wait(2)
-        number, code = status & 0x7F, status >> 8
-        lines = [b"%d signal %d exit code %d" % (child.process.pid, number, code)]
+    if (status := child.wait_status) is not None:
+        lines = [b"%d signal %d exit code %d" % (child.process.pid, status & 0x7F, status >> 8)]  # see wait(2)
     for line in filter(re.compile(rb"\b%d\b" % child.process.pid).search, lines):
         if found := _FATAL_SIGNAL.search(line):
             return f"was killed by {found[0].decode()}"
-        if not child.is_routine and (found := _ERROR_CODE.search(line)):
+        if not child.is_routine and (found := _ERROR_CODE.search(line)) and int(found[1]) not in _PLANNED_CODES:
             return f"exited with code {found[1].decode()}"
     return ""

@@ -1,5 +1,7 @@
 """Real runs in which a service's worker crashes, freezes or is recycled: the verdict against the parent's own notes."""
 
+import platform
+import re
 import sys
 
 import pytest
@@ -18,6 +20,9 @@ KILL = table("[[fault]]", kind="kill-child", target="app", at=1)
 RESTART = table("[[fault]]", kind="kill", target="app", at=1, for_=0.2)
 PAUSE = table("[[fault]]", kind="pause", target="app", at=1, for_=2)
 CRASHED, UNREPLACED = ("crashed child", "noted"), ("unreplaced child", "unknown")
+MISSING = ("missing child", "noted")
+#: Whether the kernel keeps the exit status of a reaped process to its parent.
+IS_BLIND = tuple(map(int, re.findall(r"\d+", platform.release())[:2])) < (6, 15)
 
 
 class ParentRun(Harness):
@@ -45,12 +50,12 @@ def case(behaviour, truth, *found, fault="", is_open=False, mark=pytest.mark.soa
     ("behaviour", "fault", "expected"),
     [
         case("freezes", "started stopped", ("frozen child", "unknown"), mark=()),
-        case("finishes logs replaces", "started finished started", is_open=True, mark=pytest.mark.extended),
+        case("finishes logs replaces", "started finished started", is_open=IS_BLIND, mark=pytest.mark.extended),
         case("crashes logs replaces", "started crashed started", CRASHED, mark=pytest.mark.extended),
         case("crashes neglects", "started crashed", CRASHED, UNREPLACED, mark=pytest.mark.extended),
-        case("crashes", "started crashed", ("missing child", "noted"), is_open=True),
-        case("finishes neglects", "started finished"),
-        case("grows", "started started finished", is_open=True),
+        case("crashes", "started crashed", *([MISSING] if IS_BLIND else [CRASHED, UNREPLACED]), is_open=IS_BLIND),
+        case("finishes neglects", "started finished", is_open=True),
+        case("grows", "started started finished", is_open=IS_BLIND),
         case("pauses", "started stopped continued", ("paused child", "noted")),
         case("works", "started started", UNREPLACED, fault=KILL, mark=pytest.mark.extended),
         case("works replaces", "started started", fault=KILL),
@@ -62,7 +67,8 @@ def test_the_verdict_agrees_with_the_fate_of_the_worker(tmp_path, behaviour, fau
     with ParentRun(tmp_path) as run:
         code, verdict, truth = run.outcome(behaviour, fault)
     found = {(one["kind"], one["effect"]) for one in verdict["observations"] if one["check"] == "services"}
-    assert (truth, found, any("child processes" in one for one in verdict["not_checked"])) == expected
+    found.discard(("crashed child", "explained"))  # the victim of `kill-child`
+    assert (truth, found, any("child process" in one for one in verdict["not_checked"])) == expected
     is_unknown = any(effect == "unknown" for _, effect in found)
     assert code_without_lag(code, verdict) == CODES["unknown" if is_unknown else "valid"], verdict["summary"]
 
