@@ -29,7 +29,10 @@ REFS = [write.ref for write in WRITES]
 def reader_with(url=None, **given):
     fields = dict.fromkeys(("read", "lookup", "login", "host", "within_s", "follows")) | given
     fields |= {"_readers": {name: given[name] for name in given.keys() & {"read", "lookup"}}, "_has_values": False}
-    return Reader(SimpleNamespace(name="orders", **fields), SimpleNamespace(host=url, user_classes=[]))
+    return Reader(
+        SimpleNamespace(name="orders", **fields),
+        SimpleNamespace(host=url, user_classes=[], stats=SimpleNamespace(entries={})),
+    )
 
 
 def test_list_keeps_repetitions_and_ignores_foreign_rows():
