@@ -124,6 +124,8 @@ class Reading(NamedTuple):
     proved_fields: Sequence[str] = ()
     #: A count followed by examples: entries whose edit or deletion a read lacked after an earlier one had shown it.
     reverted: Sequence[Any] = ()
+    #: The keys of changes and deletions that the list showed before the load.
+    listed_before: Sequence[str] = ()
     #: Each request name of the load that may have deleted or changed something, with its number of successes.
     edit_requests: Sequence[Sequence[Any]] = ()
     #: How often the `listen` function was called again; None for other readers.

@@ -48,12 +48,13 @@ class EntryAudit:
         assert ledger.read is not None
         self._writes, self._counted, self._asked = writes, counted, asked
         self._read: FinalRead = ledger.read
+        self._listed_before = set(ledger.read.how.listed_before)
         self._is_follower = ledger.follows is not None
         self._within_ns = int((ledger.within_s or 0) * 1e9)
         self._final = _Step(READ, "", None, ledger.read.call_ns, LARGEST, ACKNOWLEDGED, "the final read")
         #: Why finding nothing would prove nothing.
         self.gap = ""
-        #: The acknowledged steps that name neither a write of this test nor an entry of the final read, by kind.
+        #: The acknowledged steps that name neither a write of this test nor an entry that was listed, by kind.
         self.unmatched = Counter[str]()
         #: The number of deleted entries whose ids may belong to others now.
         self.reused_ids = 0
@@ -79,8 +80,9 @@ class EntryAudit:
             if deletion.return_ns < self._read.call_ns:
                 yield Finding(CAME_BACK, entry, deletion, self._final)
             final = None
-        elif not exists and entry.row is None:
-            self.unmatched.update(one.kind for one in entry.steps if one.kind != _SAW and one.outcome == ACKNOWLEDGED)
+        elif not exists and entry.row is None and entry.key not in self._listed_before:
+            kind = _DELETE if deletions else _CHANGE
+            self.unmatched.update(one.kind for one in entry.steps if one.kind == kind and one.outcome == ACKNOWLEDGED)
         elif not (exists or deletions) and self._is_optional(entry):  # but a change shows that it existed
             done = (one for one in entry.steps if one.kind == _CHANGE and one.outcome == ACKNOWLEDGED)
             yield from (Finding(LOST_EDITS, entry, one, self._final) for one in done)
@@ -90,9 +92,9 @@ class EntryAudit:
         self.values.add(entry, final, with_reads=not self._is_follower)
 
     def _is_optional(self, entry: Entry) -> bool:
-        """Return whether the final read could show an entry whose write is indeterminate."""
+        """Return whether the final read could show an entry whose write is indeterminate, or preceded the test."""
         if self._is_follower or entry.row is None:
-            return False
+            return not self._is_follower
         return bool(self._counted.visible[entry.row] and self._counted.outcomes[entry.row] == INDETERMINATE)
 
     def _state(self, entry: Entry) -> tuple[bool, Values | None]:

@@ -107,6 +107,8 @@ def not_checked(name: str, ledger: LedgerHistory, audit: EntryAudit | None) -> I
         yield f"stale reads of {name}: no read of a user showed a value that was written"
     if count := audit.values.with_unknown_start:
         yield f"wrong contents of {entries(count)} in {name} whose first value is not known"
+    if how.lookup and (count := audit.unmatched[_DELETE]):
+        yield f"whether the lookup of {name} ever found {entries(count, 'deleted ')} that this test did not write"
     if audit.reused_ids:
         yield f"whether {entries(audit.reused_ids, 'deleted ')} of {name} came back: others may have their ids"
 

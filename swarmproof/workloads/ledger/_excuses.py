@@ -27,9 +27,11 @@ class Excuses(NamedTuple):
     def for_missing_writes(self, counted: Tally, asked: Asked) -> str:
         """Each untracked deletion excuses one, those furthest from a fault first."""
         rows = np.flatnonzero(counted.lost)
-        count, what = self._untracked(_DELETE) if len(rows) else (0, "")
-        if not count:
-            return ""
+        # A list that never showed a key cannot show that it was deleted.
+        is_unproved = self.edits and self.edits.unmatched[_DELETE] and not self.how.lookup
+        count, what = self._untracked(_DELETE) if len(rows) or is_unproved else (0, "")
+        if not (count and len(rows)):
+            return what if count else ""
         call = np.asarray(self.writes.call_ns)[rows]
         distances = [np.abs(call - fault.effect_ns) for fault in asked.faults] or [-call]
         counted.visible[rows[np.argsort(-np.min(distances, axis=0), kind="stable")[:count]]] = False

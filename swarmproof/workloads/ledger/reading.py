@@ -129,7 +129,10 @@ class FinalRead:
             answers.clear()
         if not answers:
             return
-        found = [write.key for write in self._writes if write.status == OK and self.snapshot.has(write)]
+        behind = {write.key for write in self._values.behind}
+        found = [
+            one.key for one in self._writes if one.status == OK and self.snapshot.has(one) and one.key not in behind
+        ]
         # A stale instance is most likely to lack the newest writes, and those that some read has lacked.
         suspects = [key for key in found if key in self._lacked] or found
         half = MAX_REPEATED_LOOKUPS // 2
@@ -254,6 +257,7 @@ class FinalRead:
             ignores_ids=self.reader._ignores_ids,
             has_values=self.reader.ledger._has_values,
             proved_fields=sorted(self.reader._proved_fields),
+            listed_before=[one.ref for one in self._edits.adopted if one.ref in self.reader.baseline],
             reverted=_counted(self._values.reverted),
             reconnections=self.reader._listener.reconnections if self.reader._listener else None,
         )

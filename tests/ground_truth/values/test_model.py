@@ -178,6 +178,19 @@ def test_a_reader_that_never_shows_a_written_value_proves_nothing():
     assert (check.verdict, check.evidence["wrong_contents"]) == ("unknown", 0)
 
 
+@pytest.mark.parametrize(
+    ("story", "listed_before", "verdict"),
+    [
+        (new().delete("7"), [], "unknown"),
+        (new().change("7", "paid"), [], "unknown"),
+        (new().change("7", "paid").delete("7"), ["7"], "valid"),
+        (new().change("7", "paid"), ["7"], "invalid"),
+    ],
+)
+def test_an_absent_entry_of_others_is_judged_only_if_it_was_listed(story, listed_before, verdict):
+    assert story.check({"x": "new"}, listed_before=listed_before).verdict == verdict
+
+
 def test_a_dead_worker_may_have_made_any_edit():
     check = new().change("x", "paid").check({"x": "sent"}, Asked(start_ns=0, lost_workers=["w1"]))
     assert check.verdict == "unknown"
