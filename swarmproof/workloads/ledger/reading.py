@@ -129,7 +129,10 @@ class FinalRead:
             answers.clear()
         if not answers:
             return
-        found = [write.key for write in self._writes if write.status == OK and self.snapshot.has(write)]
+        behind = {write.key for write in self._values.behind}
+        found = [
+            one.key for one in self._writes if one.status == OK and self.snapshot.has(one) and one.key not in behind
+        ]
         # A stale instance is most likely to lack the newest writes, and those that some read has lacked.
         suspects = [key for key in found if key in self._lacked] or found
         half = MAX_REPEATED_LOOKUPS // 2
@@ -254,6 +257,7 @@ class FinalRead:
             ignores_ids=self.reader._ignores_ids,
             has_values=self.reader.ledger._has_values,
             proved_fields=sorted(self.reader._proved_fields),
+            listed_before=[one.ref for one in self._edits.adopted if one.ref in self.reader.baseline],
             reverted=_counted(self._values.reverted),
             reconnections=self.reader._listener.reconnections if self.reader._listener else None,
         )
@@ -293,15 +297,18 @@ class FinalRead:
         return ""
 
     def _why_cut_off(self) -> str:
-        """Recognize a list that a user fills, and so ends with the load."""
+        """Recognize a list that a user fills, and so begins and ends with the load."""
         is_fixed = self._changed_at == self._first_at and not self.reader.trace.responses
         if not (self._parent and self._within_s and is_fixed) or self._faults_ns:
             return ""
         missing = [one.at_ns for one in self._expected if not self.snapshot.has(one)]
         arrived = [one.at_ns for one in self._expected if self.snapshot.has(one)]
-        if not arrived or min(missing) < max(max(missing) - self._within_s * 1e9, max(arrived) - _REORDERED_NS):
+        if not arrived:
             return ""
-        return "only the last writes are missing, and none came after the load; if a user receives them, use listen="
+        ended_ns = max(max(missing) - self._within_s * 1e9, max(arrived) - _REORDERED_NS)
+        if max(missing) < ended_ns or any(min(arrived) + _REORDERED_NS < at_ns < ended_ns for at_ns in missing):
+            return ""
+        return "the last writes are missing, and none arrived after the load; if a user receives them, use listen="
 
 
 def _counted(values: Collection[str]) -> list[int | str]:
