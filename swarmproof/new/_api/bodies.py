@@ -90,7 +90,8 @@ def text_fields(description: Description, body: Any, *, is_nested: bool = False)
                 found += [f"{name}.{inner}" for inner in text_fields(description, given, is_nested=True)]
         except Unusable:
             continue
-    is_open = not schema["properties"] or schema.get("additionalProperties") in ({}, True)
+    others = schema.get("additionalProperties", is_nested)
+    is_open = not schema["properties"] or others is True or isinstance(others, dict)
     if not found and is_open:
         found = ["note", "remark"]
     return sorted(found, key=_rank)

@@ -57,15 +57,15 @@ def _has_known_version(document: dict[str, Any]) -> bool:
 
 def _load(data: bytes) -> Any:
     """Errors: ValueError."""
+    if data.lstrip()[:1] not in (b"{", b"["):
+        return _load_yaml(data)
     try:
         return orjson.loads(data)
     except orjson.JSONDecodeError as error:
         try:
             return _load_yaml(data)
         except ValueError:
-            if data.lstrip()[:1] in (b"{", b"["):
-                raise error from None
-            raise
+            raise error from None
 
 
 def _load_yaml(data: bytes) -> Any:

@@ -121,6 +121,8 @@ class _Http(requests.Session):
                 return Reply(response.status_code, bytes(content), response.headers)
         except (urllib3.exceptions.HTTPError, ValueError) as error:
             raise ConnectionError from error
+        finally:
+            self.close()  # a reused connection may be one that the server is just closing
 
 
 def origin_of(url: str) -> str:

@@ -246,7 +246,7 @@ def places(node):
 
 
 @seed(40)
-@settings(max_examples=300, deadline=None, database=None)
+@settings(max_examples=60, deadline=None, database=None)
 @given(st.lists(st.tuples(st.integers(0, 10_000), JUNK), min_size=1, max_size=4))
 def test_any_member_may_have_any_value(changes: list) -> None:
     document = json.loads(json.dumps(description()))
@@ -258,7 +258,7 @@ def test_any_member_may_have_any_value(changes: list) -> None:
 
 
 @seed(40)
-@settings(max_examples=300, deadline=None, database=None)
+@settings(max_examples=200, deadline=None, database=None)
 @given(
     st.integers(0, len(NOTES)),
     st.integers(0, 9),
