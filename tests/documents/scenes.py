@@ -323,6 +323,7 @@ MEASURED = (
     "benchmarks.http_traffic --many-users 10000 --seconds 10 --rounds 1",
     "benchmarks.judge",
     "benchmarks.ledger",
+    "benchmarks.descriptions",
     "benchmarks.short_run",
     "benchmarks.capacity",
     "benchmarks.namespaces",
@@ -355,6 +356,22 @@ SCENES["workflows"] = Scene(
             f'export GITHUB_STEP_SUMMARY=job.md; {COMPARE} --markdown "$GITHUB_STEP_SUMMARY"; cat job.md',
             ("0 of 2 limits failed", "| operation | metric |"),
         ),
+    ),
+)
+NEW_API = 'swarmproof new api http://127.0.0.1:8080/openapi.json --header "Authorization: Bearer $TOKEN"'
+#: Races take long, and tests/new/api runs the plans.
+SCENES["apis"] = Scene(
+    "docs/guides/apis.md",
+    (
+        Step("", "cp tests/new/api/application.py app.py"),
+        Step("", "python app.py 8080", stays="listening"),
+        Step(NEW_API, f"TOKEN=k9Qw7ZpX2mVb4TnR; {NEW_API} --yes", ("the quarter is closed", "proved 3 of 4")),
+        Step(
+            'API_AUTHORIZATION="Bearer $TOKEN" swarmproof run plan.toml',
+            'API_AUTHORIZATION="Bearer k9Qw7ZpX2mVb4TnR" swarmproof run plan.toml --dry-run',
+        ),
+        Step('swarmproof new api /openapi.json --command "python3 app.py {port} {data}" --directory load --yes'),
+        Step("swarmproof run load/plan.toml", "swarmproof run load/plan.toml --dry-run"),
     ),
 )
 SCENES["locustfiles"] = Scene(
