@@ -241,6 +241,8 @@ class Auditor:
                 errors.append(f"{read}{'; log in with login=' if read.status in (401, 403) else ''}")
             elif creator and (why := self._why_blind(login, creator, key)):
                 errors.append(f"{read}, but the login may have ended, because {why}; log in with login=")
+            elif login == creator:
+                return None
             else:
                 is_absent = True
         if is_absent:

@@ -172,8 +172,9 @@ class Observer:
         """Tell the reader a user's login whenever it changes. It holds for the creates from `ref` on."""
         login, user = Login.of(call, response, base_url), self._user(call)
         known = self._users[call.session][1]
-        if known and not ref:
-            login = login._replace(query=known.query)
+        if known and not ref:  # an edit may renew the login, but its other headers are its own
+            renewed = dict(login.headers)
+            login = known._replace(headers=tuple((name, renewed.get(name, old)) for name, old in known.headers))
         if login != known and (ref or known) and self._logins_sent < _MAX_LOGINS:
             self._logins_sent += 1
             self._users[call.session] = user, login

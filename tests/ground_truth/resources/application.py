@@ -169,7 +169,7 @@ class Handler(BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(data)
 
-    do_GET = do_POST = do_PUT = do_PATCH = do_DELETE = handle_any  # noqa: N815
+    do_GET = do_POST = do_PUT = do_PATCH = do_DELETE = handle_any
 
     def log_message(self, *_):
         pass
@@ -178,9 +178,9 @@ class Handler(BaseHTTPRequestHandler):
 class Server(ThreadingHTTPServer):
     request_queue_size = 128
 
-    def handle_error(self, *_):
+    def handle_error(self, *arguments):
         if not isinstance(sys.exception(), ConnectionError):
-            raise
+            super().handle_error(*arguments)
 
 
 if __name__ == "__main__":

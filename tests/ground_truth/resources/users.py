@@ -177,7 +177,7 @@ def play(user):
 
 
 class WithHeader(locust.HttpUser):
-    kind, fixed_count, login = "header", 1, {"Authorization": f"Bearer {SECRET}"}  # noqa: RUF012
+    kind, fixed_count, login = "header", 1, {"Authorization": f"Bearer {SECRET}"}
 
     @task
     def play(self):
@@ -186,7 +186,7 @@ class WithHeader(locust.HttpUser):
 
 
 class WithCookie(locust.FastHttpUser):
-    kind, fixed_count, login = "cookie", 1, {"Cookie": f"sid={SECRET}a"}  # noqa: RUF012
+    kind, fixed_count, login = "cookie", 1, {"Cookie": f"sid={SECRET}a"}
     network_timeout = 600
 
     @task
@@ -196,7 +196,7 @@ class WithCookie(locust.FastHttpUser):
 
 
 class WithOwnClient(swarmproof.FastHttpUser):
-    kind, fixed_count, login = "own", 1, {"Cookie": f"sid={SECRET}b"}  # noqa: RUF012
+    kind, fixed_count, login = "own", 1, {"Cookie": f"sid={SECRET}b"}
 
     @task
     def play(self):
