@@ -26,6 +26,8 @@ FIELDS: Final = "fields"
 OBJECT: Final = "object"
 #: Only the existence of an object.
 HIDDEN: Final = "hidden"
+#: An object, if it ends up otherwise than expected: a request below its path may be an action, or make a child.
+BELOW: Final = "below"
 CHILDREN: Final = "children"
 ANY: Final = "any"
 #: Nothing is at stake but coverage; and the resource's declaration is wrong.

@@ -73,6 +73,8 @@ class _Narrowing:
         #: By path, the fields that are not compared; and the objects whose deletion is not required to hold.
         self._unread: dict[str, set[str]] = defaultdict(set)
         self._undeleted: set[str] = set()
+        #: The objects whose reads during the load are not compared.
+        self._unseen: set[str] = set()
         #: The rows that may be absent.
         self._optional: set[int] = set()
 
@@ -100,11 +102,30 @@ class _Narrowing:
                 self._note_stranger(key, why)
         elif what == notes.OBJECT:
             self._release(key, why)
+        elif what == notes.BELOW:
+            if self._ledger.read and not self._is_intact(key):
+                self._release(key, why)
+            self._unseen.add(key)
         elif what == notes.HIDDEN:
             self._optional.update(self._rows[key])
             self._facts.skipped["the existence", why].add(key)
         else:
             self._leave_fields(key, why, event.value.get("fields"))
+
+    def _is_intact(self, key: str) -> bool:
+        """Return whether the final read shows the object as its acknowledged requests left it."""
+        read, rows = self._ledger.read, self._rows[key]
+        assert read is not None
+        steps = [one for one in self._steps.get(key, ()) if one.kind != _SAW]
+        if len(rows) > 1 or any(one.outcome == INDETERMINATE for one in steps):
+            return False
+        done = [one for one in steps if one.outcome == ACKNOWLEDGED]
+        if any(one.kind == _DELETE for one in done):
+            return not read.counts[key]
+        sent = (self._writes._values.get(rows[0]), *(one.values for one in done))
+        last = {name: digest_of(token) for values in sent for name, token in fields_of(self._kept(key, values))}
+        final = {name: digest_of(token) for name, token in fields_of(read._values.get(key))}
+        return bool(read.counts[key]) and last.items() <= final.items()
 
     def _leave_fields(self, key: str, why: str, fields: Iterable[str] | None = None) -> None:
         """Without `fields`, only the existence of an object that nobody deleted is left to check."""
@@ -170,7 +191,11 @@ class _Narrowing:
             elif step.kind == _CHANGE:
                 if key not in self._facts.released:
                     yield step._replace(values=self._kept(key, step.values))
-            elif key not in self._undeleted and not (hides_reads and step.return_ns > deleted_ns):
+            elif (
+                key not in self._undeleted
+                and key not in self._unseen
+                and not (hides_reads and step.return_ns > deleted_ns)
+            ):
                 yield step if step.values == _ABSENT else step._replace(values=self._kept(key, step.values))
 
     def _has_overlap(self, rows: Sequence[int], steps: Sequence[_Step]) -> bool:

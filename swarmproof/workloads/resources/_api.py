@@ -59,6 +59,8 @@ class Api:
         else:
             status, text = response.status_code, response.content.decode(errors="replace")
             etag = response.headers.get("ETag", "")
+            if status >= 500:  # some servers now close the connection without saying so
+                self.session.close()
         return Exchange(method, path, body, if_match, status, text, parsed(text), etag, call_ns, time.monotonic_ns())
 
 

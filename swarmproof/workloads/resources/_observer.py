@@ -120,7 +120,7 @@ class Observer:
     def _target(self, method: str, path: str) -> tuple[str, str] | None:
         """Return what a request may change that is no create, edit or deletion of one object."""
         if item := self._matcher.item(path):
-            return key_of(item[0]), notes.OBJECT
+            return key_of(item[0]), notes.BELOW if item[1] else notes.OBJECT
         if self._matcher.is_parent(path) and method == "DELETE":
             return key_of(path), notes.CHILDREN
         is_collection = self._matcher.is_parent(path) and self._matcher.item(f"{path.rstrip('/')}/0")
