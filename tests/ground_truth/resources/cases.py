@@ -20,8 +20,9 @@ class Case(NamedTuple):
 
 _HOLDS, _FAILS = (dict.fromkeys(("fields", "delete", "etag"), verdict) for verdict in ("valid", "invalid"))
 
-#: Its final read is retried for 20 s.
-SLOW = "ended-login"
+#: These run with workers and in the web UI too.
+CORE = ("etag-login", "etag-racy", "damaged-login", "damaged-soft", "emptied", "duplicates", "hangs", "nested-twin")
+CORE += ("reuse-put", "trims", "cached", "upsert", "racy-shared", "others", "actions", "noid")
 
 CASES = {
     "etag-login": Case(races=_HOLDS),

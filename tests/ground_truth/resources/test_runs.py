@@ -11,12 +11,16 @@ import pytest
 from swarmproof.judge.files import judge_file
 from swarmproof.runtime.ports import free_ports
 from tests.ground_truth.expected import check_named
-from tests.ground_truth.resources.cases import CASES, SECRET, SLOW, USERS
+from tests.ground_truth.resources.cases import CASES, CORE, SECRET, USERS
 from tests.ground_truth.values.test_runs import counts, post
 from tests.processes import Process, wait_until
 
 HERE = Path(__file__).parent
 DEADLINE_S = 200
+
+#: How Locust is run, and with which cases. The first is in the main suite.
+WAYS = {"workers": CORE, "one": tuple(CASES), "web": CORE}
+MARKS = {way: [] if way == "workers" else [pytest.mark.extended] for way in WAYS}
 
 
 def load(folder, way, host):
@@ -27,8 +31,8 @@ def load(folder, way, host):
         "web": ["--web-host=127.0.0.1", f"--web-port={web_port}"],
     }[way] + [f"--master-bind-port={port}", f"--master-port={port}"] * (way == "workers")
     command = [sys.executable, "-m", "locust", "-f", str(HERE / "users.py"), "-H", host, "--only-summary", *options]
-    env = {"no_proxy": "127.0.0.1", "PYTHONPATH": str(HERE.parents[2])}
-    env["CASES"] = ",".join(name for name in CASES if name != SLOW or way == "one")
+    command = ["sh", "-c", 'exec "$@" >&2', "sh", *command]  # its output would fill a pipe
+    env = {"no_proxy": "127.0.0.1", "CASES": ",".join(WAYS[way])}
     with closing(Process(["env", "-C", str(folder), *command], env=env)) as locust:
         if way == "web":
             form = f"user_count={USERS}&spawn_rate={USERS}".encode()
@@ -41,9 +45,7 @@ def load(folder, way, host):
         assert locust.wait(DEADLINE_S) == 1, locust.log_tail()
 
 
-@pytest.fixture(
-    scope="module", params=["workers", *(pytest.param(one, marks=pytest.mark.extended) for one in ("one", "web"))]
-)
+@pytest.fixture(scope="module", params=[pytest.param(way, marks=MARKS[way]) for way in WAYS])
 def outcome(request, tmp_path_factory):
     folder = tmp_path_factory.mktemp("resources")
     with closing(Process([sys.executable, str(HERE / "application.py")])) as server:
@@ -54,11 +56,13 @@ def outcome(request, tmp_path_factory):
     return json.loads((run / "verdict.json").read_text()), truth, run
 
 
-@pytest.mark.parametrize("name", CASES)
-def test_the_verdict_and_counts_equal_the_truth(outcome, name):
+@pytest.mark.parametrize(
+    "name", [pytest.param(one, marks=[] if one in CORE else [pytest.mark.extended]) for one in CASES]
+)
+def test_the_verdict_and_counts_equal_the_truth(outcome, name, request):
+    if name not in WAYS[request.node.callspec.params["outcome"]]:
+        pytest.skip("this case runs in one process only")
     (verdict, truth, _), case = outcome, CASES[name]
-    if name == SLOW and name not in truth["rows"]:
-        pytest.skip("it runs in one process only")
     check, damage = check_named(verdict, f"ledger {name}"), dict(truth["damage"].get(name, {}))
     assert check["verdict"] == case.verdict, check["reason"]
     assert case.says in f"{check['reason']} {check.get('not_checked')}"
