@@ -120,7 +120,7 @@ class Observer:
     def _target(self, method: str, path: str) -> tuple[str, str] | None:
         """Return what a request may change that is no create, edit or deletion of one object."""
         if item := self._matcher.item(path):
-            return key_of(item[0]), notes.OBJECT
+            return key_of(item[0]), notes.BELOW if item[1] else notes.OBJECT
         if self._matcher.is_parent(path) and method == "DELETE":
             return key_of(path), notes.CHILDREN
         is_collection = self._matcher.is_parent(path) and self._matcher.item(f"{path.rstrip('/')}/0")
@@ -172,8 +172,9 @@ class Observer:
         """Tell the reader a user's login whenever it changes. It holds for the creates from `ref` on."""
         login, user = Login.of(call, response, base_url), self._user(call)
         known = self._users[call.session][1]
-        if known and not ref:
-            login = login._replace(query=known.query)
+        if known and not ref:  # an edit may renew the login, but its other headers are its own
+            renewed = dict(login.headers)
+            login = known._replace(headers=tuple((name, renewed.get(name, old)) for name, old in known.headers))
         if login != known and (ref or known) and self._logins_sent < _MAX_LOGINS:
             self._logins_sent += 1
             self._users[call.session] = user, login
