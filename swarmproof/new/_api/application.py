@@ -16,6 +16,7 @@ from swarmproof.new._api.script import plan_text
 from swarmproof.new._api.session import Login, download, origin_of
 from swarmproof.new.protocol import NewFilesError
 from swarmproof.runtime._loopback import LOOPBACK, LOOPBACK_NAMES
+from swarmproof.runtime.errors import TargetError
 
 #: Applications that migrate a new database take longer than the usual 30 s.
 _READY_WITHIN: Final = "120s"
@@ -138,10 +139,14 @@ class Application:
         held = contextlib.ExitStack()
         try:
             guard = held.enter_context(Guard())
-            scratch = Path(held.enter_context(tempfile.TemporaryDirectory(prefix="swarmproof-new-")))
+            scratch = Path(tempfile.mkdtemp(prefix="swarmproof-new-"))
+            guard.protect(scratch)
             target = table.build(Context(guard, scratch))
             held.callback(target.stop)
-            target.start()
+            try:
+                target.start()
+            except TargetError as error:  # its log is about to be removed
+                raise NewFilesError(re.sub(rf" \({re.escape(str(scratch))}[^)]*\)", "", str(error))) from None
             self.origin = target.address
             yield
         finally:

@@ -62,7 +62,8 @@ def write_api(
             USUAL_LOCUSTFILE: locustfile_text(proved, prefix, login),
             _PLAN: plan_text(application.origin, application.target),
         }
-        _check_for_secrets(prefix + texts[_PLAN], login, "the URL contains a value of --header, which is never written")
+        copied = str([(prefix, one.candidate.item, one.candidate.create, one.template, one.ids) for one in proved])
+        _check_for_secrets(copied, login, "a path or a body contains a value of --header, which is never written")
         _check_folder(folder)
         folder.mkdir(parents=True, exist_ok=True)
         for name, text in texts.items():

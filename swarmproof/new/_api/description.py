@@ -8,6 +8,8 @@ from itertools import islice
 from typing import Any, Final
 from urllib.parse import unquote
 
+from swarmproof.new.protocol import NewFilesError
+
 Node = dict[Any, Any]
 
 #: References that lead to references.
@@ -18,6 +20,8 @@ _MAX_PARTS: Final = 64
 _MAX_MEMBERS: Final = 500
 #: Of a name, a reference or an operation's prose.
 _MAX_TEXT_CHARS: Final = 1000
+#: The members that all look-ups together may visit: ten times what the largest public descriptions need.
+_MAX_STEPS: Final = 3_000_000
 _PREFIX: Final = re.compile(r"(/(?!\.+(/|$))[A-Za-z0-9_.~:@-]{1,100}){0,16}")
 
 
@@ -53,13 +57,22 @@ def is_prefix(path: str) -> bool:
 
 
 class Description:
-    """An OpenAPI 3 or Swagger 2 document. Methods raise Unusable for a reference that cannot be followed."""
+    """An OpenAPI 3 or Swagger 2 document. Methods raise Unusable for a reference that cannot be followed.
+
+    They raise NewFilesError once the look-ups have taken too many steps.
+    """
 
     def __init__(self, document: Node) -> None:
         self._document = document
         self.paths: dict[str, Any] = {key: one for key, one in document["paths"].items() if isinstance(key, str)}
         # By id(); each entry holds its key's object, which keeps the id from being reused.
         self._schemas: dict[int, tuple[Any, Node]] = {}
+        self._steps = 0
+
+    def _spend(self, steps: int) -> None:
+        self._steps += steps
+        if self._steps > _MAX_STEPS:
+            raise NewFilesError("the description's references repeat too much to be read; give a part of it")
 
     @property
     def prefix(self) -> str:
@@ -73,12 +86,14 @@ class Description:
 
     def resolve(self, node: Any) -> Node:
         for _ in range(_MAX_HOPS):
+            self._spend(1)
             if not (link := text(mapping(node).get("$ref"))):
                 return mapping(node)
             if not link.startswith("#/"):
                 raise Unusable("it refers to another document, which is not read")
             node = self._document
             for part in link[2:].split("/"):
+                self._spend(1 + len(sequence(node)))
                 key = unquote(part).replace("~1", "/").replace("~0", "~")
                 node = dict(enumerate(sequence(node))) if isinstance(node, list) else mapping(node)
                 node = node.get(key, node.get(int(key)) if re.fullmatch(r"[0-9]{1,3}", key) else None)
@@ -110,6 +125,7 @@ class Description:
                 key: one for key, one in members(part.get("properties")) if key not in properties
             }
             required.update(map(text, sequence(part.get("required"))))
+            self._spend(len(result) + len(properties) + len(required))
             parts += sequence(part.get("allOf"))
             for word in ("oneOf", "anyOf"):
                 parts += [one for one in sequence(part.get(word)) if mapping(one).get("type") != "null"][:1]

@@ -12,13 +12,14 @@ from swarmproof.new._api.description import Description, Unusable
 from swarmproof.new._api.refusals import words
 from swarmproof.new._api.session import OwnSession
 from swarmproof.workloads.resources._api import Api, Exchange
-from swarmproof.workloads.resources._documents import MISSING, leaves, token, value_at
+from swarmproof.workloads.resources._documents import MISSING, is_token, leaves, token, value_at
 from swarmproof.workloads.resources._proof import ResourceProof, prove_resource
 from swarmproof.workloads.resources._routes import Routes
 
 # With the proof's 11 requests and two for each field, these keep a usual candidate within 25 requests.
 _MAX_BODIES: Final = 4
 _MAX_ID_GUESSES: Final = 4
+_MAX_CLEAN_UP_GUESSES: Final = 3
 _MAX_FIELDS: Final = 3
 #: Parents of parents, and references of references.
 _MAX_ANCESTORS: Final = 8
@@ -160,6 +161,8 @@ class Discovery:
     def _find_id(self, one: Candidate, values: dict[str, Any], reply: Exchange) -> tuple[list[str], Made, Exchange]:
         """Only reads are sent to a guessed path, until one shows what the create has sent."""
         if not reply.ok:
+            if reply.status in (302, 303):
+                self._find_for_clean_up(one, values, reply)
             raise Unusable(str(reply), reply.status)
         read = None
         for ids in islice(_id_guesses(one, reply), _MAX_ID_GUESSES):
@@ -170,9 +173,22 @@ class Discovery:
             read = self._api.send("GET", path)
             if self._session.is_latest(self._prefix + path):
                 return list(ids), Made(found, reply.document), read
+        self._find_for_clean_up(one, values, reply)
         if reply.status == 202:
             raise Unusable(f"the work is asynchronous: {reply}")
         raise Unusable(f"no read shows the new object: {read}" if read else f"the response has no id: {reply}")
+
+    def _find_for_clean_up(self, one: Candidate, values: dict[str, Any], reply: Exchange) -> None:
+        """The checks need the id in the response's body. To delete the object, `Location` or a sent name will do."""
+        if len(one.assigned) != 1:
+            return
+        last = self._session.location.partition("?")[0].rstrip("/").rpartition("/")[2].removesuffix(".json")
+        guesses = [*filter(_ID_VALUE.fullmatch, [last]), *filter(is_token, values_in(reply.sent))]
+        for guess in guesses[:_MAX_CLEAN_UP_GUESSES]:
+            path = _routes(one, one.assigned).item_path(values | {one.assigned[0]: guess})
+            self._api.send("GET", path)
+            if self._session.is_latest(self._prefix + path):
+                return
 
     def _make(self, found: Found) -> Made:
         """Create another object of a proved resource."""

@@ -52,7 +52,10 @@ def parse(data: bytes, name: str) -> dict[str, Any]:
 
 def _has_known_version(document: dict[str, Any]) -> bool:
     versions = ((document.get("openapi"), "3"), (document.get("swagger"), "2"))
-    return any(isinstance(one, str | float | int) and str(one).split(".")[0] == major for one, major in versions)
+    return any(
+        one == int(major) or (isinstance(one, str | float) and str(one).split(".")[0] == major)
+        for one, major in versions
+    )
 
 
 def _load(data: bytes) -> Any:

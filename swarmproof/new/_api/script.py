@@ -29,6 +29,7 @@ import secrets
 import threading
 {uuid}from contextlib import suppress
 from functools import reduce
+from itertools import count
 from operator import getitem
 from types import SimpleNamespace
 from urllib.parse import quote
@@ -62,7 +63,7 @@ def login(client):
 _TAKEN: Final = frozenset(
     {"between", "clean_up", "clean_up_at_exit", "client", "created", "creating_parents", "events", "getitem", "login"}
     | {"os", "path_of", "quote", "random", "re", "reduce", "remember_secret", "requests", "scope", "secrets", "send"}
-    | {"suppress", "task", "text", "threading", "uuid", "variable", *dir(builtins), *keyword.kwlist}
+    | {"count", "turns", "suppress", "task", "text", "threading", "uuid", "variable", *dir(builtins), *keyword.kwlist}
 )
 
 _PLAN: Final = """\

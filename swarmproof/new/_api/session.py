@@ -36,6 +36,7 @@ _MAX_UNANSWERED: Final = 3
 #: A shorter part of a header's value occurs in any text.
 _MIN_SECRET_CHARS: Final = 4
 
+_MAY_HAVE_CREATED: Final = (302, 303, 502, 504)
 _TOKEN: Final = re.compile(r"sp[0-9a-f]{10}")
 _HEADER: Final = re.compile(r"([A-Za-z][A-Za-z0-9_-]{0,63}):[ \t]*([!-~][ -~]*)")
 _SCHEMES: Final = frozenset({"basic", "bearer", "token", "apikey"})
@@ -175,6 +176,8 @@ class OwnSession:
         self.owned: list[str] = []
         #: The writes that succeeded or got no response, and whose object was not found afterwards.
         self.unidentified: list[str] = []
+        #: That header of the response to the latest create.
+        self.location = ""
         self._http, self._login = _Http(login.headers), login
         self._tokens: set[str] = set()
         self._latest_update = ""
@@ -200,10 +203,12 @@ class OwnSession:
             self._unanswered += 1
             raise
         self._unanswered = 0
+        if is_create:
+            self.location = reply.headers.get("Location", "")
         if 200 <= reply.status_code < 300:
             self._after_success(method, path, reply)
             return reply
-        if is_create:
+        if is_create and reply.status_code not in _MAY_HAVE_CREATED:
             self.unidentified.pop()
             self._tokens, self._is_object_sought = set(), False
         elif method in ("GET", "DELETE") and reply.status_code in (404, 410) and path in self.owned:

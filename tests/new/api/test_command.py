@@ -104,7 +104,7 @@ def test_without_a_terminal_nothing_is_written_unless_yes_is_given(app, tmp_path
     assert (app.writes, list(tmp_path.iterdir())) == ([], [])
 
 
-@pytest.mark.parametrize(("answer", "code"), [(b"y\n", 0), (b"\n", EXIT_HARNESS)])
+@pytest.mark.parametrize(("answer", "code"), [(b"y\n", 0), (b"\n", EXIT_HARNESS)], ids=["yes", "no"])
 def test_a_terminal_is_asked(app, tmp_path, answer, code) -> None:
     ours, theirs = pty.openpty()
     with os.fdopen(ours, "wb", 0) as keyboard, os.fdopen(theirs) as stdin:
@@ -126,7 +126,10 @@ def test_skip_leaves_out_a_resource_and_what_needs_it(app, tmp_path) -> None:
     assert {path for _, path, *_ in app.writes} == {f"{PREFIX}/reports"}
 
 
-@pytest.mark.parametrize(("number", "code"), [(signal.SIGINT, EXIT_INTERRUPTED), (signal.SIGTERM, EXIT_TERMINATED)])
+@pytest.mark.parametrize(
+    ("number", "code"),
+    [(signal.SIGINT, EXIT_INTERRUPTED), pytest.param(signal.SIGTERM, EXIT_TERMINATED, marks=pytest.mark.extended)],
+)
 def test_an_interrupt_during_a_create_leaves_nothing(app, tmp_path, number, code) -> None:
     def interrupt(method, path, _):
         if method == "POST" and path.endswith("/notes"):
@@ -147,6 +150,19 @@ def test_an_error_leaves_nothing(app, tmp_path, monkeypatch) -> None:
         new_api(app, tmp_path)
     assert app.writes
     assert app.objects == {}
+
+
+@pytest.mark.parametrize("status", [201, 303])
+def test_an_object_whose_id_is_only_in_a_header_is_deleted(app, tmp_path, status) -> None:
+    def create(method, path, sent):
+        if method != "POST":
+            return None
+        return status, b"", {"Location": f"{app.url}{path}{app.create('/folders/', sent)[1]['id']}/"}
+
+    app.description, app.intercept = description(FOLDERS), create
+    with pytest.raises(NewFilesError, match="no resource could be proved"):
+        new_api(app, tmp_path)
+    assert ([method for method, *_ in app.writes], app.objects) == (["POST", "DELETE"], {})
 
 
 def test_objects_that_cannot_be_deleted_are_listed(app, tmp_path, capsys) -> None:
@@ -245,7 +261,7 @@ def test_a_file_with_the_prefix_in_the_host(app, tmp_path, servers, path) -> Non
         ("/openapi.json", {"command": f"serve {{port}} {SECRET}", "headers": [LOGIN]}, "env.NAME"),
     ],
 )
-def test_bad_arguments_get_one_message(app, tmp_path, monkeypatch, source, given, said) -> None:
+def test_bad_arguments_get_one_message(app, tmp_path, monkeypatch, *, source, given, said) -> None:
     monkeypatch.chdir(tmp_path)
     Path("api.json").write_text(json.dumps(description()))
     Path("empty.json").write_text(json.dumps(description({"/health": {"get": {}}})))
@@ -307,6 +323,20 @@ def test_with_a_command_the_plan_starts_and_kills_the_application(tmp_path) -> N
     assert run("swarmproof", "run", "load/plan.toml", "--dry-run", directory=tmp_path).returncode == 0
 
 
-def test_a_command_that_fails_gets_a_message(tmp_path) -> None:
-    with pytest.raises(NewFilesError, match="app"):
+@pytest.mark.extended
+def test_the_plan_of_a_command_is_valid_under_its_kill(tmp_path, monkeypatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    command = f"{shlex.join([sys.executable, application.__file__])} {{port}} {{data}}"
+    new_api("/openapi.json", tmp_path, command=command)
+    plan = tmp_path / "plan.toml"
+    plan.write_text(plan.read_text().replace('"15s"', '"4s"').replace('after = "2s"', 'after = "200ms"'))
+    done = run("swarmproof", "run", "plan.toml", "-t", "10s", "-u", "4", directory=tmp_path)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_a_command_that_fails_gets_a_message_and_leaves_nothing(tmp_path, monkeypatch) -> None:
+    monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
+    with pytest.raises(NewFilesError, match="exited with code 1") as error:
         new_api("/openapi.json", tmp_path, command="false {port}")
+    assert str(tmp_path) not in str(error.value)
+    assert list(tmp_path.iterdir()) == []

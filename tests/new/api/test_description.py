@@ -109,6 +109,17 @@ def test_merge_keys_copy_a_limited_number_of_members() -> None:
         parse(f"{HEAD}a: &a {{{wide}}}\nb: [{'{<<: *a}, ' * 600}]".encode(), "it")
 
 
+def test_references_that_multiply_the_work_end_with_a_message(monkeypatch) -> None:
+    monkeypatch.setattr("swarmproof.new._api.description._MAX_STEPS", 100_000)
+    wide = [{"type": "array", "properties": {f"p{n}": TEXT for n in range(500)}} for _ in range(60)]
+    paths = {key: one for n in range(500) for key, one in resource(f"/a{n}", f"/a{n}/{{id}}").items()}
+    for item in paths.values():
+        if "post" in item:
+            item["post"] = {"requestBody": {"schema": {"allOf": wide}}}
+    with pytest.raises(NewFilesError, match="repeat too much"):
+        candidates(paths)
+
+
 @pytest.mark.parametrize(
     ("url", "prefix"),
     [
