@@ -91,7 +91,7 @@ class Auditor:
                 self.declared.login(client)
                 sent = client.prepare_request(requests.Request("GET", client.base_url + self.declared.routes.create))
                 headers = tuple((name.lower(), str(value)) for name, value in sent.headers.items())
-                query = tuple(dict(client.params).items())  # type: ignore[arg-type]
+                query = tuple(dict(client.params).items())
                 self._given_login = Login(client.base_url, headers, query, client.verify or False, client.cert)
         return self._given_login
 
@@ -256,7 +256,8 @@ class Auditor:
         return is_object and not self.proof.shows_absence(read.status, read.document)
 
     def _get(self, login: Login, key: str) -> Exchange:
-        api = self._apis[login] = self._apis.pop(login, None) or Api(login.session(), login.base_url)
+        api = self._apis.pop(login) if login in self._apis else Api(login.session(), login.base_url)
+        self._apis[login] = api  # the latest comes last
         if len(self._apis) > _MAX_SESSIONS:
             self._apis.pop(next(iter(self._apis))).session.close()
         path = quote(key) + "/" * self.declared.routes.item.endswith("/")

@@ -100,7 +100,8 @@ def _race(auditor: Auditor) -> None:
 
 def _read_list(auditor: Auditor) -> None:
     """Record the tokens of the listed objects whose ids no create returned."""
-    declared, strangers, problem = auditor.declared, {}, ""
+    declared, problem = auditor.declared, ""
+    strangers: dict[str | int, dict[str, str]] = {}
     known = {key.rpartition("/")[2] for key in auditor.refs}
     id_path = declared.routes.ids[-1] if declared.routes.ids else declared.routes.names[-1]
     try:

@@ -59,6 +59,8 @@ class Request:
             return (403 if self.has("forbidden") else 404), {}
         if self.method == "GET":
             is_stale = self.has("cached") and self.headers.get("X-Cached")
+            if is_stale:
+                DAMAGE[self.name]["stale_reads"] += 1
             return 200, OLD.get((self.place, key), row) if is_stale else row
         if self.method == "DELETE" or action == ["archive"]:
             return self.delete(key)
