@@ -57,6 +57,10 @@ def fields_of(values: Values | None) -> Iterable[tuple[str, str]]:
     return zip(parts, parts, strict=False)
 
 
+def tokens_of(values: Values | None) -> list[str]:
+    return values.split("\t")[1::2] if values else []
+
+
 def token_of(value: object, field: str = WHOLE) -> str:
     """7, 7.0, "7" and b"7" are equal, and so are True and 1. Errors: TypeError."""
     if value is None:

@@ -15,9 +15,9 @@ class Edit(Write):
 
     def __init__(self, writer: Writer, key: object, place: Hashable, values: Values | None) -> None:
         super().__init__(writer, key, place, values)
-        # A failed precondition is the only error that certainly changes nothing.
-        failed_precondition = {412} - set(writer.statuses.acknowledged)
-        self._statuses = writer.statuses._replace(refused={*writer.statuses.refused, *failed_precondition})
+        # Other errors may follow a partial change. A deletion that found nothing must not excuse a lost write.
+        certain = {412} - set(writer.statuses.acknowledged) | (set() if values is not None else {404, 410})
+        self._statuses = writer.statuses._replace(refused={*writer.statuses.refused, *certain})
 
     def __str__(self) -> str:
         raise TypeError("use `with ledger.change(ref, value):` or `with ledger.delete(ref):`")

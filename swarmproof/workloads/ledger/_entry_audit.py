@@ -4,6 +4,7 @@ import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from functools import cached_property
 from typing import Final
 
 from swarmproof.judge.checker import Asked
@@ -22,14 +23,35 @@ from swarmproof.workloads.ledger._value_check import (
     Finding,
     ValueCheck,
 )
-from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, FinalRead, LedgerHistory, Writes, _Step
+from swarmproof.workloads.ledger.history import (
+    ACKNOWLEDGED,
+    INDETERMINATE,
+    REFUSED,
+    FinalRead,
+    LedgerHistory,
+    Writes,
+    _Step,
+)
 from swarmproof.workloads.ledger.tally import Tally
 
 KINDS: Final = (LOST_EDITS, CAME_BACK, WRONG_CONTENTS, REFUSED_EDITS, STALE_READS)
 _NULL: Final = values_of(None)
+_NOT_FOUND: Final = re.compile(r"(?:->|,) (?:404|410)\b")
 _STOPPED: Final = re.compile(r"^$|ended by GreenletExit$")
 #: A step that is in flight when a fault begins has been sent at most so long before.
 _IN_FLIGHT_NS: Final = 1_000_000_000
+
+
+def reopen_deletions(steps: list[_Step], asked: Asked) -> None:
+    """Make a deletion that found nothing indeterminate if a proxy may have sent it twice: in a fault, or when slow."""
+    for place, step in enumerate(steps):
+        if step.outcome == REFUSED and step.kind == _DELETE and _NOT_FOUND.search(step.request):
+            in_fault = (
+                step.call_ns <= (one.healed_ns or LARGEST) and step.return_ns >= one.requested_ns
+                for one in asked.faults
+            )
+            if step.return_ns - step.call_ns > _IN_FLIGHT_NS or any(in_fault):
+                steps[place] = step._replace(outcome=INDETERMINATE, return_ns=LARGEST)
 
 
 def release_deleted(entries: Sequence[Entry], outcomes: Ints) -> list[int]:
@@ -58,9 +80,15 @@ class EntryAudit:
         self.unmatched = Counter[str]()
         #: The number of deleted entries whose ids may belong to others now.
         self.reused_ids = 0
+        #: The number of absent entries that an indeterminate deletion excuses.
+        self.maybe_deleted = 0
         self.values = ValueCheck(ledger.read.call_ns, self._within_ns)
         found = [one for entry in entries for one in self._check(entry)]
         found += self._proved(self.values.findings())
+        if self.values.unseen_edits and not self.values.seen_edits and not self._is_follower:
+            self.gap = (
+                self.gap or "every edit was replaced or deleted before a read showed it; keep some, or call saw()"
+            )
         self.findings: dict[str, list[Finding]] = {kind: [] for kind in KINDS}
         counted_once: set[tuple[str, str, int]] = set()
         for one in sorted(map(self._lost_in_fault, found), key=lambda one: one.step.call_ns):
@@ -76,11 +104,12 @@ class EntryAudit:
             self.reused_ids += 1
             exists, final = False, None
         deletion = entry.final_deletion() if deletions else None
+        self.maybe_deleted += bool(deletions) and not exists and all(one.outcome != ACKNOWLEDGED for one in deletions)
         if deletion and exists:
             if deletion.return_ns < self._read.call_ns:
                 yield Finding(CAME_BACK, entry, deletion, self._final)
             final = None
-        elif not exists and entry.row is None and entry.key not in self._listed_before:
+        elif not exists and entry.row is None and not self._was_there(entry):
             kind = _DELETE if deletions else _CHANGE
             self.unmatched.update(one.kind for one in entry.steps if one.kind == kind and one.outcome == ACKNOWLEDGED)
         elif not (exists or deletions) and self._is_optional(entry):  # but a change shows that it existed
@@ -88,8 +117,16 @@ class EntryAudit:
             yield from (Finding(LOST_EDITS, entry, one, self._final) for one in done)
         if not self._is_follower and entry.has_reads:
             entry = self._without_absences(entry)
+            if deletions:
+                entry = self._without_successors(entry, deletions[0].call_ns)
             yield from self._stale_existence(entry, deletions, deletion, exists)
         self.values.add(entry, final, with_reads=not self._is_follower)
+
+    def _was_there(self, entry: Entry) -> bool:
+        """Return whether an entry of others is known to have existed under a key that the reader uses."""
+        if self._read.how.lookup:
+            return any(step.kind == _SAW and step.values != _NULL for step in entry.steps)
+        return entry.key in self._listed_before
 
     def _is_optional(self, entry: Entry) -> bool:
         """Return whether the final read could show an entry whose write is indeterminate, or preceded the test."""
@@ -111,12 +148,28 @@ class EntryAudit:
         """Return whether the id of a deleted entry may have been given to one that this test does not know."""
         if not self._counted.by_id or self._read.stored or entry.row is None:
             return False
-        written = {(name, digest_of(token)) for one in entry.edits() for name, token in fields_of(one.values)}
-        if written and final is not None:
-            return written.isdisjoint((name, digest_of(token)) for name, token in fields_of(final))
+        if not (self._writes.ids[entry.row] or "").isdecimal():  # only counters repeat themselves
+            return False
+        if final is not None and any(one.values for one in entry.edits()):
+            return _is_foreign(entry, final)
         deleted_ns = entry.deletions()[0].call_ns
         writes = self._writes
         return any(one is None and writes.return_ns[row] > deleted_ns for row, one in enumerate(writes.ids))
+
+    def _without_successors(self, entry: Entry, deleted_ns: int) -> Entry:
+        """Leave out the reads after a deletion that may have shown another entry under the same id."""
+        server_id = None if entry.row is None else self._writes.ids[entry.row]
+        is_reused = server_id is not None and self._id_uses[server_id] > 1
+
+        def is_kept(step: _Step) -> bool:
+            is_later = step.kind == _SAW and step.return_ns >= deleted_ns
+            return not (is_later and step.values is not None and (is_reused or _is_foreign(entry, step.values)))
+
+        return replace(entry, steps=list(filter(is_kept, entry.steps)))
+
+    @cached_property
+    def _id_uses(self) -> Counter[str | None]:
+        return Counter(self._writes.ids)
 
     @staticmethod
     def _without_absences(entry: Entry) -> Entry:
@@ -173,6 +226,13 @@ class EntryAudit:
             if name == one.field
         )
         return one if digest_of(one.written) in map(digest_of, shown) else one._replace(kind=LOST_EDITS)
+
+
+def _is_foreign(entry: Entry, values: Values) -> bool:
+    """Return whether some field has a value that was never written to this entry."""
+    written = {(name, digest_of(token)) for one in entry.edits() for name, token in fields_of(one.values)}
+    names = {name for name, _ in written}
+    return any(name in names and (name, digest_of(token)) not in written for name, token in fields_of(values))
 
 
 def step_counts(steps: Sequence[_Step]) -> dict[str, int]:

@@ -75,7 +75,8 @@ def why_valid(facts: Mapping[str, Any], compared: int) -> str:
     nouns = {"acknowledged": "write", "changes": "edit", "deletions": "deletion"}
     *others, last = [plural(facts[kind], noun) for kind, noun in nouns.items() if facts.get(kind)]
     listed = f"{', '.join(others)} and {last}" if others else last
-    return f"{listed} all took effect" + (f", with the right contents in {entries(compared)}" if compared else "")
+    contents = f", and the right contents in {entries(compared)}" if compared else ""
+    return f"after {listed}, the final read has the right entries{contents}"
 
 
 def observations(name: str, ledger: LedgerHistory, audit: EntryAudit | None, asked: Asked) -> Iterator[Observation]:
@@ -109,6 +110,10 @@ def not_checked(name: str, ledger: LedgerHistory, audit: EntryAudit | None) -> I
         yield f"wrong contents of {entries(count)} in {name} whose first value is not known"
     if how.lookup and (count := audit.unmatched[_DELETE]):
         yield f"whether the lookup of {name} ever found {entries(count, 'deleted ')} that this test did not write"
+    if (count := audit.values.unseen_edits) and not (ledger.follows or audit.findings[LOST_EDITS]):
+        yield f"{plural(count, 'edit')} of {name} that no read showed before another edit or a deletion"
+    if count := audit.maybe_deleted:
+        yield f"whether {entries(count, 'absent ')} of {name} had been lost before an indeterminate deletion"
     if audit.reused_ids:
         yield f"whether {entries(audit.reused_ids, 'deleted ')} of {name} came back: others may have their ids"
 

@@ -1,26 +1,26 @@
 """Keeps what the script itself deleted or changed, outside a ledger's blocks, from being blamed on the application."""
 
-from collections.abc import Sequence
+from collections.abc import Collection
 from typing import NamedTuple
 
 import numpy as np
 
 from swarmproof.judge.checker import Asked
 from swarmproof.judge.verdict import plural
-from swarmproof.records.ledgers import _CHANGE, _DELETE, _SAW, Reading
+from swarmproof.records.ledgers import _CHANGE, _DELETE, Reading
 from swarmproof.workloads.ledger._entry_audit import EntryAudit
 from swarmproof.workloads.ledger._entry_evidence import entries
 from swarmproof.workloads.ledger._untracked import untracked
 from swarmproof.workloads.ledger._value_check import LOST_EDITS, STALE_READS, WRONG_CONTENTS
-from swarmproof.workloads.ledger.history import Writes, _Step
+from swarmproof.workloads.ledger.history import LedgerHistory
 from swarmproof.workloads.ledger.tally import Tally
 
 
 class Excuses(NamedTuple):
     """Each method removes the findings that are in doubt, and returns why the check is then incomplete."""
 
-    writes: Writes
-    steps: Sequence[_Step]
+    ledger: LedgerHistory
+    everyone: Collection[LedgerHistory]
     how: Reading
     edits: EntryAudit | None
 
@@ -32,7 +32,7 @@ class Excuses(NamedTuple):
         count, what = self._untracked(_DELETE) if len(rows) or is_unproved else (0, "")
         if not (count and len(rows)):
             return what if count else ""
-        call = np.asarray(self.writes.call_ns)[rows]
+        call = np.asarray(self.ledger.writes.call_ns)[rows]
         distances = [np.abs(call - fault.effect_ns) for fault in asked.faults] or [-call]
         counted.visible[rows[np.argsort(-np.min(distances, axis=0), kind="stable")[:count]]] = False
         return f"{plural(min(count, len(rows)), 'missing write')} may have been deleted: {what}"
@@ -53,8 +53,7 @@ class Excuses(NamedTuple):
 
     def _untracked(self, kind: str) -> tuple[int, str]:
         """Count the changes or deletions that are recorded for no entry, and say what they were."""
-        descriptions = filter(None, self.writes.requests), (one.request for one in self.steps if one.kind != _SAW)
-        count, name = untracked(kind, self.how.edit_requests, *descriptions)
+        count, name = untracked(kind, self.how.edit_requests, self.ledger, self.everyone)
         unmatched = self.edits.unmatched[kind] if self.edits else 0
         if count:
             return count + unmatched, f"{plural(count, 'request')} {name} succeeded outside a {kind}() block"

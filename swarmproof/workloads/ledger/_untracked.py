@@ -1,17 +1,20 @@
 """Deletions and edits that the script made outside a ledger's blocks. They show in Locust's statistics."""
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Final
 
-from swarmproof.records.ledgers import _CHANGE, _DELETE
+from swarmproof.records.ledgers import _CHANGE, _DELETE, _SAW, WRITE
 from swarmproof.redaction import redact
+from swarmproof.workloads.ledger.history import LedgerHistory
 
-_VERBS: Final = "delete|remove|destroy|purge"
+_DELETING: Final = "delete|remove|destroy|purge"
+_CHANGING: Final = "edit|update|modify|rename|change"
+_VERBS: Final = f"{_DELETING}|{_CHANGING}"
 #: By kind of step, the names of its requests, and those requests in the description of a block.
 _NAMES: Final = {
-    _DELETE: re.compile(rf"^DELETE |^(?!GET ).*[ /_.](?:{_VERBS})(?![a-z])", re.IGNORECASE),
-    _CHANGE: re.compile(r"^(?:PUT|PATCH) "),
+    kind: re.compile(rf"^(?:{methods}) |^(?!GET ).*[ /_.](?:{verbs})(?![a-z])", re.IGNORECASE)
+    for kind, methods, verbs in ((_DELETE, "DELETE", _DELETING), (_CHANGE, "PUT|PATCH", _CHANGING))
 }
 _SUCCESS: Final = re.compile(r"(?:->|,) [23]\d\d\b")
 _NOUN: Final = re.compile(rf"(?<=/)(?!(?:{_VERBS}|id)\b)([a-z_-]+?)(?:e?s)?(?=[/. ?]|$)", re.IGNORECASE)
@@ -29,21 +32,38 @@ def successes(stats: Any) -> list[tuple[str, int]]:
 
 
 def untracked(
-    kind: str, names: Iterable[Sequence[Any]], writes: Iterable[str], edits: Iterable[str]
+    kind: str, names: Iterable[Sequence[Any]], ledger: LedgerHistory, everyone: Iterable[LedgerHistory]
 ) -> tuple[int, str]:
     """Return how many requests of this kind succeeded outside the blocks, and the name of most of them.
 
-    `writes` and `edits` are the descriptions of the blocks. A name with a path counts if it ends in a noun of theirs.
+    A name with a path counts if it ends in a noun of this ledger's requests.
     """
     matching = [(str(name), int(count)) for name, count in names if _NAMES[kind].search(name)]
     if not matching:
         return 0, ""
-    parts = [part for text in (*writes, *edits) for part in text.split("; ")]
-    nouns = {noun.lower() for shape in {re.sub(r"\d", "0", part) for part in parts} for noun in _NOUN.findall(shape)}
+    shapes = {re.sub(r"\d", "0", text) for text, _ in _blocks(ledger)}
+    nouns = {noun.lower() for shape in shapes for noun in _NOUN.findall(shape)}
     related = [one for one in matching if not nouns or _last_noun(one[0]) in (None, *nouns)]
-    tracked = sum(1 for part in parts if _NAMES[kind].search(part) and _SUCCESS.search(part))
-    count = sum(one[1] for one in related) - tracked
+    count = min(
+        sum(one[1] for one in related) - _tracked(kind, ledger),
+        sum(one[1] for one in matching) - sum(_tracked(kind, one) for one in everyone),
+    )
     return (count, max(related, key=lambda one: one[1])[0]) if count > 0 else (0, "")
+
+
+def _blocks(ledger: LedgerHistory) -> Iterator[tuple[str, str]]:
+    """Yield the description and kind of each block."""
+    yield from ((text, WRITE) for text in ledger.writes.requests if text)
+    yield from ((step.request, step.kind) for step in ledger._steps if step.kind != _SAW)
+
+
+def _tracked(kind: str, ledger: LedgerHistory) -> int:
+    """A block has its request's path, not its name, so one of this kind counts whatever its path."""
+    total = 0
+    for text, of_block in _blocks(ledger):
+        done = [part for part in text.split("; ") if _SUCCESS.search(part)]
+        total += sum(1 for part in done if _NAMES[kind].search(part)) or (of_block == kind and bool(done))
+    return total
 
 
 def _last_noun(name: str) -> str | None:

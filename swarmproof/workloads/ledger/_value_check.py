@@ -10,7 +10,7 @@ from swarmproof.judge.lost_writes import lost_writes
 from swarmproof.judge.order.lineage import trace
 from swarmproof.judge.stale_reads import _overwritten_reads
 from swarmproof.judge.unwritten_values import unwritten_values
-from swarmproof.records._entry_values import Values, digest_of, fields_of
+from swarmproof.records._entry_values import Values, digest_of, fields_of, tokens_of
 from swarmproof.records.ledgers import _CHANGE, _SAW, READ, WRITE
 from swarmproof.records.operations import FAIL, INFO, OK, Operation
 from swarmproof.workloads.ledger._entries import Entry
@@ -57,12 +57,15 @@ class ValueCheck:
         self.matched: dict[str, set[str]] = {READ: set(), _SAW: set()}
         #: How many entries were compared with the final read, and how many had a field with an unknown first value.
         self.compared = self.with_unknown_start = 0
+        #: The numbers of acknowledged changes whose value some read has shown, and of the others.
+        self.seen_edits = self.unseen_edits = 0
         self._pending: list[_Key] = []
         self._size = 0
         self._findings: list[Finding] = []
 
     def add(self, entry: Entry, final: Values | None, *, with_reads: bool) -> None:
         """`final` is what the final read showed, if it had the entry."""
+        self._count_seen(entry, final)
         if self._is_sequential(entry, final, with_reads=with_reads):
             return
         keys: dict[str, _Key] = {}
@@ -90,6 +93,17 @@ class ValueCheck:
     def findings(self) -> list[Finding]:
         self._check_pending()
         return self._findings
+
+    def _count_seen(self, entry: Entry, final: Values | None) -> None:
+        shown = set(tokens_of(final))
+        if entry.has_reads:
+            shown.update(part for step in entry.steps if step.kind == _SAW for part in tokens_of(step.values))
+        for kind, _, values, _, _, outcome, _, _ in entry.steps:
+            if kind == _CHANGE and outcome == ACKNOWLEDGED:
+                if shown.isdisjoint(tokens_of(values)):
+                    self.unseen_edits += 1
+                else:
+                    self.seen_edits += 1
 
     def _is_sequential(self, entry: Entry, final: Values | None, *, with_reads: bool) -> bool:
         """Pass an entry whose edits followed each other, and whose reads show just that. Most entries are like this."""

@@ -1,7 +1,7 @@
 """One check for each ledger: an acknowledged write exists once, a refused one never, any other at most once."""
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -35,7 +35,7 @@ from swarmproof.records.ledgers import (
 from swarmproof.workloads.ledger import _entry_evidence, _indeterminate
 from swarmproof.workloads.ledger._doubts import undecided_among, why_undecided
 from swarmproof.workloads.ledger._entries import Entry, entries_of
-from swarmproof.workloads.ledger._entry_audit import EntryAudit, release_deleted, step_counts
+from swarmproof.workloads.ledger._entry_audit import EntryAudit, release_deleted, reopen_deletions, step_counts
 from swarmproof.workloads.ledger._excuses import Excuses
 from swarmproof.workloads.ledger._value_check import CAME_BACK, LOST_EDITS, STALE_READS, WRONG_CONTENTS
 from swarmproof.workloads.ledger.attempts import had_success
@@ -69,14 +69,21 @@ def check_ledgers(ledgers: Mapping[str, LedgerHistory], asked: Asked) -> list[Ch
     while waiting:
         name = min(waiting, key=lambda one: waiting[one].follows in waiting)
         ledger = waiting.pop(name)
-        audits[name] = _Audit(name, ledger, audits.get(ledger.follows or ""), asked)
+        audits[name] = _Audit(name, ledger, audits.get(ledger.follows or ""), asked, ledgers.values())
     return [audit.as_check() for audit in audits.values()]
 
 
 class _Audit:
     """`tally` is None if nothing can be counted. `gap` is why finding no violation would prove nothing."""
 
-    def __init__(self, name: str, ledger: LedgerHistory, leader: "_Audit | None", asked: Asked) -> None:
+    def __init__(
+        self,
+        name: str,
+        ledger: LedgerHistory,
+        leader: "_Audit | None",
+        asked: Asked,
+        everyone: Collection[LedgerHistory],
+    ) -> None:
         self.name, self.ledger, self.asked = name, ledger, asked
         self.how = ledger.read.how if ledger.read else Reading()
         self.writes: Writes = leader.writes if leader else ledger.writes
@@ -88,6 +95,7 @@ class _Audit:
         self._undecided, self._interrupted = "", 0
         #: The number of a follower's entries whose writes cannot be looked for in the other ledger, for lack of an id.
         self._unmatched = 0
+        reopen_deletions(ledger._steps, asked)
         self._entries: Sequence[Entry] = leader._entries if leader else entries_of(ledger)
         self._steps: Sequence[_Step] = leader._steps if leader else ledger._steps
         self._edits: EntryAudit | None = None
@@ -132,7 +140,7 @@ class _Audit:
         self._undecided = "" if ledger.follows else why_undecided(self.writes, counted, asked)
         self.gap = self.gap or self._undecided
         if not leader:
-            excuses = Excuses(self.writes, self._steps, self.how, self._edits)
+            excuses = Excuses(ledger, everyone, self.how, self._edits)
             reasons = excuses.for_missing_writes(counted, asked), excuses.for_other_contents(), self.gap
             self.gap = next(filter(None, reasons), "")
         if self._edits:

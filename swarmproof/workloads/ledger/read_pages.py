@@ -88,6 +88,7 @@ def why_truncated(
     old_rows: int = 0,
     most_rows: int = 0,
     is_whole: bool = False,
+    has_deletions: bool = False,
 ) -> str:
     """Why the writes missing from a list of `rows` values may exist nevertheless; "" if nothing suggests that.
 
@@ -120,7 +121,7 @@ def why_truncated(
     if is_oldest and any(abs(first_missing_ns - at_ns) <= _NEAR_FAULT_NS for at_ns in faults_ns):
         return ""  # nothing was stored from that fault on
     full = sum(sample.rows == rows and sample.at_ns < by_time[-3:][0].at_ns for sample in samples)
-    if full >= (1 if is_slice or is_round else 2):
+    if full >= (1 if is_slice or is_round else 2) and not has_deletions:
         return f"the list stayed at {rows} values while writes were acknowledged, which looks like one page; {_ADVICE}"
     return ""
 

@@ -3,6 +3,7 @@
 import functools
 import time
 from collections.abc import Collection, Sequence
+from itertools import chain
 from typing import TYPE_CHECKING, ClassVar, Final
 
 import gevent
@@ -221,8 +222,15 @@ class FinalRead:
                 "before the load began, so old rows cannot be told from new ones; use the refs that write() generates"
             )
         if not self.reader.is_proved:  # a short test may end before the proof
-            if write := next(filter(snapshot.has, self._expected), None):
+            edited = [one for one in self._writes if one.ref in self._edits.optional]
+            listed = (one for one in self._edits.adopted if one.ref in self.reader.baseline)
+            if write := next(chain(filter(snapshot.has, [*self._expected, *edited]), listed), None):
                 log.proof(write.ref)
+            elif edited and not (self._expected or self.error):
+                log.proof(
+                    None,
+                    error=f"it found no entry before all had been deleted, among {snapshot.rows} values; keep some",
+                )
             else:
                 log.proof(None, error=self.error or why_unproved(self._expected, snapshot))
         if self.error:
@@ -289,6 +297,7 @@ class FinalRead:
             within_ns=int(self._within_s * 1e9),
             most_rows=self._most_rows,
             is_whole=self.snapshot.is_whole,
+            has_deletions=bool(self._edits.optional),
         )
 
     def _why_still_changing(self) -> str:

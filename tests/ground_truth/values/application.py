@@ -50,6 +50,8 @@ class Application:
     def _create(self, bug, table, id, body):
         if bug == "empties":
             body["file"] = self._damage(table, "wrong_contents", "")[1]
+        if bug == "drops":
+            return 201, self._damage(table, "lost", {"id": 0})[1]
         self._sql("INSERT INTO rows VALUES (?, ?, ?, ?, ?)", (table, id, body["ref"], body["state"], body["file"]))
         if bug == "mute":
             self._damage(f"{table}-events", "lost")

@@ -32,6 +32,7 @@ CASES = {
     "empties": Case("invalid", "empties", "fields"),
     "plain-read": Case("valid", reader="read"),
     "keeps-read": Case("invalid", "keeps", "read"),
+    "drops-read": Case("invalid", "drops", "read"),
     "stale-instance": Case("invalid", "stale-instance"),
     "untracked-delete": Case("unknown", reader="read", untracked="DELETE"),
     "untracked-patch": Case("unknown", untracked="PATCH"),

@@ -52,7 +52,7 @@ class Story:
             self.add(what, [0, chunk])
         how = Reading(**{"has_values": True, "proved_fields": ["", "a", "b"]} | how)._asdict()
         self.add("read", how | {"number": 0, "total": 2 * len(table)})
-        (check,) = check_ledgers(ledgers_in(self.events), asked or Asked(start_ns=0, _fault_windows=[]))
+        check, *_ = check_ledgers(ledgers_in(self.events), asked or Asked(start_ns=0, _fault_windows=[]))
         return check
 
     def found(self, table, asked=None, **how):
@@ -183,12 +183,37 @@ def test_a_reader_that_never_shows_a_written_value_proves_nothing():
     [
         (new().delete("7"), [], "unknown"),
         (new().change("7", "paid"), [], "unknown"),
-        (new().change("7", "paid").delete("7"), ["7"], "valid"),
+        (new().change("7", "paid").saw("7", "paid").delete("7"), ["7"], "valid"),
         (new().change("7", "paid"), ["7"], "invalid"),
     ],
 )
 def test_an_absent_entry_of_others_is_judged_only_if_it_was_listed(story, listed_before, verdict):
     assert story.check({"x": "new"}, listed_before=listed_before).verdict == verdict
+
+
+@pytest.mark.parametrize(("healed_ns", "expected"), [(90, {"lost": 1}), (105, {})])
+def test_a_deletion_that_found_nothing_excuses_a_loss_only_in_a_fault(healed_ns, expected):
+    story = new().write("y", "new").delete("x", "fail", request="DELETE /x -> 404", at=(100, 110))
+    asked = Asked(start_ns=0, faults=[FaultPeriod("kill app", 50, 50, healed_ns)])
+    assert story.found({"y": "new"}, asked) == expected
+
+
+@pytest.mark.parametrize("key", ["x", "7"])
+def test_a_read_of_a_reused_id_is_no_stale_read(key):
+    story = Story().write("x", "new", id="7").saw(key, "new").delete(key)
+    assert story.write("y", "new", id="7", at=(90, 120)).saw(key, "new", at=(100, 110)).found({"7": "new"}) == {}
+
+
+def test_edits_that_no_read_showed_prove_nothing():
+    assert new().write("y", "new").change("x", "paid").delete("x").check({"y": "new"}).verdict == "unknown"
+
+
+def test_the_blocks_of_another_ledger_excuse_nothing():
+    story = new().change("x", "paid", request="PATCH /orders/1 -> 200")
+    story.events.append(
+        made_event((1, "change", ["p", "\tv"], 1, 2, "ok", 0, "users", "PATCH /users/1 -> 200", 0, None))
+    )
+    assert story.found({"x": "new"}, edit_requests=[["PATCH edit", 2]]) == {"lost_edits": 1}
 
 
 def test_a_dead_worker_may_have_made_any_edit():
