@@ -20,8 +20,8 @@ _MAX_PARTS: Final = 64
 _MAX_MEMBERS: Final = 500
 #: Of a name, a reference or an operation's prose.
 _MAX_TEXT_CHARS: Final = 1000
-#: The members that all look-ups together may visit: ten times what the largest public descriptions need.
-_MAX_STEPS: Final = 3_000_000
+#: The members that all look-ups together may visit: over ten times what the largest public descriptions need.
+_MAX_STEPS: Final = 1_000_000
 _PREFIX: Final = re.compile(r"(/(?!\.+(/|$))[A-Za-z0-9_.~:@-]{1,100}){0,16}")
 
 

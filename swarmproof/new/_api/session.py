@@ -168,7 +168,7 @@ def needs_login(evidence: str, *, has_login: bool) -> NewFilesError:
 
 
 class OwnSession:
-    """Has the `request` method that the proof uses. It sends no write until `may_write` is set."""
+    """Has the methods of a session that the proof uses. It sends no write until `may_write` is set."""
 
     def __init__(self, origin: str, login: Login) -> None:
         self.origin, self.may_write, self.requests = origin, False, 0
@@ -251,6 +251,9 @@ class OwnSession:
             if self._is_object_sought:
                 self.unidentified.pop()
                 self._is_object_sought = False
+
+    def close(self) -> None:
+        self._http.close()
 
     def is_latest(self, path: str) -> bool:
         """Return whether this is the object of the latest create."""

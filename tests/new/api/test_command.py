@@ -189,10 +189,10 @@ def test_a_missing_or_wrong_login_gets_one_message(app, tmp_path, headers, said,
 @pytest.mark.parametrize("secret", [SECRET, "banana"])
 def test_the_login_and_control_characters_reach_no_file_or_output(app, tmp_path, capsys, secret) -> None:
     app.login = f"Bearer {secret}"
-    app.intercept = lambda _, path, __: path.endswith("/reports") and (400, f"\x1b[2J\x9b{secret}".encode())
+    app.intercept = lambda _, path, __: path.endswith("/reports") and (500, f"\x1b[2J\x9b{secret}".encode())
     new_api(app, tmp_path, headers=[f"Authorization: {app.login}"])
     said = "".join([*capsys.readouterr(), *(path.read_text() for path in tmp_path.iterdir())])
-    assert "returned 400" in said
+    assert "returned 500" in said
     assert "API_AUTHORIZATION" in said
     assert secret not in said
     assert said.replace("\n", "").isprintable()
