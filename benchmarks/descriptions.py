@@ -24,7 +24,7 @@ SIZE_BYTES = 20_000_000
 
 
 def resource(number: int) -> dict[str, Any]:
-    """Return the paths of one resource. Like public descriptions, they have about 35 bytes for each key or value."""
+    """Return the paths of one resource. As in public descriptions, much of their size is prose."""
     prose = "A sentence that explains this member to the people who read the documentation of the API. " * 2
     properties = {f"field{n}": {"type": "string", "description": prose} for n in range(8)}
 
