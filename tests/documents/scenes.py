@@ -370,8 +370,8 @@ SCENES["apis"] = Scene(
             'API_AUTHORIZATION="Bearer $TOKEN" swarmproof run plan.toml',
             'API_AUTHORIZATION="Bearer k9Qw7ZpX2mVb4TnR" swarmproof run plan.toml --dry-run',
         ),
-        Step('swarmproof new api /openapi.json --command "python3 app.py {port} {data}" --directory load --yes'),
-        Step("swarmproof run load/plan.toml", "swarmproof run load/plan.toml --dry-run"),
+        Step('swarmproof new api /openapi.json --command "python3 app.py {port} {data}" --directory api_test --yes'),
+        Step("swarmproof run api_test/plan.toml", "swarmproof run api_test/plan.toml --dry-run"),
     ),
 )
 SCENES["locustfiles"] = Scene(
