@@ -54,6 +54,10 @@ def _qualified(name: str, ledger: LedgerHistory, facts: ResourceFacts, check: Ch
         why = f"{grouped(len(facts.released))} of {plural(objects, 'object')} could not be checked: {reason}"
     elif check.verdict == VALID and facts.plan.get("has_list") and (not facts.listing or facts.listing["problem"]):
         why = f"the list could not be read: {facts.listing.get('problem', 'the run ended before')}"
+    elif check.verdict == UNKNOWN and "call saw()" in check.reason:  # a resource has no such method
+        reasons = [*(why for _, why in facts.skipped), *facts.proof["dropped"].values()]
+        why = f"no edit could be checked: {next(iter(reasons), 'edit a declared field, and read or keep the object')}"
+        return replace(check, reason=f"{name}: {why}")
     elif check.verdict == VALID and facts.released:
         return replace(check, reason=f"{check.reason}, except {plural(len(facts.released), 'object')} not checked")
     else:
