@@ -43,6 +43,8 @@ RACE_KINDS: Final = {FIELD_RACE: "field race", DELETE_RACE: "delete race", ETAG_
 UNTRIED_RACE: Final = "untried race"
 #: Fewer overlapping pairs without a finding are no pass. So many find a race of 15 % with a probability of 96 %.
 MIN_PAIRS: Final = 20
+#: The environment variable that names the search, such as "explore", in whose runs no race is tried.
+SEARCH_VARIABLE: Final = "SWARMPROOF_SEARCH"
 
 
 def begin_note(log: EventLog, name: str, note: str, **values: Any) -> int:

@@ -28,6 +28,7 @@ from swarmproof.exit_codes import (
 )
 from swarmproof.plan._redacted import format_without_secrets
 from swarmproof.plan.errors import PlanError
+from swarmproof.records._resource_notes import SEARCH_VARIABLE
 from swarmproof.records.periods import show_s
 from swarmproof.records.run_directory import RunDirectory, new_folder, point_latest_at, slug_of, write_atomically
 from swarmproof.redaction import redact
@@ -49,6 +50,8 @@ from swarmproof.search.variants import BasePlan, Values
 PLAN_TOML: Final = "plan.toml"
 #: The start, final reads and report of a small plan. Later estimates use the measured times.
 FIRST_OVERHEAD_S: Final = 3.0
+#: They vary the faults or the load, on which no race of a `Resource` depends. Its finding would be that of every run.
+_WITHOUT_RACES: Final = ("explore", "capacity")
 _NAME_CHARS: Final = 60
 _REASON_CHARS: Final = 200
 _UNFINISHED: Final = {
@@ -180,9 +183,10 @@ class Series:
         request |= {"directory": str(trial.directory), "file": base.file and str(base.file), "launch": base.launch}
         request["name"] = base.name
         request["options"]["only_summary"] = True
+        variables = self._variables | ({SEARCH_VARIABLE: self._command} if self._command in _WITHOUT_RACES else {})
         try:
             with self._showing(trial):
-                trial.result = run_in_child(request, self._variables, timeout=max(self.left_s, 0.001))
+                trial.result = run_in_child(request, variables, timeout=max(self.left_s, 0.001))
         except RunTimeout:
             self.say("     stopped at the end of the time budget; it does not count")
             raise OutOfTime from None

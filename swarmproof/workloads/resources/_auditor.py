@@ -27,6 +27,7 @@ from swarmproof.workloads.resources._documents import MISSING, leaves, token, va
 from swarmproof.workloads.resources._logins import Login
 from swarmproof.workloads.resources._proof import Objects, ResourceProof, Unproved, prove_resource
 from swarmproof.workloads.resources._routes import Matcher, key_of
+from swarmproof.workloads.resources._turns import TURNS
 
 #: During the load, which may disturb a proof. One more is made after it.
 _MAX_PROOFS: Final = 3
@@ -39,10 +40,18 @@ _MAX_SESSIONS: Final = 32
 _REFUSALS: Final = (400, 409, 422)
 
 
-class Auditor:
-    """Serves one test. It drives the ledger's reader."""
+class _Client(ReadClient):
+    """`scope` and `login` may write with it, beside the load."""
 
-    def __init__(self, declared: Declaration, phase: FinalReadPhase, log: EventLog) -> None:
+    def send(self, request: Any, **options: Any) -> Any:
+        with TURNS.take(request.method, is_own=True):
+            return super().send(request, **options)
+
+
+class Auditor:
+    """Serves one test. It drives the ledger's reader. All resources share `proving`, so that proofs take turns."""
+
+    def __init__(self, declared: Declaration, phase: FinalReadPhase, log: EventLog, proving: RLock) -> None:
         self.declared, self.phase, self.log, self.name = declared, phase, log, declared.ledger.name
         self.proof: ResourceProof | None = None
         self.failure = "the script created no object; check the paths, and use self.client"
@@ -53,7 +62,7 @@ class Auditor:
         self._given_scope: dict[str, Any] | None = None
         self._given_login: Login | None = None
         self._renews_all = False
-        self._proofs, self._lock = 0, RLock()
+        self._proofs, self._lock, self._proving = 0, RLock(), proving
         self._attempt: gevent.Greenlet | None = None
         #: For the current read: by path, the ref of its latest create; and by login, its paths and its session.
         self.refs: dict[str, str] = {}
@@ -97,7 +106,7 @@ class Auditor:
 
     def client(self, login: Login) -> ReadClient:
         """Return a session for the script's functions."""
-        client = ReadClient(self.phase.environment, self.declared.ledger.host or login.base_url)
+        client = _Client(self.phase.environment, self.declared.ledger.host or login.base_url)
         client.headers.update(dict(login.headers))
         client.params, client.verify, client.cert = dict(login.query), login.verify, login.cert
         return client
@@ -143,7 +152,7 @@ class Auditor:
         return Objects(api, self.declared.routes, self._body(scope), scope, self.declared.ledger.within_s)
 
     def prove(self, reader: Reader) -> bool:
-        """Start an attempt, beside those of other resources. Returns whether no further one is needed."""
+        """Start an attempt, which waits for its turn. Returns whether no further one is needed."""
         if self._attempt is None or self._attempt.ready():
             if self.proof is not None or self._proofs >= _MAX_PROOFS:
                 reader.is_proved = self.proof is not None
@@ -158,8 +167,10 @@ class Auditor:
         self._prove(is_last=True)
 
     def _prove(self, *, is_last: bool) -> None:
-        with self._lock:
-            if self.proof is None and self._examples:
+        if self.proof is not None or not self._examples:
+            return
+        with self._proving, self._lock:
+            if self.proof is None:
                 self._proofs += 1
                 self._try_proof()
                 if self.proof is None and is_last:
@@ -287,7 +298,8 @@ class Auditor:
         routes = self.declared.routes
         beside = Matcher(routes).placeholders(quote(key))
         why = ""
-        for scope in ({name: beside.get(name) for name in routes.scope}, self.scope())[: 1 + bool(routes.scope)]:
+        own = self.scope()  # it may also have values that only `example` uses
+        for scope in (own | {name: beside.get(name) for name in routes.scope}, own)[: 1 + bool(routes.scope)]:
             objects = self.objects(login, scope)
             try:
                 self._borrowed.add(key_of(objects.create().path))

@@ -18,6 +18,7 @@ from locust import events
 from swarmproof.locust_adapter._session_calls import intercept, intercept_stock_sessions
 from swarmproof.records.recorder import recorder
 from swarmproof.workloads.resources._api import parsed
+from swarmproof.workloads.resources._turns import TURNS
 
 _REQUEST_LINE: Final = re.compile(rb"(POST|PUT|PATCH|DELETE) (?:https?://[^/ ]+)?(/[^ ?#]{0,2000})")
 _OWN_CLIENT: Final = "swarmproof.users.http.session"
@@ -99,7 +100,7 @@ def _on_call(session: Any, arguments: dict[str, Any], send: Callable[[], Any]) -
     is_owned = any(watcher.owns(call) for watcher in WATCHERS.values())
     for watcher in WATCHERS.values():
         send = functools.partial(watcher.around, call, send, is_owned=is_owned)
-    with covered():
+    with covered(), TURNS.take(call.method, is_own=False):
         return send()
 
 

@@ -1,9 +1,12 @@
 """The steps of the resources around the final read of the ledgers: a late proof before it, lists and races after it."""
 
 import itertools
+import os
 from collections.abc import Iterable, Sequence
 from dataclasses import asdict
 from typing import Any, ClassVar, Final
+
+from gevent.lock import RLock
 
 from swarmproof.fleet._final_reads.phase import READERS, FinalReader, FinalReadPhase
 from swarmproof.records import _resource_notes as notes
@@ -18,8 +21,9 @@ from swarmproof.workloads.resources._auditor import Auditor
 from swarmproof.workloads.resources._declaration import Declaration
 from swarmproof.workloads.resources._documents import is_token, leaves, value_at
 from swarmproof.workloads.resources._logins import mail
-from swarmproof.workloads.resources._races import RaceResult, Races
+from swarmproof.workloads.resources._races import Budget, RaceResult, Races
 from swarmproof.workloads.resources._routes import key_of
+from swarmproof.workloads.resources._turns import TURNS
 
 _PROCESS: Final = "resource-reads"
 #: So many objects of a list are looked at, and so many that no create accounts for are recorded.
@@ -39,8 +43,9 @@ class ResourceProofs(FinalReader):
     def __init__(self, phase: FinalReadPhase) -> None:
         super().__init__(phase)
         log = EventLog(phase.run.events_dir / f"{_PROCESS}.msgpack", _PROCESS)
+        proving, TURNS.runner = RLock(), phase.environment.runner
         for name, declared in self.resources.items():
-            auditor = self.auditors[name] = declared.ledger._driver = Auditor(declared, phase, log)
+            auditor = self.auditors[name] = declared.ledger._driver = Auditor(declared, phase, log, proving)
             mail().receivers[name] = auditor.receive
             LedgerLog(log, name)._declare_edits(reads_may_be_stale=True)
             races = list(notes.RACE_KINDS) if declared.races else []
@@ -72,15 +77,24 @@ class ResourceRaces(FinalReader):
                 auditor.close()
                 if auditor.proof and auditor.declared.listing is not None:
                     _read_list(auditor)
-            for auditor in auditors:
-                if auditor.proof and auditor.declared.races:
-                    _race(auditor)
+            raced = [auditor for auditor in auditors if auditor.proof and auditor.declared.races]
+            budget = Budget(len(raced) * len(notes.RACE_KINDS))
+            for auditor in raced:
+                if search := os.environ.get(notes.SEARCH_VARIABLE):
+                    _omit_races(auditor, f"`{search}` tries no races; `swarmproof run` does")
+                else:
+                    _race(auditor, budget)
         finally:
             for log in {auditor.log for auditor in auditors}:
                 log.close()
 
 
-def _race(auditor: Auditor) -> None:
+def _omit_races(auditor: Auditor, why: str) -> None:
+    for race in notes.RACE_KINDS:
+        notes.add_note(auditor.log, auditor.name, notes.RACE, **asdict(RaceResult(race, why_not=why)))
+
+
+def _race(auditor: Auditor, budget: Budget) -> None:
     assert auditor.proof is not None
     auditor.phase.say(f"resource {auditor.name}: trying races")
     for race in notes.RACE_KINDS:
@@ -90,7 +104,7 @@ def _race(auditor: Auditor) -> None:
             with objects.api.session, login.session() as second:
                 races = Races(objects, Api(second, login.base_url), auditor.proof, auditor.declared.ledger.within_s)
                 try:
-                    result = races.run(race)
+                    result = races.run(race, budget.next_race())
                 finally:
                     auditor.say_left(objects.clean_up())
         except Exception as error:  # from the script's functions

@@ -16,6 +16,7 @@ from locust.runners import MasterRunner, WorkerRunner
 from swarmproof.redaction.known import remember_secret
 from swarmproof.redaction.names import may_be_secret
 from swarmproof.workloads.resources._clients import Call, covered
+from swarmproof.workloads.resources._turns import TURNS
 
 _MESSAGE: Final = "swarmproof-resource"
 #: The headers that belong to one request.
@@ -79,7 +80,7 @@ class OwnSession(requests.Session):
         self.trust_env = False  # as in Locust's clients
 
     def send(self, request: Any, **options: Any) -> requests.Response:
-        with covered():
+        with covered(), TURNS.take(request.method, is_own=True):
             return super().send(request, **options)
 
 

@@ -34,6 +34,10 @@ MAX_TRIES: Final = 2 * PAIRS
 #: The time for one race; and for one that has neither a finding nor `MIN_PAIRS` by then.
 RACE_S: Final = 2.0
 SLOW_RACE_S: Final = 15.0
+#: The time for one that is on course for `MIN_PAIRS`: a pair of the delete race needs a new object, which may be slow.
+MAX_RACE_S: Final = 90.0
+#: The time for the races of all resources.
+ALL_RACES_S: Final = 600.0
 #: The least time before a suspicious object is read again.
 CONFIRM_S: Final = 1.0
 #: The second request starts after these parts of the time that an update takes, in turn.
@@ -66,6 +70,32 @@ class RaceResult:
     problem: str = ""
 
 
+class Allowance(NamedTuple):
+    """The time for one race: if it is decided, and at most."""
+
+    usual_s: float
+    most_s: float
+
+    def is_spent(self, elapsed_s: float, pairs: int, *, has_finding: bool) -> bool:
+        if has_finding or pairs >= MIN_PAIRS:
+            return elapsed_s >= self.usual_s
+        is_on_course = (pairs + 1) * self.most_s >= MIN_PAIRS * elapsed_s
+        return elapsed_s >= self.most_s or (elapsed_s >= SLOW_RACE_S and not is_on_course)
+
+
+class Budget:
+    """Divides `ALL_RACES_S` among so many races. Pairs beyond `MIN_PAIRS` are the first to be given up."""
+
+    def __init__(self, races: int, clock: Callable[[], float] = time.monotonic) -> None:
+        self._races, self._clock, self._ends_s = races, clock, clock() + ALL_RACES_S
+
+    def next_race(self) -> Allowance:
+        left_s = max(0.0, self._ends_s - self._clock())
+        share_s = left_s / max(1, self._races)
+        self._races -= 1
+        return Allowance(min(RACE_S, share_s / 2), min(MAX_RACE_S, left_s))
+
+
 class Races:
     """`second` is a session of its own, so that each request of a pair has a connection."""
 
@@ -77,18 +107,22 @@ class Races:
         self._update_s = 0.0
         self._result, self._suspects = RaceResult(""), list[_Suspect]()
 
-    def run(self, race: str) -> RaceResult:
+    def run(self, race: str, allowance: Allowance) -> RaceResult:
         """Raises what the script's `example` raises."""
         result = self._result = RaceResult(race, why_not=self._why_not(race))
         self._suspects, self._subject = [], None
         attempt = {FIELD_RACE: self._fields, DELETE_RACE: self._delete, ETAG_RACE: self._etag}[race]
         began = time.monotonic()
+        if not allowance.most_s:
+            result.problem = f"the races had used their {ALL_RACES_S:.0f} s; pass races=False to some resources"
+            return result
         try:
             if race == DELETE_RACE and not result.why_not:
                 result.why_not = self._why_updates_create()
             while not result.why_not and result.pairs < PAIRS and result.tried < MAX_TRIES:
-                is_decided = self._suspects or result.violations or result.pairs >= MIN_PAIRS
-                if time.monotonic() - began > (RACE_S if is_decided else SLOW_RACE_S):
+                has_finding = bool(self._suspects or result.violations)
+                if allowance.is_spent(time.monotonic() - began, result.pairs, has_finding=has_finding):
+                    result.problem = result.problem or "its time was over"
                     break
                 attempt()
         except Unproved as error:

@@ -22,6 +22,8 @@ OLD = {}
 COUNTS = Counter()
 DAMAGE = defaultdict(Counter)
 ENDED_LOGINS = set()
+#: For each edit and deletion in a collection with "turns", its name.
+TURNS = []
 
 
 class Request:
@@ -50,6 +52,8 @@ class Request:
         if not self.rest:
             return self.collection()
         key, *action = self.rest
+        if self.has("turns") and self.method != "GET":
+            TURNS.append(self.name)
         if action[:1] == ["_damage"] or key == "_logout":
             return self.damage(key, action[-1])
         if self.method == "PUT" and self.has("chosen") and key not in self.rows:
@@ -150,6 +154,7 @@ class Handler(BaseHTTPRequestHandler):
         with LOCK:
             if self.path == "/_truth":
                 status, document = 200, {"damage": DAMAGE, "rows": {name: len(rows) for name, rows in ROWS.items()}}
+                document["turns"] = TURNS
             elif self.path == "/_login":
                 status, document, headers = 204, None, {"Set-Cookie": f"sid={body['secret']}; Path=/"}
             else:

@@ -20,9 +20,12 @@ class Case(NamedTuple):
 
 _HOLDS, _FAILS = (dict.fromkeys(("fields", "delete", "etag"), verdict) for verdict in ("valid", "invalid"))
 
+_WITH_SCOPE = {"scope": lambda client: {"folder": 7}, "example": lambda scope: {"title": "own", **scope}}
+
 #: These run with workers and in the web UI too.
 CORE = ("etag-login", "etag-racy", "damaged-login", "damaged-soft", "emptied", "duplicates", "hangs", "nested-twin")
 CORE += ("reuse-put", "trims", "cached", "upsert", "racy-shared", "others", "actions", "noid")
+CORE += ("deleted-scope", "turns-a", "turns-b")
 
 CASES = {
     "etag-login": Case(races=_HOLDS),
@@ -33,7 +36,10 @@ CASES = {
     "damaged-chosen": Case("damage", "invalid"),
     "emptied": Case("lose_all", "invalid"),
     "deleted": Case("delete_all"),
+    "deleted-scope": Case("delete_all", options=_WITH_SCOPE),
     "duplicates": Case("duplicate", "invalid", options={"list": "GET /duplicates"}),
+    "turns-a": Case("create"),
+    "turns-b": Case("create"),
     "retries": Case("retry", options={"list": "GET /retries"}),
     "hangs": Case("hang"),
     "auditor-login": Case(options={"login": lambda client: client.headers.update(Authorization="Bearer auditor")}),

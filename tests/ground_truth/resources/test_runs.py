@@ -4,6 +4,7 @@ import json
 import signal
 import sys
 from contextlib import closing
+from itertools import groupby
 from pathlib import Path
 
 import pytest
@@ -92,6 +93,10 @@ def test_a_race_shows_its_requests_everywhere(outcome):
 def test_the_objects_of_the_proof_and_the_races_are_deleted(outcome):
     assert outcome[1]["rows"]["etag-racy"] == outcome[1]["rows"]["etag-login"] == 2 * USERS
     assert outcome[1]["rows"]["emptied"] == 0
+
+
+def test_proofs_take_turns(outcome):
+    assert sorted(name for name, _ in groupby(outcome[1]["turns"])) == ["turns-a", "turns-b"]
 
 
 def test_no_login_is_stored(outcome):
