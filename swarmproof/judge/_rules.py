@@ -149,6 +149,9 @@ RULES: Final[dict[str, Rule]] = {
         "A read that was passed to `saw` lacked an edit that had been acknowledged", INVALID, tolerances=("stale",)
     ),
     ledgers._STALE_RESPONSES: Rule("The same, in a response that a `Resource` observed", NOTED, tolerances=("stale",)),
+    ledgers._UNSEEN_EDITS: Rule(
+        "The same, and no such edit ever appeared before its object was deleted", UNKNOWN, tolerances=("stale",)
+    ),
     ledgers._LATE_ENTRIES: Rule(
         "Outside the faults, a read lacked a write that was older than `within`, and arrived later",
         INVALID,
@@ -183,6 +186,14 @@ RULES: Final[dict[str, Rule]] = {
     ),
     resources.RACE_KINDS[resources.ETAG_RACE]: Rule(
         "In a race, two updates with the same `If-Match` both succeeded", INVALID, False, ("etag-race",), True
+    ),
+    resources.UNCHECKED_PART: Rule(
+        "A `Resource` left out a declared field, or some objects", NOTED, tolerances=("unchecked",)
+    ),
+    resources.UNPROVED_DELETIONS: Rule(
+        "The script deleted objects of a `Resource`, but a deleted object does not look absent",
+        UNKNOWN,
+        tolerances=("unchecked",),
     ),
     resources.UNTRIED_RACE: Rule("Too few pairs of a race counted", UNKNOWN, False, ("untried-race",), True),
     _UNTESTED_INVARIANTS: Rule(

@@ -210,6 +210,14 @@ class EntryAudit:
                     f"instead of {label_of(one.written)}"
                 )
 
+    def has_caught_up(self, stale: Finding) -> bool:
+        """Return whether a later read shows that the entry has left the stale value behind."""
+        if not stale.written:
+            return True
+        later = [step.values for step in stale.entry.steps if step.kind == _SAW and step.call_ns > stale.read.call_ns]
+        shown = (dict(fields_of(values)).get(stale.field) for values in (*later, self._state(stale.entry)[1]))
+        return any(token and digest_of(token) != digest_of(stale.seen) for token in shown)
+
     def _lost_in_fault(self, one: Finding) -> Finding:
         """An edit that no read has shown since a fault is lost, although a later one may have replaced it."""
         if one.kind != STALE_READS or one.step.kind != _CHANGE:

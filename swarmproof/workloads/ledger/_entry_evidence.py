@@ -16,6 +16,7 @@ from swarmproof.records.ledgers import (
     _STALE_READS,
     _STALE_RESPONSES,
     _STALLED_LEDGER,
+    _UNSEEN_EDITS,
     WRITE,
 )
 from swarmproof.redaction import redact
@@ -84,10 +85,15 @@ def observations(name: str, ledger: LedgerHistory, audit: EntryAudit | None, ask
     if audit and (stale := audit.findings[STALE_READS]):
         oldest = max(stale, key=lambda one: one.read.call_ns - one.step.return_ns)
         reads = plural(sum(step.kind == _SAW for step in ledger._steps), "read")
-        were = "was stale, by" if len(stale) == 1 else "were stale, by up to"
+        were = "was stale, by at least" if len(stale) == 1 else "were stale, one by at least"
         age = lasting(oldest.read.call_ns - oldest.step.return_ns)
         text = f"{name}: {grouped(len(stale))} of {reads} {were} {age}: {_sentence(oldest, asked)}"
-        yield Observation(_STALE_RESPONSES if ledger._reads_may_be_stale else _STALE_READS, name, text)
+        if not ledger._reads_may_be_stale:
+            yield Observation(_STALE_READS, name, text)
+        elif any(map(audit.has_caught_up, stale)):
+            yield Observation(_STALE_RESPONSES, name, text)
+        else:
+            yield Observation(_UNSEEN_EDITS, name, f"{text}; no later read showed those edits, so they may be lost")
     for is_most, text in unexplained_steps(ledger._steps, asked):
         remedy = "; if that is a refusal, list its status in refused=" if is_most else ""
         yield Observation(_STALLED_LEDGER if is_most else _INDETERMINATE_WRITES, name, f"{name}: {text}{remedy}")

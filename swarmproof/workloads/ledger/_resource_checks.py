@@ -38,7 +38,21 @@ def resource_checks(name: str, ledger: LedgerHistory, check: Check) -> list[Chec
     races = [
         _race(name, race, facts.races.get(race)) for race in planned if not facts.races.get(race, {}).get("why_not")
     ]
-    return [replace(check, not_checked=(*omitted, *_not_checked(name, facts))), *races]
+    observations = (*check.observations, *(_unchecked_parts(name, facts) if check.verdict == VALID else ()))
+    return [replace(check, not_checked=(*omitted, *_not_checked(name, facts)), observations=observations), *races]
+
+
+def _unchecked_parts(name: str, facts: ResourceFacts) -> Iterator[Observation]:
+    """What was declared and then left out may be just what is broken, so the headline must say it."""
+    if facts.unproved_deletions:
+        count = plural(facts.unproved_deletions, "deletion")
+        text = f"{name}: {count} cannot be checked: {facts.proof['unproved'].get('delete')}"
+        yield Observation(notes.UNPROVED_DELETIONS, name, text)
+    parts = [f"the field {field} was not checked: {why}" for field, why in facts.proof["dropped"].items()]
+    for (what, why), keys in facts.skipped.items():
+        parts.append(f"{what}{' of ' if what else ''}{plural(len(keys), 'object')} could not be checked: {why}")
+    for text in parts[:_MAX_REASONS]:
+        yield Observation(notes.UNCHECKED_PART, name, f"{name}: {text}")
 
 
 def _qualified(name: str, ledger: LedgerHistory, facts: ResourceFacts, check: Check) -> Check:
@@ -49,6 +63,9 @@ def _qualified(name: str, ledger: LedgerHistory, facts: ResourceFacts, check: Ch
         why = facts.doubt
     elif facts.excuses and check.verdict == INVALID:
         why = f"objects are missing or differ, but the script may have caused that: {min(facts.excuses)}"
+    elif check.verdict == VALID and facts.suspects:
+        count, reason = plural(len(facts.suspects), "object"), min(facts.suspects.values())
+        why = f"{count} lost or changed, perhaps by the script: {reason}; check those with a Ledger"
     elif check.verdict == VALID and 2 * len(facts.released) > objects:
         reason = max((key for key in facts.skipped if not key[0]), key=lambda key: len(facts.skipped[key]))[1]
         why = f"{grouped(len(facts.released))} of {plural(objects, 'object')} could not be checked: {reason}"

@@ -1,5 +1,6 @@
 """Narrows the ledger of a `Resource` to what can be judged: this test's objects, proved fields and mapped requests."""
 
+import re
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
@@ -16,6 +17,12 @@ if TYPE_CHECKING:
     from swarmproof.workloads.ledger.history import LedgerHistory
 
 _ABSENT: Final = values_of(None)
+#: In the reason for leaving out an object: the request is expected to remove it.
+_REMOVES: Final = re.compile(
+    r"delet|archiv|trash|remov|discard|cancel|hide|merg|transfer|move|changed the id", re.IGNORECASE
+)
+#: A request below an object's path is taken to be harmless once it has left so many objects intact, and most.
+_MIN_INTACT: Final = 5
 
 
 @dataclass
@@ -34,7 +41,11 @@ class ResourceFacts:
     omissions: set[str] = field(default_factory=set)
     excuses: set[str] = field(default_factory=set)
     doubt: str = ""
+    #: The objects that were left out and differ, although no request was expected to remove them; with the reasons.
+    suspects: dict[str, str] = field(default_factory=dict)
     foreign_edits: int = 0
+    #: The script's acknowledged deletions, if the proof has seen none take effect.
+    unproved_deletions: int = 0
 
 
 def narrow(ledger: "LedgerHistory", events: Sequence[Event]) -> ResourceFacts:
@@ -53,6 +64,11 @@ def narrow(ledger: "LedgerHistory", events: Sequence[Event]) -> ResourceFacts:
         narrowing.skip(event)
     narrowing.apply()
     return facts
+
+
+def _removes(why: str) -> bool:
+    """The names of collections say nothing about it."""
+    return _REMOVES.search(re.sub(r"/\S*\*", "", why)) is not None
 
 
 class _Narrowing:
@@ -77,6 +93,8 @@ class _Narrowing:
         self._unseen: set[str] = set()
         #: The rows that may be absent.
         self._optional: set[int] = set()
+        #: By request, the objects below whose paths it was sent.
+        self._below: dict[str, set[str]] = defaultdict(set)
 
     def _note_stranger(self, key: str, request: str) -> None:
         """A word in the place of an id, as in /notes/bulk-delete, may stand for many objects."""
@@ -103,8 +121,7 @@ class _Narrowing:
         elif what == notes.OBJECT:
             self._release(key, why)
         elif what == notes.BELOW:
-            if self._ledger.read and not self._is_intact(key):
-                self._release(key, why)
+            self._below[why].add(key)
             self._unseen.add(key)
         elif what == notes.HIDDEN:
             self._optional.update(self._rows[key])
@@ -141,9 +158,23 @@ class _Narrowing:
         self._undeleted.add(key)
         self._optional.update(self._rows[key])
         self._facts.released.add(key)
+        is_deleted = any(one.kind == _DELETE and one.outcome != REFUSED for one in self._steps.get(key, ()))
+        if self._ledger.read and not (self._ledger.read.counts[key] or is_deleted or _removes(why)):
+            self._facts.suspects[key] = why
         self._facts.skipped["", why].add(key)
 
+    def _release_below(self) -> None:
+        for why, keys in self._below.items() if self._ledger.read else ():
+            differing = [key for key in keys if not self._is_intact(key)]
+            if _removes(why) or len(keys) - len(differing) < max(_MIN_INTACT, len(differing)):
+                for key in differing:
+                    is_decided = all(one.outcome != INDETERMINATE for one in self._steps.get(key, ()))
+                    if is_decided and not _removes(why):
+                        self._facts.suspects[key] = why
+                    self._release(key, why)
+
     def apply(self) -> None:
+        self._release_below()
         ledger, proof, writes = self._ledger, self._facts.proof, self._writes
         reuses_ids = proof.get("reuses_ids") or any(len(rows) > 1 for rows in self._rows.values())
         moving = {name for name, why in proof.get("dropped", {}).items() if "moves the object" in why}
@@ -186,6 +217,7 @@ class _Narrowing:
         is_proved = "delete" in self._facts.proof.get("operations", ())
         for step in steps:
             if step.kind == _DELETE:
+                self._facts.unproved_deletions += step.outcome == ACKNOWLEDGED and not is_proved
                 is_open = step.outcome == ACKNOWLEDGED and (key in self._undeleted or not is_proved)
                 yield step._replace(outcome=INDETERMINATE, return_ns=LARGEST, request="") if is_open else step
             elif step.kind == _CHANGE:

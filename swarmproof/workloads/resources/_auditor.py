@@ -23,7 +23,16 @@ from swarmproof.workloads.ledger.reader import Reader
 from swarmproof.workloads.resources._api import Api, Exchange
 from swarmproof.workloads.resources._clients import covered
 from swarmproof.workloads.resources._declaration import Declaration
-from swarmproof.workloads.resources._documents import MISSING, leaves, token, value_at, with_new_tokens, with_value
+from swarmproof.workloads.resources._documents import (
+    MISSING,
+    is_token,
+    leaves,
+    new_id,
+    token,
+    value_at,
+    with_new_tokens,
+    with_value,
+)
 from swarmproof.workloads.resources._logins import Login
 from swarmproof.workloads.resources._proof import Objects, ResourceProof, Unproved, prove_resource
 from swarmproof.workloads.resources._routes import Matcher, key_of
@@ -37,6 +46,7 @@ _CONTROLS: Final = 5
 _USER_LENGTH: Final = 13
 #: So many logins keep their connections during a read.
 _MAX_SESSIONS: Final = 32
+_NAMES: Final = ("name", "slug")
 _REFUSALS: Final = (400, 409, 422)
 
 
@@ -138,9 +148,14 @@ class Auditor:
 
         def renewed() -> Any:
             body = with_new_tokens(learned)
-            for name, value in leaves(learned) if self._renews_all else ():
-                is_name = name in (*self.declared.fields, *self.declared.routes.ids) or name.endswith(("name", "slug"))
-                if isinstance(value, str) and is_name:
+            # If the server upserts, a repeated id or name would overwrite the script's object.
+            for name, value in leaves(learned):
+                if name in self.declared.routes.ids and not is_token(value):
+                    body = with_value(body, name, new_id(value))
+                elif isinstance(value, str) and (
+                    name.rpartition(".")[2] in _NAMES
+                    or (self._renews_all and (name in self.declared.fields or name.endswith(_NAMES)))
+                ):
                     body = with_value(body, name, token())
             return body
 
@@ -180,7 +195,6 @@ class Auditor:
         declared, routes = self.declared, self.declared.routes
         try:
             login, scope = self.own_login(), self.scope()
-            self._renews_all |= any(value_at(self._example()[2], path) is not MISSING for path in routes.ids)
             with login.session() as session:
                 proof = prove_resource(
                     session, login.base_url, routes.item, create=f"{routes.create_method} {routes.create}",

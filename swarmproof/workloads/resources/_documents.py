@@ -4,6 +4,7 @@ import copy
 import json
 import re
 import secrets
+import uuid
 from collections.abc import Iterator
 from typing import Any, Final
 
@@ -55,6 +56,15 @@ def other_value(current: Any, step: int = 1) -> Any:
     if isinstance(current, int | float):
         return int(current) + step
     return [token()] if isinstance(current, list) else token()
+
+
+def new_id(like: Any) -> Any:
+    """Return an unused id of the same form as one that the script chose."""
+    if isinstance(like, int) or (isinstance(like, str) and like.isdecimal()):
+        return type(like)(10**9 + secrets.randbelow(10**9))
+    if not isinstance(like, str):
+        return like
+    return str(uuid.uuid4()) if re.fullmatch(r"[0-9a-f-]{36}", like, re.IGNORECASE) else token()
 
 
 def is_token(value: Any) -> bool:

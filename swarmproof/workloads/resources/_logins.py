@@ -26,6 +26,8 @@ _NOT_LOGIN: Final = re.compile(
 )
 #: A shorter secret would hide ordinary words in reports.
 _MIN_SECRET_LENGTH: Final = 8
+#: A value that may be a session's token, whatever its header is called.
+_RANDOM: Final = re.compile(r"(?=.*\d)(?=.*[A-Za-z])[\w.=+-]+")
 
 
 class Login(NamedTuple):
@@ -67,8 +69,9 @@ class Login(NamedTuple):
         """A server's reply, which reports quote, may repeat them."""
         for name, value in (*self.headers, *self.query):
             parts = [one.partition("=")[2] for one in value.split("; ")] if name == "cookie" else value.split()[-1:]
-            for part in parts if name in ("cookie", "authorization") or may_be_secret(name) else ():
-                if len(part) >= _MIN_SECRET_LENGTH:
+            is_named = name in ("cookie", "authorization") or may_be_secret(name)
+            for part in parts:
+                if len(part) >= _MIN_SECRET_LENGTH and (is_named or _RANDOM.fullmatch(part)):
                     remember_secret(part)
 
 

@@ -82,6 +82,8 @@ class Request:
             return 200, next(row for row in self.rows.values() if row["owner"] == self.login)
         if self.has("unique") and any(row["title"] == self.body["title"] for row in self.rows.values()):
             return 409, {}
+        if "id" in self.body:
+            return self.create(str(self.body["id"]))
         number = self.count(self.place)
         return self.create(str(max(map(int, self.rows), default=0) + 1 if self.has("reuse") else number))
 
@@ -129,8 +131,9 @@ class Request:
                 return 409, {}
             ENDED_LOGINS.add((self.name, self.login))
             return 204, None
-        DAMAGE[self.name][kind] += 1
-        if kind == "lost":
+        if kind != "hidden":  # that is a loss which the script may have caused
+            DAMAGE[self.name][kind] += 1
+        if kind in ("lost", "hidden"):
             del self.rows[key]
         elif kind == "lost_edits":
             self.rows[key] = OLD[self.place, key]

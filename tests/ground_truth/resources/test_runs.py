@@ -80,6 +80,11 @@ def test_a_stale_read_is_only_noted(outcome):
     assert stale == [("cached", "noted")]
 
 
+def test_what_was_left_out_qualifies_the_headline(outcome):
+    noted = {one["subject"] for one in outcome[0]["observations"] if one["kind"] == "unchecked part"}
+    assert ("actions" in noted, "etag-login" in noted) == (True, False)
+
+
 def test_a_race_shows_its_requests_everywhere(outcome):
     verdict, truth, run = outcome
     checks = [check_named(verdict, f"race etag-racy {race}") for race in ("fields", "delete", "etag")]

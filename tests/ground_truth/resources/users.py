@@ -2,6 +2,7 @@
 
 import json
 import os
+import random
 from pathlib import Path
 
 import gevent
@@ -151,6 +152,23 @@ class Script:
 
     def archive(self):
         self.once(lambda path: self.client.post(f"{path}/archive"))
+
+    def comment_and_lose(self):
+        self.client.post(f"{(path := self.create())}/comments", json={})
+        if not self.number:
+            self.harm(path, "lost")
+
+    def comment_once_and_lose(self):
+        self.once(lambda path: (self.client.post(f"{path}/comments", json={}), self.harm(path, "hidden")))
+
+    def choose_id(self):
+        self.create(id=random.randrange(10**8))
+
+    def read_cached_and_delete(self):
+        self.client.patch(path := self.create(), json={"title": self.text()})
+        if not self.number:
+            self.client.get(path, headers={"X-Cached": "yes"})
+            self.client.delete(path)
 
     def clear(self):
         self.create()
