@@ -101,7 +101,8 @@ class Surroundings:
                 continue
             alike = len(pauses) - bisect_left(pauses, length / 2) - (not is_final)
             is_sudden = alike < 2 and (is_early or line.counts(after - 2, after).ok >= rate)
-            is_first = line.counts(after, before).failed > 0 and not line.counts(first, after).failed
+            onset = line.counts(after, min(before, after + _RECENT_S))  # a rare name may meet a fault much later
+            is_first = onset.failed > 0 and not line.counts(first, after).failed
             found.append(Gap(after, before, is_final, rate * length, is_sudden, is_first))
         return heapq.nlargest(_MAX_GAPS, found, key=lambda gap: gap.before - gap.after)
 

@@ -195,3 +195,12 @@ def test_a_dead_server_is_told_apart_from_a_script_that_is_done(tmp_path, dies, 
     assert [(one["name"], one["has_ended"]) for one in result.unplanned_outages] == [("SDK ask", False)] * dies
     bands = [[one["from_s"], one["to_s"]] for one in result.unplanned_outages]
     assert f'"unplanned":{json.dumps(bands)}'.replace(" ", "") in result.report.read_text().replace(" ", "")
+
+
+def test_a_rare_name_that_fails_only_in_a_much_later_fault_had_no_outage_before():
+    def name(at_s, _):
+        return "GET /rare" if at_s < 5 or 17 < at_s < 19 else "GET /"
+
+    for seed in range(SEEDS):
+        world = World(seed).breaks("fails", 16.5, 20).users(name, 1, lambda: 0.9).kill(16.5, 20)
+        assert checked(world.case()).verdict == "valid"
