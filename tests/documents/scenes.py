@@ -411,6 +411,18 @@ ELSEWHERE = {
     "tests/search/test_shrink.py::test_only_the_kill_remains_and_the_short_plan_fails_again",
     "swarmproof run bug.toml --repeat 20": "minutes; shorter: "
     "tests/search/test_explore.py::test_repeat_varies_the_seed_and_counts_each_verdict",
+    "pip install 'kinto[postgresql]==26.5.0' djangorestframework==3.18.3 gunicorn": "downloads",
+    "pip install prefect==3.9.8": "downloads",
+    **dict.fromkeys(
+        (
+            "swarmproof new api /api/openapi.json --directory prefect_test --yes --command "
+            '"env PREFECT_HOME={data} prefect server start --port {port} --no-services --no-ui --analytics-off"',
+            """sed -i 's/"kill"/"power"/' prefect_test/plan.toml""",
+            "swarmproof run prefect_test/plan.toml",
+            *(f"swarmproof run examples/races/{name}.toml" for name in ("kinto", "drf", "gitea")),
+        ),
+        "needs software that the tests do not install",
+    ),
     "make quick": "a subset of this suite",
     "make test": "is what runs this test",
     "pip install ./swarmproof": "downloads; .ci/fresh-install does it",
