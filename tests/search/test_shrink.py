@@ -16,6 +16,7 @@ from swarmproof.runtime.ending import Terminated
 from swarmproof.search.series import OutOfTime, Settings
 from swarmproof.search.shrink.finding import read_finding
 from swarmproof.search.shrink.results import shrink_run
+from tests.ground_truth.damage.runs import list_files
 from tests.leftovers import swarmproof
 from tests.search.orders import SECRET, command, files_with_the_secret, truly_lost, write_plan
 from tests.verdicts import code_of_run
@@ -38,6 +39,7 @@ def changed(folder, tmp_path, name, change):
     values = json.loads((tmp_path / "run" / name).read_text())
     change(values)
     (tmp_path / "run" / name).write_text(json.dumps(values))
+    list_files(tmp_path / "run")  # or the edit would count as damage
     return tmp_path / "run"
 
 
