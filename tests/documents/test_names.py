@@ -141,7 +141,7 @@ def test_every_built_in_plan_that_is_named_exists() -> None:
     named = {
         word
         for text in [SHELL_TEXT, *(prose(path) for path in DOCUMENTS)]
-        for word in re.findall(r"swarmproof run ([a-z][a-z-]+)(?![\w.-])", text)
+        for word in re.findall(r"swarmproof run ([a-z][a-z-]+)(?![\w./-])", text)
     }
     assert sorted(named - built_in_plans().keys()) == []
 
