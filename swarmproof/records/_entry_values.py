@@ -48,7 +48,8 @@ def _as_name(field: object) -> str:
 
 
 def _joined(row: Mapping[str, object]) -> Values:
-    return "\t".join(f"{field}\t{token_of(part, field)}" for field, part in row.items())
+    """The fields are sorted, so that equal values are equal strings."""
+    return "\t".join(f"{field}\t{token_of(row[field], field)}" for field in sorted(row))
 
 
 def fields_of(values: Values | None) -> Iterable[tuple[str, str]]:

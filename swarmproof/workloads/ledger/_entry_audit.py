@@ -5,6 +5,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import cached_property
+from operator import attrgetter
 from typing import Final
 
 from swarmproof.judge.checker import Asked
@@ -83,7 +84,18 @@ class EntryAudit:
         #: The number of absent entries that an indeterminate deletion excuses.
         self.maybe_deleted = 0
         self.values = ValueCheck(ledger.read.call_ns, self._within_ns)
-        found = [one for entry in entries for one in self._check(entry)]
+        self._copies: list[int] = counted.copies.tolist()
+        found: list[Finding] = []
+        for entry in entries:
+            exists, final = self._state(entry)
+            if (
+                exists
+                and not entry.has_deletions
+                and not (entry.has_reads and any(one.values == _NULL for one in entry.steps))
+            ):
+                self.values.add(entry, final, with_reads=not self._is_follower)  # only its values are at stake
+            else:
+                found += self._check(entry, exists, final)
         found += self._proved(self.values.findings())
         if self.values.unseen_edits and not self.values.seen_edits and not self._is_follower:
             self.gap = (
@@ -97,8 +109,7 @@ class EntryAudit:
                 counted_once.add(key)
                 self.findings[one.kind].append(one)
 
-    def _check(self, entry: Entry) -> Iterator[Finding]:
-        exists, final = self._state(entry)
+    def _check(self, entry: Entry, exists: bool, final: Values | None) -> Iterator[Finding]:
         deletions = entry.deletions()
         if deletions and exists and self._may_be_another(entry, final):
             self.reused_ids += 1
@@ -139,7 +150,7 @@ class EntryAudit:
         read = self._read
         if entry.row is None:
             return read.counts[entry.key] > 0, read._values.get(entry.key)
-        if not self._counted.copies[entry.row]:
+        if not self._copies[entry.row]:
             return False, None
         key = self._writes.ids[entry.row] if self._counted.by_id else None
         return True, read._values.get(key or entry.key)
@@ -245,7 +256,7 @@ def _is_foreign(entry: Entry, values: Values) -> bool:
 
 def step_counts(steps: Sequence[_Step]) -> dict[str, int]:
     """Return the numbers of acknowledged changes and deletions, of indeterminate ones, and of reads."""
-    counts = Counter((step.kind, step.outcome) for step in steps)
+    counts = Counter(map(attrgetter("kind", "outcome"), steps))
     return {
         "changes": counts[_CHANGE, ACKNOWLEDGED],
         "deletions": counts[_DELETE, ACKNOWLEDGED],
@@ -258,18 +269,13 @@ def unexplained_steps(steps: Sequence[_Step], asked: Asked) -> Iterator[tuple[bo
     """Describe the indeterminate changes and deletions outside the faults, and yield whether they are the majority."""
     if (windows := asked._fault_windows) is None:
         return
+    indeterminate = [one for one in steps if one.outcome == INDETERMINATE]
     for kind, noun in ((_CHANGE, "change"), (_DELETE, "deletion")):
-        ended = [
-            one
-            for one in steps
-            if one.kind == kind and (one.outcome != INDETERMINATE or not _STOPPED.search(one.request))
-        ]
+        ended = [one for one in indeterminate if one.kind == kind and not _STOPPED.search(one.request)]
         open_steps = [
-            one
-            for one in ended
-            if one.outcome == INDETERMINATE
-            and not any(first - _IN_FLIGHT_NS <= one.call_ns <= last for first, last in windows)
+            one for one in ended if not any(first - _IN_FLIGHT_NS <= one.call_ns <= last for first, last in windows)
         ]
         if open_steps:
-            text = f"no fault explains {plural(len(open_steps), f'indeterminate {noun}')} of {grouped(len(ended))}"
-            yield 2 * len(open_steps) > len(ended), f"{text} ({open_steps[0].request})"
+            total = len(ended) + sum(1 for one in steps if one.kind == kind and one.outcome != INDETERMINATE)
+            text = f"no fault explains {plural(len(open_steps), f'indeterminate {noun}')} of {grouped(total)}"
+            yield 2 * len(open_steps) > total, f"{text} ({open_steps[0].request})"

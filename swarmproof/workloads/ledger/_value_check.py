@@ -65,9 +65,9 @@ class ValueCheck:
 
     def add(self, entry: Entry, final: Values | None, *, with_reads: bool) -> None:
         """`final` is what the final read showed, if it had the entry."""
-        self._count_seen(entry, final)
         if self._is_sequential(entry, final, with_reads=with_reads):
             return
+        self._count_seen(entry, final)
         keys: dict[str, _Key] = {}
         for step in entry.edits():
             for name, token in fields_of(step.values):
@@ -107,28 +107,41 @@ class ValueCheck:
 
     def _is_sequential(self, entry: Entry, final: Values | None, *, with_reads: bool) -> bool:
         """Pass an entry whose edits followed each other, and whose reads show just that. Most entries are like this."""
-        if entry.row is None:
+        if entry.row is None or not (first := entry.steps[0].values):
             return False
-        state, ended_ns = dict(fields_of(entry.steps[0].values)), -1
-        first_fields = len(state)
+        # Names and tokens in turn; the last token of each change since the latest read.
+        state, unread, ended_ns, changes, seen = first.split("\t"), [], -1, 0, 0
         for kind, _, values, call_ns, return_ns, outcome, _, _ in entry.steps:
             if kind == _SAW:
-                if with_reads and values is not None and not self._shows(kind, values, state):
-                    return False
+                if with_reads and values is not None:
+                    if not self._shows(kind, values, state):
+                        return False
+                    seen, unread = seen + sum(map(state.__contains__, unread)), []
             elif outcome != ACKNOWLEDGED or call_ns <= ended_ns:
                 return False
             else:
                 ended_ns = return_ns
-                if kind == _CHANGE:
-                    state.update(fields_of(values))
-        if len(state) > first_fields or (final is not None and state and not self._shows(READ, final, state)):
-            return False
-        self.compared += final is not None and bool(state)
+                if kind == _CHANGE and values:
+                    parts = values.split("\t")
+                    for place in range(0, len(parts), 2):
+                        if parts[place] not in state:
+                            return False
+                        state[state.index(parts[place]) + 1] = parts[place + 1]
+                    changes += 1
+                    unread.append(parts[-1])
+        if final is not None:
+            if not self._shows(READ, final, state):
+                return False
+            seen += sum(map(state.__contains__, unread))
+            self.compared += 1
+        self.seen_edits += seen
+        self.unseen_edits += changes - seen
         return True
 
-    def _shows(self, kind: str, values: Values, state: dict[str, str]) -> bool:
-        if is_same := state.items() <= dict(fields_of(values)).items():
-            self.matched[kind].update(state)
+    def _shows(self, kind: str, values: Values, state: list[str]) -> bool:
+        expected = "\t".join(state)
+        if is_same := values == expected or set(fields_of(values)).issuperset(fields_of(expected)):
+            self.matched[kind].update(state[::2])
         return is_same
 
     def _is_plain(self, key: _Key) -> bool:
