@@ -110,7 +110,9 @@ class ValueCheck:
         if entry.row is None or not (first := entry.steps[0].values):
             return False
         # Names and tokens in turn; the last token of each change since the latest read.
-        state, unread, ended_ns, changes, seen = first.split("\t"), [], -1, 0, 0
+        state = first.split("\t")
+        unread: list[str] = []
+        ended_ns, changes, seen = -1, 0, 0
         for kind, _, values, call_ns, return_ns, outcome, _, _ in entry.steps:
             if kind == _SAW:
                 if with_reads and values is not None:
