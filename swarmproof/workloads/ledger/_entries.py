@@ -88,18 +88,24 @@ def entries_of(ledger: LedgerHistory) -> list[Entry]:
     rows = {ref: row for row, ref in enumerate(writes.refs)}
     owners = _IdOwners(writes)
     entries: dict[int | str, Entry] = {row: _written(writes, row) for row in writes._values}
-    for step in sorted(ledger._steps, key=attrgetter("call_ns")):
+    unordered: dict[int | str, Entry] = {}
+    for step in ledger._steps:
         row = rows.get(step.key)
         if row is None:
             row = owners.at(step)
         name = step.key if row is None else row
         if (entry := entries.get(name)) is None:
             entry = entries[name] = Entry(None, step.key) if row is None else _written(writes, row)
+        elif step.call_ns < entry.steps[-1].call_ns:
+            unordered[name] = entry
         entry.steps.append(step)
         if step.kind == _DELETE:
             entry.has_deletions = True
         elif step.kind == _SAW:
             entry.has_reads = True
+    for entry in unordered.values():
+        first = entry.row is not None
+        entry.steps[first:] = sorted(entry.steps[first:], key=attrgetter("call_ns"))
     return list(entries.values())
 
 

@@ -130,7 +130,7 @@ def ledgers_in(events: Iterable[Event]) -> dict[str, LedgerHistory]:
         for event in events:
             _, what, ref, call_ns, return_ns, status, _, name, request, _, _ = event[:]  # a plain tuple is faster
             if what in _STEPS:
-                ledgers[name]._steps.append(_step(event))
+                ledgers[name]._steps.append(_step(_STEPS[what], ref, call_ns, return_ns, _OUTCOMES[status], request))
                 continue
             if what != WRITE:
                 if what == DECLARE:  # before the writes that follow it are misread as damaged
@@ -161,25 +161,13 @@ def ledgers_in(events: Iterable[Event]) -> dict[str, LedgerHistory]:
     return dict(sorted(ledgers.items()))
 
 
-def _step(event: Event) -> _Step:
-    _, what, value, call_ns, return_ns, status, _, _, request, _, _ = event[:]
-    key, values = intern(value[0]), None if what == _DELETE else _checked(value[1])
-    if return_ns is None:
-        return_ns = LARGEST
-    if what == _SAW:
+def _step(kind: str, value: Any, call_ns: int, return_ns: int | None, outcome: int, request: str | None) -> _Step:  # noqa: PLR0917
+    key, values, may_repeat = value[0], value[1], len(value) == 3
+    if type(key) is not str or (values is not None if kind is _DELETE else type(values) is not str):
+        raise TypeError(f"a {kind} cannot have the value {value!r}")
+    if kind is _SAW:
         call_ns, request = 0 if value[2] is None else call_ns - int(value[2]), intern(value[3])
-    return _made_step(
-        (
-            _STEPS[what],
-            key,
-            values,
-            call_ns,
-            return_ns,
-            _OUTCOMES[status],
-            request or "",
-            what != _SAW and len(value) > 2,
-        )
-    )
+    return _made_step((kind, key, values, call_ns, return_ns or LARGEST, outcome, request or "", may_repeat))
 
 
 def _checked(values: Any) -> Values:
