@@ -190,8 +190,8 @@ RULES: Final[dict[str, Rule]] = {
     resources.UNCHECKED_PART: Rule(
         "A `Resource` left out a declared field, or some objects", NOTED, tolerances=("unchecked",)
     ),
-    resources.UNPROVED_DELETIONS: Rule(
-        "The script deleted objects of a `Resource`, but a deleted object does not look absent",
+    resources.UNPROVED_EDITS: Rule(
+        "The script made edits or deletions of a kind that had no effect in the proof of a `Resource`",
         UNKNOWN,
         tolerances=("unchecked",),
     ),

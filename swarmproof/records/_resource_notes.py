@@ -41,7 +41,9 @@ ETAG_RACE: Final = "etag"
 #: By race, its kind of observation.
 RACE_KINDS: Final = {FIELD_RACE: "field race", DELETE_RACE: "delete race", ETAG_RACE: "etag race"}
 UNCHECKED_PART: Final = "unchecked part"
-UNPROVED_DELETIONS: Final = "unproved deletions"
+#: Ends the reason for dropping a field whose update succeeded.
+NOT_READ_BACK: Final = "the value did not read back"
+UNPROVED_EDITS: Final = "unproved edits"
 UNTRIED_RACE: Final = "untried race"
 #: Fewer overlapping pairs without a finding are no pass. So many find a race of 15 % with a probability of 96 %.
 MIN_PAIRS: Final = 20

@@ -26,6 +26,12 @@ _MAX_NUMBER: Final = 10**9
 #: Of a refusal: how much is searched for names, and how many members one refusal may add.
 _MAX_REFUSAL_VALUES: Final = 500
 _MAX_ADDED: Final = 3
+#: For an integer that may be the id of an object that the description lacks, such as `ticket`.
+_UNUSED_ID: Final = 1_987_654_321
+_QUANTITIES: Final = frozenset(
+    "age amount capacity count day duration height length level limit max min minute position price priority quantity "  # noqa: SIM905
+    "rank rating score second size slot stock time timeout total value version weight width year".split()
+)
 _TOKEN_CHARS: Final = len(token())
 
 #: Only such names and constants are taken from a description. An address cannot be spelled this way.
@@ -223,7 +229,12 @@ class BodyBuilder:
         if kind in ("integer", "number"):
             lowest = max(_number(schema.get("minimum"), 1), _number(schema.get("exclusiveMinimum"), 0) + 1)
             # A guessed id could attach our object to somebody else's.
-            return [] if is_id else [math.ceil(min(lowest, _number(schema.get("maximum"), lowest)))]
+            if is_id:
+                return []
+            may_refer = (
+                kind == "integer" and "maximum" not in schema and _QUANTITIES.isdisjoint(map(singular, words(name)))
+            )
+            return [_UNUSED_ID if may_refer else math.ceil(min(lowest, _number(schema.get("maximum"), lowest)))]
         if form == "uuid":
             return [Fresh.UUID]
         if form in _BY_FORMAT:

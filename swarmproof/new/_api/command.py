@@ -190,6 +190,8 @@ def _show_result(one: Candidate, discovery: Discovery, say: Say) -> None:
 def _clean_up(session: OwnSession, say: Say) -> None:
     for path in session.clean_up():
         say(f"warning: {path} could not be deleted; remove it yourself")
+    for path in session.shared:
+        say(f"warning: several creates led to {path}; if it existed before, they have overwritten it")
     for create, count in Counter(session.unidentified).items():
         say(f"warning: {create} may have left {_count(count, 'object')} whose id is unknown")
 

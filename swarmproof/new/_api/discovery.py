@@ -13,7 +13,7 @@ from swarmproof.new._api.refusals import words
 from swarmproof.new._api.session import OwnSession
 from swarmproof.workloads.resources._api import Api, Exchange
 from swarmproof.workloads.resources._documents import MISSING, is_token, leaves, token, value_at
-from swarmproof.workloads.resources._proof import ResourceProof, prove_resource
+from swarmproof.workloads.resources._proof import NOT_ABSENT, ResourceProof, prove_resource
 from swarmproof.workloads.resources._routes import Routes
 
 # With the proof's 11 requests and two for each field, these keep a usual candidate within 25 requests.
@@ -121,6 +121,8 @@ class Discovery:
             raise Unusable(proof.failure, proof.failure_status)
         if proof.left_behind and one.parent is None:
             raise Unusable(f"its objects cannot be removed: {proof.unproved.get('delete', 'DELETE failed')}")
+        if proof.unproved.get("delete", "").startswith(NOT_ABSENT) and one.parent is None:
+            raise Unusable(f"its test objects may remain, because {proof.unproved['delete']}")
         return found
 
     def _scope(self, one: Candidate, parent: Made) -> dict[str, Any]:

@@ -36,7 +36,7 @@ _MAX_UNANSWERED: Final = 3
 #: A shorter part of a header's value occurs in any text.
 _MIN_SECRET_CHARS: Final = 4
 
-_MAY_HAVE_CREATED: Final = (302, 303, 502, 504)
+_MAY_HAVE_CREATED: Final = (302, 303, 500, 502, 504)
 _TOKEN: Final = re.compile(r"sp[0-9a-f]{10}")
 _HEADER: Final = re.compile(r"([A-Za-z][A-Za-z0-9_-]{0,63}):[ \t]*([!-~][ -~]*)")
 _SCHEMES: Final = frozenset({"basic", "bearer", "token", "apikey"})
@@ -70,7 +70,9 @@ class Login:
 
     def hide(self, text: str) -> str:
         for secret in self.secrets:
-            text = text.replace(secret, HIDDEN).replace(jsonlib.dumps(secret)[1:-1], HIDDEN)
+            quoted = jsonlib.dumps(secret)[1:-1]
+            for form in (secret, quoted, quoted.replace("/", "\\/")):
+                text = text.replace(form, HIDDEN)
         return text
 
     def shown(self, text: str) -> str:
@@ -164,7 +166,7 @@ def download(url: str, name: str, headers: Mapping[str, str]) -> bytes:
 def needs_login(evidence: str, *, has_login: bool) -> NewFilesError:
     if has_login:
         return NewFilesError(f"the login was not accepted; check --header ({evidence})")
-    return NewFilesError(f'a login is needed; add --header "Authorization: ..." ({evidence})')
+    return NewFilesError(f"a login is needed; give its header, such as Authorization, with --header ({evidence})")
 
 
 class OwnSession:
@@ -176,6 +178,8 @@ class OwnSession:
         self.owned: list[str] = []
         #: The writes that succeeded or got no response, and whose object was not found afterwards.
         self.unidentified: list[str] = []
+        #: The paths to which several creates led. Such an object may have existed before, and is never deleted.
+        self.shared: list[str] = []
         #: That header of the response to the latest create.
         self.location = ""
         self._http, self._login = _Http(login.headers), login
@@ -247,6 +251,7 @@ class OwnSession:
             elif self._is_object_sought:  # two creates led to one object, so it may have existed before
                 self.owned.remove(path)
                 self._foreign.add(path)
+                self.shared.append(path)
                 return
             if self._is_object_sought:
                 self.unidentified.pop()

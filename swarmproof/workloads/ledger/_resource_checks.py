@@ -47,7 +47,10 @@ def _unchecked_parts(name: str, facts: ResourceFacts) -> Iterator[Observation]:
     if facts.unproved_deletions:
         count = plural(facts.unproved_deletions, "deletion")
         text = f"{name}: {count} cannot be checked: {facts.proof['unproved'].get('delete')}"
-        yield Observation(notes.UNPROVED_DELETIONS, name, text)
+        yield Observation(notes.UNPROVED_EDITS, name, text)
+    for field, edits in facts.unproved_edits.items():
+        text = f"{name}: {plural(edits, 'edit')} of {field} cannot be checked: {facts.proof['dropped'][field]}"
+        yield Observation(notes.UNPROVED_EDITS, name, text)
     parts = [f"the field {field} was not checked: {why}" for field, why in facts.proof["dropped"].items()]
     for (what, why), keys in facts.skipped.items():
         parts.append(f"{what}{' of ' if what else ''}{plural(len(keys), 'object')} could not be checked: {why}")
@@ -157,6 +160,8 @@ def _race(name: str, race: str, result: Mapping[str, Any] | None) -> Check:
     evidence = {"resource": name, "race": race, "tried": result["tried"], "pairs": pairs, "violations": violations}
     counted = plural(pairs, "overlapping pair")
     check = Check(f"race {name} {race}", VALID, f"{name}: {subject}: {success} in {counted}", evidence)
+    if errors := result.get("errors"):
+        check.reason += f"; {plural(errors, 'request')} got a 5xx"
     check.examined = Examined(max(1, pairs), "overlapping pairs")
     if violations:
         (first, second), outcome = result["example"]["requests"], result["example"]["result"]

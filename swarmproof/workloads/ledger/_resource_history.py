@@ -1,7 +1,7 @@
 """Narrows the ledger of a `Resource` to what can be judged: this test's objects, proved fields and mapped requests."""
 
 import re
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from itertools import pairwise
@@ -46,6 +46,8 @@ class ResourceFacts:
     foreign_edits: int = 0
     #: The script's acknowledged deletions, if the proof has seen none take effect.
     unproved_deletions: int = 0
+    #: Likewise, by field.
+    unproved_edits: Counter[str] = field(default_factory=Counter)
 
 
 def narrow(ledger: "LedgerHistory", events: Sequence[Event]) -> ResourceFacts:
@@ -86,6 +88,9 @@ class _Narrowing:
                 facts.foreign_edits += 1
                 self._note_stranger(step.key, step.request.partition(" ->")[0])
         self._fields = set(facts.proof.get("fields", ()))
+        self._ignored = {
+            name for name, why in facts.proof.get("dropped", {}).items() if why.endswith(notes.NOT_READ_BACK)
+        }
         #: By path, the fields that are not compared; and the objects whose deletion is not required to hold.
         self._unread: dict[str, set[str]] = defaultdict(set)
         self._undeleted: set[str] = set()
@@ -221,6 +226,10 @@ class _Narrowing:
                 is_open = step.outcome == ACKNOWLEDGED and (key in self._undeleted or not is_proved)
                 yield step._replace(outcome=INDETERMINATE, return_ns=LARGEST, request="") if is_open else step
             elif step.kind == _CHANGE:
+                if step.outcome == ACKNOWLEDGED:
+                    self._facts.unproved_edits.update(
+                        name for name, _ in fields_of(step.values) if name in self._ignored
+                    )
                 if key not in self._facts.released:
                     yield step._replace(values=self._kept(key, step.values))
             elif (

@@ -10,6 +10,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
+from swarmproof.records._resource_notes import NOT_READ_BACK
 from swarmproof.workloads.resources._api import Api, Exchange
 from swarmproof.workloads.resources._documents import (
     MISSING,
@@ -31,6 +32,8 @@ DELETE: Final = "delete"
 NO_ETAG: Final = "none"
 IGNORED: Final = "ignored"
 ENFORCED: Final = "enforced"
+
+NOT_ABSENT: Final = "a deleted object does not look absent"
 
 _ABSENT: Final = (403, 404, 410)
 _NO_SUCH_METHOD: Final = (404, 405, 415, 501)
@@ -267,7 +270,7 @@ class _Prover:
         if not reply.ok:
             return str(reply)
         if value_at(read.document, name) != value:
-            return f"{reply.method} returned {reply.status}, but the value did not read back"
+            return f"{reply.method} returned {reply.status}, but {NOT_READ_BACK}"
         subject.body = with_value(subject.body, name, value)
         others = [one for one in dict.fromkeys([*fields, *dict(leaves(subject.body))]) if one != name]
         if reset := [one for one in others if value_at(before, one) != value_at(read.document, one)]:
@@ -309,7 +312,7 @@ class _Prover:
             result.reuses_ids, result.absent_status = True, 404
             return
         if not (read.status in _ABSENT or result.deleted_marker):
-            result.unproved[DELETE] = f"a deleted object does not look absent: {read}"
+            result.unproved[DELETE] = f"{NOT_ABSENT}: {read}"
             return
         result.absent_status = read.status
         other = self._api.send("GET", control.path)

@@ -63,6 +63,8 @@ class RaceResult:
     tried: int = 0
     pairs: int = 0
     violations: int = 0
+    #: The requests of its pairs that got a 5xx.
+    errors: int = 0
     #: "requests", with two lines, and "result".
     example: dict[str, Any] = field(default_factory=dict)
     #: Why the race does not apply; and why pairs did not count.
@@ -183,6 +185,7 @@ class Races:
         finally:
             gevent.killall(greenlets)
         self._update_s = min(a.return_ns - a.call_ns, b.return_ns - b.call_ns) / 1e9
+        result.errors += sum(each.status >= 500 for each in (a, b))
         if unanswered := next((each for each in (a, b) if not each.status), None):
             raise Unproved("", unanswered)
         if 428 in (a.status, b.status):

@@ -48,7 +48,7 @@ CASES = {
     "reuse-put": Case("replace", says="replaces the whole object", races={"delete": "valid"}),
     "chosen-put": Case("replace", says="also succeeds after the deletion", races={"": ""}),
     "partly": Case("partly_applied"),
-    "ignored": Case("set_state", says="the field state", options={"fields": ["title", "state"]}),
+    "ignored": Case("set_state", "unknown", "the field state", options={"fields": ["title", "state"]}),
     "trims": Case("pad", "unknown", "no edit could be checked: the application may store"),
     "trims-silent": Case("pad", "unknown", "another form"),
     "moves": Case("rename", "unknown", "moves the object"),

@@ -73,7 +73,7 @@ def test_the_objects_of_others_are_untouched_even_if_a_response_names_them(app, 
     assert "may have left 1 object" in capsys.readouterr().out
 
 
-def test_an_object_that_every_create_returns_is_not_deleted(app, tmp_path) -> None:
+def test_an_object_that_every_create_returns_is_not_deleted(app, tmp_path, capsys) -> None:
     def upsert(method, _, sent):
         if method == "POST":
             app.objects["/folders/1/"] |= sent
@@ -84,6 +84,15 @@ def test_an_object_that_every_create_returns_is_not_deleted(app, tmp_path) -> No
     with pytest.raises(NewFilesError):
         new_api(app, tmp_path)
     assert {method for method, *_ in app.writes} == {"POST"}
+    assert f"several creates led to {PREFIX}/folders/1/" in capsys.readouterr().out
+
+
+def test_a_resource_whose_deletions_do_nothing_is_not_proved(app, tmp_path, capsys) -> None:
+    app.description, app.intercept = description(FOLDERS), lambda method, *_: method == "DELETE" and (200, {})
+    with pytest.raises(NewFilesError):
+        new_api(app, tmp_path)
+    assert app.objects
+    assert "test objects may remain" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize(

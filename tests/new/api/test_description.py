@@ -228,6 +228,11 @@ def test_addresses_code_credentials_and_guessed_ids_are_never_sent(members: dict
         builder(requiring(title=TEXT, **members)).template()
 
 
+def test_an_integer_that_may_be_an_id_is_none_that_exists() -> None:
+    body = builder(requiring(title=TEXT, ticket={"type": "integer"}, quantity={"type": "integer"})).template()
+    assert (body["ticket"] > 10**9, body["quantity"]) == (True, 1)
+
+
 def test_a_refusal_adds_the_members_that_it_names_unless_they_are_dangerous() -> None:
     where = {"type": "string", "example": "example.invalid", "default": "a@example.invalid"}
     properties = {"title": TEXT, "dueDate": {"type": "string", "format": "date"}, "email": TEXT, "place": where}
