@@ -122,14 +122,13 @@ class ValueCheck:
             elif outcome != ACKNOWLEDGED or call_ns <= ended_ns:
                 return False
             else:
-                ended_ns = return_ns
+                ended_ns, changes = return_ns, changes + (kind == _CHANGE)
                 if kind == _CHANGE and values:
                     parts = values.split("\t")
                     for place in range(0, len(parts), 2):
                         if parts[place] not in state:
                             return False
                         state[state.index(parts[place]) + 1] = parts[place + 1]
-                    changes += 1
                     unread.append(parts[-1])
         if final is not None:
             if not self._shows(READ, final, state):

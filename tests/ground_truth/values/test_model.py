@@ -11,6 +11,7 @@ from swarmproof.judge.foreign.events import made_event
 from swarmproof.records._entry_values import digest_of, fields_of, label_of, selected, token_of, values_of
 from swarmproof.records.faults import FaultPeriod
 from swarmproof.records.ledgers import Reading
+from swarmproof.workloads.ledger._value_check import ValueCheck
 from swarmproof.workloads.ledger.checker import check_ledgers
 from swarmproof.workloads.ledger.history import ledgers_in
 
@@ -89,6 +90,27 @@ def test_a_correct_server_is_never_accused(operations, is_unique):
             if outcome in ("ok", "info"):
                 table[ref] = value
     assert story.found(table) == {}
+
+
+@settings(max_examples=300, deadline=None, derandomize=True)
+@given(st.lists(OPERATION, max_size=8), st.integers(0, 3))
+def test_the_shortcuts_give_the_findings_of_the_key_checker(operations, final):
+    def found():
+        story = Story().write("x", "v0").write("y", "v0").write("z", "v0").saw("z", "v0")
+        for place, (ref, what, outcome, number, before, after) in enumerate(operations):
+            at, status = (1000 + 50 * place - before, 1000 + 50 * place + after), outcome.replace("dropped", "info")
+            if what == "saw":
+                story.saw(ref, f"v{number}", at=at)
+            else:
+                story.change(ref, f"v{number}", status, at=at)
+        return story.found({"x": f"v{final}", "y": "v1", "z": "v0"})
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(ValueCheck, "_is_sequential", lambda *_, **__: False)
+        is_plain = ValueCheck._is_plain
+        patch.setattr(ValueCheck, "_is_plain", lambda *given: is_plain(*given) and False)
+        expected = found()
+    assert found() == expected
 
 
 FATES = st.sampled_from(["right", "right", "reverts", "garbles", "returns", "deleted", "vanishes", "lags"])
