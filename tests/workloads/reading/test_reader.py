@@ -27,7 +27,7 @@ REFS = [write.ref for write in WRITES]
 
 
 def reader_with(url=None, **given):
-    fields = dict.fromkeys(("read", "lookup", "login", "host", "within_s", "follows")) | given
+    fields = dict.fromkeys(("read", "lookup", "login", "host", "within_s", "follows", "_driver")) | given
     fields |= {"_readers": {name: given[name] for name in given.keys() & {"read", "lookup"}}, "_has_values": False}
     return Reader(
         SimpleNamespace(name="orders", **fields),
