@@ -9,6 +9,7 @@ from typing import Final
 
 import typer
 
+from swarmproof.judge.verdict import plural
 from swarmproof.new._api.application import Application
 from swarmproof.new._api.candidates import Candidate, find_candidates
 from swarmproof.new._api.description import Description
@@ -70,7 +71,7 @@ def write_api(
             write_new(folder / name, text)
     except (NewFilesError, TargetError) as error:
         raise NewFilesError("\n".join(map(login.shown, str(error).split("\n")))) from None
-    say(f"{folder / USUAL_LOCUSTFILE}: mixed load, checks and races for {_count(len(proved), 'resource')}")
+    say(f"{folder / USUAL_LOCUSTFILE}: mixed load, checks and races for {plural(len(proved), 'resource')}")
     what = "starts the application, kills it under load," if command else "runs that load"
     say(f"{folder / _PLAN}: {what} and checks the result")
     for header in login.headers:
@@ -120,7 +121,7 @@ def _discover(
                 _show_result(one, discovery, say)
         finally:
             _clean_up(session, say)
-    say(f"proved {len(discovery.proved)} of {_count(len(tried), 'resource')} with {session.requests} requests")
+    say(f"proved {len(discovery.proved)} of {plural(len(tried), 'resource')} with {session.requests} requests")
     if not discovery.proved:
         answered = [error for error in discovery.unproved.values() if error.status]
         if answered and all(error.status in (401, 403) for error in answered):
@@ -193,8 +194,4 @@ def _clean_up(session: OwnSession, say: Say) -> None:
     for path in session.shared:
         say(f"warning: several creates led to {path}; if it existed before, they have overwritten it")
     for create, count in Counter(session.unidentified).items():
-        say(f"warning: {create} may have left {_count(count, 'object')} whose id is unknown")
-
-
-def _count(number: int, thing: str) -> str:
-    return f"{number} {thing}{'' if number == 1 else 's'}"
+        say(f"warning: {create} may have left {plural(count, 'object')} whose id is unknown")

@@ -163,9 +163,13 @@ class EntryAudit:
             return False
         if final is not None and any(one.values for one in entry.edits()):
             return _is_foreign(entry, final)
-        deleted_ns = entry.deletions()[0].call_ns
-        writes = self._writes
-        return any(one is None and writes.return_ns[row] > deleted_ns for row, one in enumerate(writes.ids))
+        return self._last_without_id_ns > entry.deletions()[0].call_ns
+
+    @cached_property
+    def _last_without_id_ns(self) -> float:
+        """The latest end of a write that has no id."""
+        ends = (end_ns for end_ns, one in zip(self._writes.return_ns, self._writes.ids, strict=True) if one is None)
+        return max(ends, default=float("-inf"))
 
     def _without_successors(self, entry: Entry, deleted_ns: int) -> Entry:
         """Leave out the reads after a deletion that may have shown another entry under the same id."""
@@ -225,9 +229,13 @@ class EntryAudit:
         """Return whether a later read shows that the entry has left the stale value behind."""
         if not stale.written:
             return True
-        later = [step.values for step in stale.entry.steps if step.kind == _SAW and step.call_ns > stale.read.call_ns]
-        shown = (dict(fields_of(values)).get(stale.field) for values in (*later, self._state(stale.entry)[1]))
-        return any(token and digest_of(token) != digest_of(stale.seen) for token in shown)
+        return bool(self._shown_after(stale, stale.read.call_ns) - {digest_of(stale.seen)})
+
+    def _shown_after(self, one: Finding, since_ns: int) -> set[str]:
+        """Return the digests that later reads, and the final one, had in the field of a finding."""
+        later = [step.values for step in one.entry.steps if step.kind == _SAW and step.call_ns > since_ns]
+        reads = (*later, self._state(one.entry)[1])
+        return {digest_of(token) for values in reads for name, token in fields_of(values) if name == one.field}
 
     def _lost_in_fault(self, one: Finding) -> Finding:
         """An edit that no read has shown since a fault is lost, although a later one may have replaced it."""
@@ -237,14 +245,7 @@ class EntryAudit:
         since_ns = max((at for at in healed if one.step.return_ns < at < one.read.call_ns - self._within_ns), default=0)
         if not since_ns:
             return one
-        later = [step.values for step in one.entry.steps if step.kind == _SAW and step.call_ns > since_ns]
-        shown = (
-            token
-            for values in (*later, self._state(one.entry)[1])
-            for name, token in fields_of(values)
-            if name == one.field
-        )
-        return one if digest_of(one.written) in map(digest_of, shown) else one._replace(kind=LOST_EDITS)
+        return one if digest_of(one.written) in self._shown_after(one, since_ns) else one._replace(kind=LOST_EDITS)
 
 
 def _is_foreign(entry: Entry, values: Values) -> bool:
