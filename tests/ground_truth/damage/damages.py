@@ -4,6 +4,7 @@ Each function returns a description of what it did, or "" if the run has nothing
 """
 
 import json
+import re
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from random import Random
@@ -142,6 +143,19 @@ def fail_final_read(run: Path, random: Random) -> str:
     return f"removed the answer {str(completion)[:200]}"
 
 
+def alter_value(run: Path, random: Random) -> str:
+    """Give one entry of a ledger's final read a value that nobody wrote."""
+    streams = ((path, read_stream(path)) for path in run.glob("events/*.msgpack"))
+    chunks = [(path, all, one[6][1]) for path, all in streams for one in all[1:] if one[3:5] == ["ledger", "values"]]
+    if not chunks:
+        return ""
+    path, records, pairs = chunks[-1]
+    pair = random.choice(pairs)
+    pair[1] = re.sub(r"\t[0-9a-f]{16}", "\t" + "0" * 16, pair[1])
+    write_stream(path, records)
+    return f"changed a value in {path.name} to {pair}"
+
+
 def add_exception(run: Path, random: Random) -> str:
     load, is_assertion = _load(run), random.random() < 0.5
     raised = [is_assertion, "AssertionError" if is_assertion else "KeyError", "scenario.py:7", "Client.buy", 1, "x", {}]
@@ -163,7 +177,7 @@ def add_unhealthy_service(run: Path, random: Random) -> str:
 
 
 OF_CONTENTS: list[Damage] = [
-    *(remove_successes, drop_entry, alter_entry, fail_final_read, add_exception, add_unhealthy_service)
+    *(remove_successes, drop_entry, alter_entry, alter_value, fail_final_read, add_exception, add_unhealthy_service)
 ]
 
 

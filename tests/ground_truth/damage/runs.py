@@ -10,14 +10,15 @@ from typing import NamedTuple
 
 from swarmproof.records._file_list import write_file_list
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.runtime._loopback import accepts
 from swarmproof.runtime.ports import free_ports
 from tests.ground_truth import cases, entries, store
 from tests.ground_truth.harness import DEADLINE_S, Harness, table
 from tests.ground_truth.simulation import START_NS, S, Simulation, write_run
 from tests.processes import ROOT, wait_until
 
-#: Users that record no history, and users with a ledger.
-REQUESTS, LEDGER = "requests", "ledger"
+#: Users that record no history, and users with a ledger, a ledger with values, or a resource.
+REQUESTS, LEDGER, VALUES, RESOURCE = "requests", "ledger", "values", "resource"
 KINDS = (*entries.TARGET_KINDS, entries.COMPOSE)
 SIMULATED = (*entries.WORKLOADS, REQUESTS)
 
@@ -45,6 +46,32 @@ class Client(locust.HttpUser):
         with orders.write() as ref:
             ask(self.client, "order", "append", "orders", ref)
 """
+_WITH_EDITS = """
+import locust
+from swarmproof import Ledger, Resource
+
+{declaration}
+
+class Client(locust.HttpUser):
+    wait_time = locust.constant(0.1)
+
+    @locust.task
+    def edit(self):{task}
+"""
+_WITH_VALUES = _WITH_EDITS.format(
+    declaration='notes = Ledger("notes", entries=lambda http: [(row["id"], row) for row in http.get("/notes").json()])',
+    task="""
+        with notes.write(value={"title": "new"}) as ref:
+            ref.assign(id := self.client.post("/notes", json={"title": "new"}).json()["id"])
+        with notes.change(ref, {"title": "edited"}):
+            self.client.patch(f"/notes/{id}", json={"title": "edited"}, name="edit")""",
+)
+_WITH_RESOURCE = _WITH_EDITS.format(
+    declaration='notes = Resource("/notes/{id}", create="POST /notes", fields=["title", "body"])',
+    task="""
+        id = self.client.post("/notes", json={"title": notes.text(), "body": notes.text()}).json()["id"]
+        self.client.patch(f"/notes/{id}", json={"title": notes.text()}, name="edit")""",
+)
 #: The worker does not find the run directory, as on another machine.
 _REMOTE = """
 import swarmproof.fleet._processes.worker as worker
@@ -95,6 +122,7 @@ REAL = [
     *SAMPLE,
     *(Real(LEDGER, way) for way in (cases.WEB, cases.REMOTE, cases.LOCUST)),
     Real(LEDGER, cases.RUN, 14),
+    *(Real(workload, way, 4) for workload in (VALUES, RESOURCE) for way in (cases.WORKERS, cases.MASTER)),
 ]
 OF_STORES = [Real(workload, cases.RUN, 14) for workload in entries.WORKLOADS]
 
@@ -109,6 +137,9 @@ class RealRun(Harness):
         self._server = ["tests.ground_truth.server", store.HEALTHY, str(folder), str(self._port), str(replica_port)]
         self._host = f"http://127.0.0.1:{self._port}"
         scenario = _WITH_LEDGER if real.workload == LEDGER else _SCENARIO.format(user="FastHttp")
+        if real.workload in (VALUES, RESOURCE):
+            self._server = ["tests.ground_truth.resources.application", str(self._port)]
+            scenario = _WITH_VALUES if real.workload == VALUES else _WITH_RESOURCE
         if real.workload in entries.WORKLOADS:
             self._host = f"tcp://127.0.0.1:{self._port},127.0.0.1:{replica_port}"
             scenario = _SCENARIO.format(user="Store")
@@ -120,7 +151,7 @@ class RealRun(Harness):
         options = {"workload": self._real.workload, "keys": 4} if self._real.workload in entries.WORKLOADS else {}
         if way in cases.WITHOUT_PLAN:
             self._start("server", *self._server, mark="")
-            wait_until((self._folder / "pid").exists, "the server")
+            wait_until(lambda: accepts("127.0.0.1", self._port), "the server")
             command = ["locust", "-f", "scenario.py", "--headless", "-u4", "-r4", f"-t{seconds}", "-H", self._host]
             command += [f"--run-dir={self._run}", *(f"--{name}={value}" for name, value in options.items())]
             command += ["--master", *self._as_master()] if way == cases.MASTER else []

@@ -98,7 +98,7 @@ def test_simulated_run(tmp_path: Path, workload: str, kind: str, seed: int) -> N
     assert is_plain_valid(verdict), verdict["summary"]
     damage_files(run, random, most=4 if seed else 1)
     untried = set(damages.OF_CONTENTS) - damage_contents(run, random)
-    assert untried == (OF_FINAL_READS if workload in WITHOUT_FINAL_READS else set())
+    assert untried - {damages.alter_value} == (OF_FINAL_READS if workload in WITHOUT_FINAL_READS else set())
 
 
 @pytest.mark.parametrize("real", REAL, ids=str)
@@ -112,4 +112,5 @@ def test_real_run(tmp_path: Path, real: Real) -> None:
     damage_files(run, random, most=4 if real in runs.SAMPLE else None)
     tried = damage_contents(run, random)
     assert (damages.remove_successes in tried) == (real.run_time_s > 10)
+    assert (damages.alter_value in tried) == (real.workload in (runs.VALUES, runs.RESOURCE))
     assert damages.drop_entry in tried or real.workload in (*WITHOUT_FINAL_READS, "queue")
