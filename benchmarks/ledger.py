@@ -9,6 +9,7 @@ import sys
 import tempfile
 import time
 from collections import Counter
+from collections.abc import Callable, Iterator
 from concurrent.futures import ProcessPoolExecutor
 from functools import partial
 from pathlib import Path
@@ -16,6 +17,7 @@ from pathlib import Path
 from benchmarks.long_run import measure
 from swarmproof.exit_codes import EXIT_INVALID
 from swarmproof.records._entry_values import Values, values_of
+from swarmproof.records._file_list import write_file_list
 from swarmproof.records.events import EventLog
 from swarmproof.records.faults import FaultRecord, append_fault
 from swarmproof.records.ledgers import LedgerLog, Reading
@@ -25,7 +27,11 @@ from swarmproof.report.ledgers import ledgers_of
 
 BUDGET_CPU_S, VALUES_BUDGET_CPU_S, BUDGET_MB = 10, 15, 1000
 WORKERS, CLIENTS, FAULTS = 4, 100, 10
-DAMAGES = ("stale_reads", "came_back", "wrong_contents")
+DAMAGES = ("stale_reads", "came_back", "wrong_contents", "lost_edits")
+#: The shares of entries with each damage, of changes that a second one or a read overlaps, and of unanswered requests.
+DAMAGED, RACED, READ_MEANWHILE, INDETERMINATE = 0.002, 0.1, 0.1, 0.01
+
+Row = dict[str, str | bytes]
 
 
 def generate(path: Path, writes: int, by_id: bool) -> Counter[str]:
@@ -55,63 +61,117 @@ def generate(path: Path, writes: int, by_id: bool) -> Counter[str]:
     logs[0].end_read(logs[0].begin_read(), table, Reading())
     for log in logs:
         log.log.close()
+    write_file_list(run)
     return truth
 
 
 def generate_values(path: Path, operations: int) -> Counter[str]:
-    """Write a run whose entries have three fields, and are changed, read and deleted. Returns the true counts.
-
-    1% of the changes are indeterminate, and 0.2% of the entries each get one kind of damage.
-    """
+    """Write a run whose entries have three fields, and are changed, read and deleted. Returns the true counts."""
     run, chance = RunDirectory(path), random.Random(1)
     run.prepare()
     run.write_json(RUN_JSON, {"start_ns": time.monotonic_ns()})
     logs = [LedgerLog(EventLog(run.events_dir / f"w{n}.msgpack", f"w{n}"), "orders") for n in range(WORKERS)]
-    table: dict[str, Values] = {}
-    truth: Counter[str] = Counter()
-    while operations > 0:
-        log, ref = chance.choice(logs), f"r{chance.getrandbits(76):019x}"
-        damage = chance.choice(DAMAGES) if chance.random() < 0.002 * len(DAMAGES) else ""
-        row = {"state": "new", "note": chance.randbytes(6).hex(), "file": chance.randbytes(500)}
-        log.end_write(log.begin_write(0, ref, values_of(row)), ref, OK, request="POST /orders -> 201")
-        for _ in range(changes := chance.randint(1, 3)):
-            older, is_open = dict(row), not damage and chance.random() < 0.01
-            state = chance.choice([one for one in ("new", "paid", "sent") if one != row["state"]])
-            change = chance.choice([{"state": state}, {"note": chance.randbytes(6).hex()}])
-            values, request = values_of(change), f"PATCH /orders/{ref} -> {504 if is_open else 200}"
-            log._end_edit(log._begin_edit(0, ref, values), ref, values, INFO if is_open else OK, request)
-            row |= change
-        if is_read := damage == "stale_reads" or (not damage and chance.random() < 0.5):
-            log._saw(ref, values_of(older if damage else row), 0, "GET /orders/[id]")
-        if is_deleted := damage == "came_back" or (not damage and chance.random() < 0.2):
-            log._end_edit(log._begin_edit(0, ref, None), ref, None, OK, f"DELETE /orders/{ref} -> 204")
-        if damage or not is_deleted:
-            table[ref] = values_of(row | {"file": ""} if damage == "wrong_contents" else row)
-        truth.update(filter(None, [damage, "acknowledged"]))
-        if not damage and not is_read and not is_deleted and not is_open and changes == 1 and chance.random() < 0.015:
-            table[ref] = values_of(older)
-            truth["lost_edits"] += 1
-        operations -= 1 + changes + is_read + is_deleted
-    logs[0].proof(next(iter(table)))
-    logs[0].end_read(logs[0].begin_read(), table, Reading(has_values=True), values=table)
+    store = _Store(logs, chance)
+    lives = [store.life() for _ in range(CLIENTS)]
+    while lives:
+        place = chance.randrange(len(lives))
+        if (made := next(lives[place], None)) is not None:
+            operations -= made
+        else:
+            lives[place : place + 1] = [store.life()] if operations > 0 else []
+    logs[0].proof(next(iter(store.table)))
+    logs[0].end_read(logs[0].begin_read(), store.table, Reading(has_values=True), values=store.table)
     for log in logs:
         log.log.close()
-    return truth
+    write_file_list(run)
+    return store.truth
+
+
+class _Store:
+    """Each step goes through a random worker. The generators yield how many operations they have made since."""
+
+    def __init__(self, logs: list[LedgerLog], chance: random.Random) -> None:
+        self._logs, self._chance = logs, chance
+        self.table: dict[str, Values] = {}
+        self.truth: Counter[str] = Counter()
+
+    def life(self) -> Iterator[int]:
+        chance, log = self._chance, self._chance.choice(self._logs)
+        ref, client = f"r{chance.getrandbits(76):019x}", chance.randrange(CLIENTS)
+        damage = chance.choice(DAMAGES) if chance.random() < DAMAGED * len(DAMAGES) else ""
+        row: Row = {"state": "new", "note": chance.randbytes(6).hex(), "file": chance.randbytes(500)}
+        status = OK if damage else self._status()
+        request = f"POST /orders -> {201 if status == OK else 504}"
+        log.end_write(log.begin_write(client, ref, values_of(row)), ref, status, request=request)
+        self.truth["acknowledged"] += status == OK
+        yield 1
+        for _ in range(0 if damage else chance.randint(1, 3)):
+            yield from self._edit(ref, client, row)
+        older = dict(row)
+        if damage:  # it has one acknowledged edit, so that the count is certain
+            row["note"] = "last"
+            self._begin(ref, client, {"note": "last"})(OK)
+            self.truth[damage] += 1
+            yield 1
+        if damage == "stale_reads" or (not damage and chance.random() < 0.5):
+            self._saw(ref, older)
+            yield 1
+        if damage == "came_back" or (not damage and chance.random() < 0.2):
+            self._begin(ref, client, None)(OK if damage else self._status())
+            yield 1
+            if not damage:
+                return
+        self.table[ref] = values_of({"lost_edits": older, "wrong_contents": row | {"file": ""}}.get(damage, row))
+
+    def _edit(self, ref: str, client: int, row: Row) -> Iterator[int]:
+        """One change, or two at once that take effect in either order. A read may come at any point between."""
+        chance = self._chance
+        changes = [
+            chance.choice([{"state": chance.choice(("new", "paid", "sent"))}, {"note": chance.randbytes(6).hex()}])
+            for _ in range(1 + (chance.random() < RACED))
+        ]
+        pending = [(change, self._status(), self._begin(ref, client, change)) for change in changes]
+        chance.shuffle(pending)
+        states = [dict(row)]
+        for change, status, _ in pending:
+            if status == OK or chance.random() < 0.5:
+                row |= change
+                states.append(dict(row))
+        if is_read := chance.random() < READ_MEANWHILE:
+            self._saw(ref, chance.choice(states))
+        for _, status, end in pending:
+            end(status)
+        yield len(changes) + is_read
+
+    def _status(self) -> str:
+        return INFO if self._chance.random() < INDETERMINATE else OK
+
+    def _begin(self, ref: str, client: int, change: Row | None) -> Callable[[str], None]:
+        """Begin a change or a deletion. Returns the function that ends it with a status."""
+        log, values = self._chance.choice(self._logs), change and values_of(change)
+        number, request = log._begin_edit(client, ref, values), f"{'PATCH' if change else 'DELETE'} /orders/{ref}"
+        return lambda status: log._end_edit(number, ref, values, status, f"{request} -> {200 if status == OK else 504}")
+
+    def _saw(self, ref: str, row: Row) -> None:
+        self._chance.choice(self._logs)._saw(ref, values_of(row), 0, "GET /orders/[id]")
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--writes", type=int, default=1_000_000)
-    writes = parser.parse_args().writes
+    parser.add_argument("--row", choices=("refs", "server ids", "values"), help="measure only this one")
+    arguments = parser.parse_args()
     is_within_budget = True
     for name, make, budget_s in (
         ("refs", partial(generate, by_id=False), BUDGET_CPU_S),
         ("server ids", partial(generate, by_id=True), BUDGET_CPU_S),
         ("values", generate_values, VALUES_BUDGET_CPU_S),
     ):
+        if arguments.row not in (None, name):
+            continue
         # In another process, because a child's peak memory starts at its parent's.
         with tempfile.TemporaryDirectory() as folder, ProcessPoolExecutor(1) as pool:
-            truth = pool.submit(make, Path(folder), writes).result()
+            truth = pool.submit(make, Path(folder), arguments.writes).result()
             cpu_s, peak_mb = measure(["-m", "swarmproof", "check", folder], EXIT_INVALID)
             found = ledgers_of(RunDirectory.open(folder).read_json(VERDICT_JSON))["orders"]
         print(f"{name:12}{cpu_s:6.1f} s of CPU {peak_mb:6.0f} MB  {dict(truth)}", flush=True)

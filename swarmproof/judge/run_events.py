@@ -1,16 +1,18 @@
 """What a run's users did with more than single keys, as the judges of the models take it."""
 
 from array import array
-from collections.abc import Iterable, Iterator, Mapping
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from itertools import chain, tee
+from itertools import chain, count, islice, repeat, tee
+from operator import sub
 from pkgutil import resolve_name
-from typing import Any
+from typing import Any, Final, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
-from swarmproof.judge.foreign.events import LARGEST, Event, made_event
+from swarmproof.judge.foreign.events import LARGEST, Event
 from swarmproof.judge.transactions.columns import without_gc
 from swarmproof.records.events import LIST_APPEND, TRANSACTION, RecordedEvent, read_event_fields, read_events
 from swarmproof.records.history import consumes, is_write
@@ -21,6 +23,35 @@ from swarmproof.records.workloads import installed
 
 Ints = NDArray[np.int64]
 Bools = NDArray[np.bool_]
+
+#: Events are converted by columns, which needs no Python code for each. So many of them fit in the processor's cache.
+_BATCH: Final = 128
+
+
+class _Batch(NamedTuple):
+    models: Sequence[str]
+    #: One for each field of `Event`.
+    columns: list[Sequence[Any]]
+
+    def rows(self) -> Iterator[tuple[Any, ...]]:
+        return zip(*self.columns, strict=True)
+
+    def events(self) -> Iterator[Event]:
+        return _EventStream(self.rows()).events
+
+
+class _EventStream(Iterator[Event]):
+    """Events that are made on demand. A consumer that only unpacks them is faster with `rows`, the plain tuples."""
+
+    def __init__(self, rows: Iterator[tuple[Any, ...]]) -> None:
+        self.rows = rows
+        self.events: Iterator[Event] = map(tuple.__new__, repeat(Event), rows)
+
+    def __iter__(self) -> Iterator[Event]:
+        return self.events
+
+    def __next__(self) -> Event:
+        return next(self.events)
 
 
 @dataclass(slots=True)
@@ -63,40 +94,46 @@ def run_events(run: RunDirectory, errors_ns: Mapping[str, int]) -> RunEvents:
 
     Errors: HistoryError for a damaged file.
     """
-    return gathered(_with_models(read_event_fields(run), errors_ns))
+    return _gathered(_batches(read_event_fields(run), errors_ns))
+
+
+def gathered(events: Iterable[tuple[str, Event]]) -> RunEvents:
+    """`events`: each with its model."""
+    return _gathered(_Batch(models, list(zip(*some, strict=True))) for models, some in _in_columns(events))
 
 
 @without_gc()
-def gathered(events: Iterable[tuple[str, Event]]) -> RunEvents:
-    """`events`: each with its model."""
+def _gathered(batches: Iterable[_Batch]) -> RunEvents:
     call, ret, flags = array("q"), array("q"), bytearray()
     known: dict[tuple[str, str, str], bytes] = {}
     others: dict[str, list[Event]] = {}
     packers = {name: spec.pack for name, spec in installed().items() if spec.pack}
     chosen = ""
 
-    def to_pack() -> Iterator[Event]:
+    def to_pack(batch: _Batch) -> Iterable[tuple[Any, ...]]:
         """The events of the first workload that can be packed. One pass can stream to only one consumer."""
         nonlocal chosen
-        last_kind, row = None, b""
-        for model, event in events:
-            call.append(event.call_ns)
-            ret.append(LARGEST if event.return_ns is None else event.return_ns)
-            kind = model, event.what, event.status
-            if kind[1] == TRANSACTION:
-                last_kind, row = kind, _flags(model, event)
-            elif kind != last_kind:  # comparing is cheaper than hashing three new strings
-                last_kind, row = kind, known.get(kind) or known.setdefault(kind, _flags(model, event))
-            flags.extend(row)
-            if model == chosen or (not chosen and model in packers):
-                chosen = model
-                yield event
-            else:
-                others.setdefault(model, []).append(event)
+        models, (_, whats, _, calls, returns, statuses, *_) = batch
+        call.fromlist(list(calls))
+        ret.fromlist([LARGEST if one is None else one for one in returns])
+        rows = list(map(known.get, zip(models, whats, statuses, strict=True)))
+        if None in rows:
+            for place, (model, event) in enumerate(zip(models, batch.events(), strict=True)):
+                rows[place] = row = rows[place] or _flags(model, event)
+                if event.what != TRANSACTION:  # its flags depend on its steps
+                    known[model, event.what, event.status] = row
+        flags.extend(b"".join(rows))  # type: ignore[arg-type]
+        chosen = chosen or next(filter(packers.__contains__, models), "")
+        if models.count(chosen) == len(models):
+            return batch.rows()
+        mine: list[Event] = []
+        for model, event in zip(models, batch.events(), strict=True):
+            (mine if model == chosen else others.setdefault(model, [])).append(event)
+        return mine
 
-    stream = to_pack()
+    stream = chain.from_iterable(map(to_pack, batches))
     first = next(stream, None)
-    packed = None if first is None else resolve_name(packers[chosen])(chain([first], stream))
+    packed = None if first is None else resolve_name(packers[chosen])(_EventStream(chain([first], stream)))
     is_ok, changes, reads, in_ledger = np.frombuffer(flags, np.bool_).reshape(-1, 4).T.copy()
     activity = Activity(np.asarray(call), np.asarray(ret), is_ok, changes, reads)
     return RunEvents(activity, packed, others, chosen, in_ledger)
@@ -114,14 +151,27 @@ def as_judged(run: RunDirectory, errors_ns: Mapping[str, int]) -> Iterator[tuple
 
 
 def _with_models(events: Iterable[tuple[Any, ...]], errors_ns: Mapping[str, int]) -> Iterator[tuple[str, Event]]:
+    return chain.from_iterable(zip(one.models, one.events(), strict=True) for one in _batches(events, errors_ns))
+
+
+def _batches(events: Iterable[tuple[Any, ...]], errors_ns: Mapping[str, int]) -> Iterator[_Batch]:
     """Each event with the interval in which it surely took place, and each client with a number of its own."""
-    clients: dict[tuple[str, int], int] = {}
-    for fields in events:
-        process, client, model, what, key, value, call, ret, status, told, node, final, _, error = fields
-        client = clients.setdefault((process, client), len(clients) + 1)
-        if process in errors_ns:
-            call, ret = call - errors_ns[process], None if ret is None else ret + errors_ns[process]
-        yield model, made_event((client, what, value, call, ret, status, told, key, error or None, final, node))
+    numbers: dict[tuple[str, int], int] = defaultdict(count(1).__next__)
+    for columns in _in_columns(events):
+        process, client, model, what, key, value, call, ret, status, told, node, final, _, error = columns
+        client = list(map(numbers.__getitem__, zip(process, client, strict=True)))
+        if errors_ns:
+            widths = list(map(errors_ns.get, process, repeat(0)))
+            call = list(map(sub, call, widths))
+            ret = [None if end is None else end + width for end, width in zip(ret, widths, strict=True)]
+        error = [one or None for one in error]
+        yield _Batch(model, [client, what, value, call, ret, status, told, key, error, final, node])
+
+
+def _in_columns(rows: Iterable[tuple[Any, ...]]) -> Iterator[list[Sequence[Any]]]:
+    rest = iter(rows)
+    while some := list(islice(rest, _BATCH)):
+        yield list(zip(*some, strict=True))
 
 
 def as_line(event: Event, model: str) -> dict[str, Any]:

@@ -3,9 +3,13 @@
 from bisect import bisect_right
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from itertools import chain, count, repeat
 from operator import attrgetter
 
+import numpy as np
+
 from swarmproof.judge.foreign.events import LARGEST
+from swarmproof.judge.run_events import Ints
 from swarmproof.records._entry_values import digest_of, fields_of
 from swarmproof.records.ledgers import _CHANGE, _DELETE, _SAW, WRITE
 from swarmproof.workloads.ledger.history import (
@@ -14,7 +18,7 @@ from swarmproof.workloads.ledger.history import (
     REFUSED,
     LedgerHistory,
     Writes,
-    _made_step,
+    _new_tuple,
     _Step,
 )
 
@@ -40,7 +44,7 @@ class Entry:
     def final_deletion(self) -> _Step | None:
         """Return the first acknowledged deletion that nothing may have undone."""
         for deletion in self.deletions():
-            if deletion.outcome == ACKNOWLEDGED and not any(_may_recreate(one, deletion) for one in self.steps):
+            if deletion.outcome == ACKNOWLEDGED and not any(map(_may_recreate, self.steps, repeat(deletion))):
                 return deletion
         return None
 
@@ -51,7 +55,7 @@ class Entry:
         )
         for step in self.steps:
             if step.kind == WRITE and step.return_ns >= changed_ns:
-                yield step._replace(return_ns=changed_ns - 1, outcome=ACKNOWLEDGED)
+                yield step._replace(return_ns=max(step.call_ns, changed_ns - 1), outcome=ACKNOWLEDGED)
             elif step.kind in (WRITE, _CHANGE):
                 yield step
 
@@ -81,41 +85,59 @@ def _may_recreate(step: _Step, deletion: _Step) -> bool:
 
 
 def entries_of(ledger: LedgerHistory) -> list[Entry]:
-    """A step may name its entry by the ref or by the id."""
-    writes = ledger.writes
-    if not (ledger._steps or writes._values):
+    """A step may name its entry by the ref or by the id. The entries that this test wrote come first, oldest first."""
+    writes, steps = ledger.writes, ledger._steps
+    if not (steps or writes._values):
         return []
-    rows = {ref: row for row, ref in enumerate(writes.refs)}
-    owners = _IdOwners(writes)
-    entries: dict[int | str, Entry] = {row: _written(writes, row) for row in writes._values}
-    unordered: dict[int | str, Entry] = {}
-    for step in ledger._steps:
-        row = rows.get(step.key)
-        if row is None:
-            row = owners.at(step)
-        name = step.key if row is None else row
-        if (entry := entries.get(name)) is None:
-            entry = entries[name] = Entry(None, step.key) if row is None else _written(writes, row)
-        elif step.call_ns < entry.steps[-1].call_ns:
-            unordered[name] = entry
-        entry.steps.append(step)
-        if step.kind == _DELETE:
-            entry.has_deletions = True
-        elif step.kind == _SAW:
-            entry.has_reads = True
-    for entry in unordered.values():
-        first = entry.row is not None
-        entry.steps[first:] = sorted(entry.steps[first:], key=attrgetter("call_ns"))
-    return list(entries.values())
+    owners, foreign_keys = _owners(writes, steps)
+    call_ns = np.asarray(writes.call_ns)
+    is_used = np.zeros(len(call_ns) + len(foreign_keys), np.bool_)
+    is_used[owners] = is_used[list(writes._values)] = True
+    rows = np.flatnonzero(is_used[: len(call_ns)])
+    rows = rows[np.argsort(call_ns[rows], kind="stable")]  # their steps lie in memory in about this order
+    size = len(rows) + len(foreign_keys)
+    numbers = np.zeros(len(is_used), np.int64)
+    numbers[rows], numbers[len(call_ns) :] = np.arange(len(rows)), np.arange(len(rows), size)
+    owners = numbers[owners]
+    kinds = np.array(list(map(attrgetter("kind"), steps)), object)
+    has_deletions, has_reads = (np.bincount(owners[kinds == kind], minlength=size) > 0 for kind in (_DELETE, _SAW))
+    order = np.lexsort((np.fromiter(map(attrgetter("call_ns"), steps), np.int64, len(steps)), owners))
+    ordered = np.fromiter(steps, object, len(steps))[order].tolist()
+    ends = np.cumsum(np.bincount(owners, minlength=size)).tolist()
+    groups = list(map(ordered.__getitem__, map(slice, [0, *ends], ends)))
+    written = rows.tolist()
+    refs = list(map(writes.refs.__getitem__, written))
+    for group, write in zip(groups, _as_steps(writes, rows, refs), strict=False):
+        group.insert(0, write)
+    keys = chain(refs, foreign_keys)
+    return list(map(Entry, chain(written, repeat(None)), keys, groups, has_deletions.tolist(), has_reads.tolist()))
 
 
-def _written(writes: Writes, row: int) -> Entry:
-    ref, outcome = writes.refs[row], writes.outcomes[row]
-    return_ns = LARGEST if outcome == INDETERMINATE else writes.return_ns[row]
-    values, request, is_retried = writes._values.get(row), writes.requests[row] or "", ref in writes.attempts
-    return Entry(
-        row, ref, [_made_step((WRITE, ref, values, writes.call_ns[row], return_ns, outcome, request, is_retried))]
+def _owners(writes: Writes, steps: list[_Step]) -> tuple[Ints, list[str]]:
+    """Return the row of each step's write, and the keys that have none. Their numbers follow the last row."""
+    rows, ids = dict(zip(writes.refs, count())), _IdOwners(writes)
+    owners = np.fromiter(map(rows.get, map(attrgetter("key"), steps), repeat(-1)), np.int64, len(steps))
+    foreign: dict[str, int] = {}
+    for place in np.flatnonzero(owners < 0).tolist():
+        row = ids.at(step := steps[place])
+        owners[place] = foreign.setdefault(step.key, len(writes.refs) + len(foreign)) if row is None else row
+    return owners, list(foreign)
+
+
+def _as_steps(writes: Writes, rows: Ints, refs: list[str]) -> Iterator[_Step]:
+    """Return the writes in these rows, which have these refs."""
+    places, outcomes = rows.tolist(), np.asarray(writes.outcomes)[rows]
+    columns = (
+        repeat(WRITE),
+        refs,
+        map(writes._values.get, places),
+        np.asarray(writes.call_ns)[rows].tolist(),
+        np.where(outcomes == INDETERMINATE, LARGEST, np.asarray(writes.return_ns)[rows]).tolist(),
+        outcomes.tolist(),
+        [writes.requests[row] or "" for row in places],
+        map(writes.attempts.__contains__, refs),
     )
+    return map(_new_tuple, repeat(_Step), zip(*columns, strict=False))
 
 
 class _IdOwners:

@@ -5,7 +5,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import cached_property
-from operator import attrgetter
+from operator import attrgetter, countOf
 from typing import Final
 
 from swarmproof.judge.checker import Asked
@@ -37,6 +37,7 @@ from swarmproof.workloads.ledger.tally import Tally
 
 KINDS: Final = (LOST_EDITS, CAME_BACK, WRONG_CONTENTS, REFUSED_EDITS, STALE_READS)
 _NULL: Final = values_of(None)
+_VALUES_OF: Final = attrgetter("values")
 _NOT_FOUND: Final = re.compile(r"(?:->|,) (?:404|410)\b")
 _STOPPED: Final = re.compile(r"^$|ended by GreenletExit$")
 #: A step that is in flight when a fault begins has been sent at most so long before.
@@ -88,11 +89,7 @@ class EntryAudit:
         found: list[Finding] = []
         for entry in entries:
             exists, final = self._state(entry)
-            if (
-                exists
-                and not entry.has_deletions
-                and not (entry.has_reads and any(one.values == _NULL for one in entry.steps))
-            ):
+            if exists and not entry.has_deletions and not (entry.has_reads and _NULL in map(_VALUES_OF, entry.steps)):
                 self.values.add(entry, final, with_reads=not self._is_follower)  # only its values are at stake
             else:
                 found += self._check(entry, exists, final)
@@ -173,6 +170,8 @@ class EntryAudit:
 
     def _without_successors(self, entry: Entry, deleted_ns: int) -> Entry:
         """Leave out the reads after a deletion that may have shown another entry under the same id."""
+        if not any(step.kind == _SAW and step.return_ns >= deleted_ns for step in entry.steps):
+            return entry
         server_id = None if entry.row is None else self._writes.ids[entry.row]
         is_reused = server_id is not None and self._id_uses[server_id] > 1
 
@@ -189,7 +188,7 @@ class EntryAudit:
     @staticmethod
     def _without_absences(entry: Entry) -> Entry:
         """`saw(ref, None)` means that the entry was absent, unless None was written to it."""
-        if not any(step.values == _NULL and step.kind == _SAW for step in entry.steps):
+        if _NULL not in [step.values for step in entry.steps if step.kind == _SAW]:
             return entry
         if any(step.values == _NULL for step in entry.edits()):
             return entry
@@ -277,6 +276,7 @@ def unexplained_steps(steps: Sequence[_Step], asked: Asked) -> Iterator[tuple[bo
             one for one in ended if not any(first - _IN_FLIGHT_NS <= one.call_ns <= last for first, last in windows)
         ]
         if open_steps:
-            total = len(ended) + sum(1 for one in steps if one.kind == kind and one.outcome != INDETERMINATE)
+            kind_of = attrgetter("kind")
+            total = len(ended) + countOf(map(kind_of, steps), kind) - countOf(map(kind_of, indeterminate), kind)
             text = f"no fault explains {plural(len(open_steps), f'indeterminate {noun}')} of {grouped(total)}"
             yield 2 * len(open_steps) > total, f"{text} ({open_steps[0].request})"

@@ -1,17 +1,17 @@
 """What the final reads should show after the changes and deletions, so that polling knows what it waits for."""
 
-from collections.abc import Collection, Sequence
+from collections.abc import Iterator, Sequence, Set
 from dataclasses import dataclass, field
 
 from swarmproof.judge.run_events import _with_models
 from swarmproof.records._entry_values import Values, digest_of, fields_of
-from swarmproof.records.events import read_event_fields
+from swarmproof.records.events import RecordedEvent, read_events
 from swarmproof.records.ledgers import _CHANGE, _SAW, LEDGER
 from swarmproof.records.operations import INFO, OK
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.workloads.ledger._entries import Entry, entries_of
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, ledgers_in
-from swarmproof.workloads.ledger.read_writes import Write, cooperatively
+from swarmproof.workloads.ledger.read_writes import Write, _WriteCollector, cooperatively
 from swarmproof.workloads.ledger.reader import Snapshot
 
 
@@ -46,15 +46,28 @@ class Expectations:
         return [one._replace(status=INFO) if one.ref in self.optional else one for one in (*writes, *self.adopted)]
 
 
-def expectations_of(run: RunDirectory, names: Collection[str]) -> dict[str, Expectations]:
-    """By ledger. Errors: HistoryError."""
-    events = (event for model, event in _with_models(read_event_fields(run), {}) if model == LEDGER)
-    ledgers = ledgers_in(cooperatively(events)) if names else {}
+def writes_and_expectations(
+    run: RunDirectory, origins: Set[str], with_values: Set[str]
+) -> tuple[dict[str, list[Write]], dict[str, Expectations]]:
+    """Both by ledger, from one pass over the events. Errors: HistoryError.
+
+    Only the ledgers that have values or edits have expectations.
+    """
+    collector = _WriteCollector(origins, None, None)
+
+    def collected() -> Iterator[RecordedEvent]:
+        for event in cooperatively(read_events(run)):
+            if event.model == LEDGER:
+                collector.add(event)
+                yield event
+
+    ledgers = ledgers_in(event for _, event in _with_models(collected(), {}))
+    names = collector.with_edits.union(origins & with_values)
     result = {name: Expectations() for name in names}
     for name in result.keys() & ledgers.keys():
         for entry in cooperatively(entries_of(ledgers[name])):
             result[name].add(entry)
-    return result
+    return collector.writes(), result
 
 
 class ValueSeries:

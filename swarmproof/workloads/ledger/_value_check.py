@@ -26,6 +26,9 @@ _STATUSES: Final = {ACKNOWLEDGED: OK, INDETERMINATE: INFO, REFUSED: FAIL}
 #: The history of so many operations is held at a time.
 _BATCH: Final = 50_000
 
+#: No name and no token has a tab.
+_NO_TOKEN: Final = "\t"
+
 _Use = tuple[_Step, str]
 
 
@@ -48,11 +51,38 @@ class _Key(NamedTuple):
     reads: list[_Use]
 
 
+def _has(values: Values | None, name: str, digest: str) -> bool:
+    """Return whether there is such a field, with a token that begins with `digest`."""
+    if not values or digest not in values:
+        return False
+    parts = values.split("\t")
+    return name in parts and parts[parts.index(name) + 1].startswith(digest)
+
+
+def _is_current(edit: _Step, entry: Entry, name: str, digest: str, read_ns: tuple[int, int]) -> bool:
+    """Return whether a read in this interval may show an edit: it had begun, and nothing had certainly replaced it."""
+    began_ns, ended_ns = read_ns
+    if edit.outcome == REFUSED or edit.call_ns > ended_ns:
+        return False
+    # It had taken effect when it ended, or when a read showed its value. A write precedes every change.
+    done_ns = edit.return_ns if edit.kind == _CHANGE else -LARGEST
+    for step in entry.steps:
+        if step.kind == _SAW:
+            if step.return_ns < done_ns and digest in (step.values or ""):
+                done_ns = step.return_ns
+        elif step.kind == _CHANGE and step.outcome == ACKNOWLEDGED:
+            is_between = done_ns < step.call_ns and step.return_ns < began_ns
+            if is_between and _has(step.values, name, ""):
+                return False
+    return True
+
+
 class ValueCheck:
     """Give each entry to `add`, then call `findings`."""
 
     def __init__(self, read_ns: int, within_ns: int) -> None:
-        self._read_ns, self._within_ns = read_ns, within_ns
+        self._within_ns = within_ns
+        self._final = _Step(READ, "", None, read_ns, LARGEST - 1, ACKNOWLEDGED, "the final read")
         #: The fields of which a final read, or a user's read, showed a value that had been written.
         self.matched: dict[str, set[str]] = {READ: set(), _SAW: set()}
         #: How many entries were compared with the final read, and how many had a field with an unknown first value.
@@ -65,26 +95,22 @@ class ValueCheck:
 
     def add(self, entry: Entry, final: Values | None, *, with_reads: bool) -> None:
         """`final` is what the final read showed, if it had the entry."""
-        if self._is_sequential(entry, final, with_reads=with_reads):
+        if not (doubtful := self._doubtful_fields(entry, final, with_reads)):
             return
-        self._count_seen(entry, final)
         keys: dict[str, _Key] = {}
         for step in entry.edits():
             for name, token in fields_of(step.values):
-                if name not in keys:
-                    keys[name] = _Key(entry, name, [], [])
-                keys[name].edits.append((step, token))
+                if name in doubtful:
+                    keys.setdefault(name, _Key(entry, name, [], [])).edits.append((step, token))
         reads = [step for step in entry.steps if step.kind == _SAW] if with_reads else []
-        if final is not None and keys:
-            self.compared += 1
-            reads.append(_Step(READ, entry.key, final, self._read_ns, LARGEST - 1, ACKNOWLEDGED, "the final read"))
+        if final is not None:
+            reads.append(self._final._replace(key=entry.key, values=final))
         for step in reads:
             for name, token in fields_of(step.values):
                 if name in keys:
                     keys[name].reads.append((step, token))
-        self.with_unknown_start += any(key.edits[0][0].kind != WRITE for key in keys.values())
         for key in keys.values():
-            if key.reads and not self._is_plain(key):
+            if key.reads:
                 self._pending.append(key)
                 self._size += len(key.edits) + len(key.reads)
         if self._size > _BATCH:
@@ -95,71 +121,103 @@ class ValueCheck:
         return self._findings
 
     def _count_seen(self, entry: Entry, final: Values | None) -> None:
-        shown = set(tokens_of(final))
-        if entry.has_reads:
-            shown.update(part for step in entry.steps if step.kind == _SAW for part in tokens_of(step.values))
-        for kind, _, values, _, _, outcome, _, _ in entry.steps:
-            if kind == _CHANGE and outcome == ACKNOWLEDGED:
-                if shown.isdisjoint(tokens_of(values)):
-                    self.unseen_edits += 1
+        reads = [step.values or "" for step in entry.steps if step.kind == _SAW] if entry.has_reads else []
+        shown = "\t".join([final or "", *reads, ""])
+        for step in entry.steps:
+            if step.kind == _CHANGE and step.outcome == ACKNOWLEDGED:
+                for token in tokens_of(step.values):
+                    if f"\t{token}\t" in shown:
+                        self.seen_edits += 1
+                        break
                 else:
-                    self.seen_edits += 1
+                    self.unseen_edits += 1
 
-    def _is_sequential(self, entry: Entry, final: Values | None, *, with_reads: bool) -> bool:
-        """Pass an entry whose edits followed each other, and whose reads show just that. Most entries are like this."""
-        if entry.row is None or not (first := entry.steps[0].values):
-            return False
-        # Names and tokens in turn; the last token of each change since the latest read.
-        state = first.split("\t")
-        unread: list[str] = []
-        ended_ns, changes, seen = -1, 0, 0
-        for kind, _, values, call_ns, return_ns, outcome, _, _ in entry.steps:
+    def _doubtful_fields(
+        self, entry: Entry, final: Values | None, with_reads: bool, state: list[str] | None = None
+    ) -> set[str]:
+        """Return the fields that need the key checker, which is too slow for all, and count what the reads showed.
+
+        A field needs it unless each read shows a current value (`_is_current`). The edit that began last before a read
+        is current, so the edits are replayed in `state`, which holds names and tokens in turn.
+        """
+        steps, first = entry.steps, entry.steps[0]
+        # Sequential: acknowledged edits followed each other, and each read showed the latest.
+        is_sequential = state is None and first.outcome == ACKNOWLEDGED
+        if state is None:
+            if first.kind != WRITE or not first.values or first.outcome == REFUSED:
+                return self._doubtful_fields(entry, final, with_reads, self._unknown_state(entry))
+            state, steps = first.values.split("\t"), steps[1:]
+        doubtful: set[str] = set()
+        unread: list[str] = []  # the last token of each change since the latest read
+        written_ns, ended_ns = -LARGEST if entry.row is None else first.call_ns, first.return_ns
+        changes, seen, is_early = 0, 0, False
+        for step in steps:
+            kind, values = step.kind, step.values
             if kind == _SAW:
                 if with_reads and values is not None:
-                    if not self._shows(kind, values, state):
-                        return False
-                    seen, unread = seen + sum(map(state.__contains__, unread)), []
-            elif outcome != ACKNOWLEDGED or call_ns <= ended_ns:
-                return False
-            else:
-                ended_ns, changes = return_ns, changes + (kind == _CHANGE)
-                if kind == _CHANGE and values:
-                    parts = values.split("\t")
-                    for place in range(0, len(parts), 2):
-                        if parts[place] not in state:
-                            return False
+                    is_early |= step.return_ns < written_ns
+                    is_sequential &= self._compare(entry, state, step, values, doubtful)
+                    while unread:
+                        seen += unread.pop() in state
+                continue
+            outcome, call_ns = step.outcome, step.call_ns
+            if outcome != ACKNOWLEDGED or call_ns <= ended_ns:
+                is_sequential = False
+            ended_ns = step.return_ns
+            if kind == _CHANGE:
+                changes += 1
+                if call_ns <= written_ns:
+                    is_early = True
+            if values:
+                parts = values.split("\t")
+                for place in (0,) if len(parts) == 2 else range(0, len(parts), 2):
+                    if parts[place] not in state:
+                        return self._doubtful_fields(entry, final, with_reads, self._unknown_state(entry))
+                    if outcome != REFUSED:
                         state[state.index(parts[place]) + 1] = parts[place + 1]
-                    unread.append(parts[-1])
-        if final is not None:
-            if not self._shows(READ, final, state):
-                return False
-            seen += sum(map(state.__contains__, unread))
+                unread.append(parts[-1])
+        if final is not None and state:
             self.compared += 1
-        self.seen_edits += seen
-        self.unseen_edits += changes - seen
-        return True
+            is_sequential &= self._compare(entry, state, self._final, final, doubtful)
+            for token in unread:
+                seen += token in state
+        if is_sequential:
+            self.seen_edits += seen
+            self.unseen_edits += changes - seen
+        else:
+            self._count_seen(entry, final)
+        return set(state[::2]) if is_early else doubtful  # the replay assumed that the write came first
 
-    def _shows(self, kind: str, values: Values, state: list[str]) -> bool:
-        expected = "\t".join(state)
-        if is_same := values == expected or set(fields_of(values)).issuperset(fields_of(expected)):
-            self.matched[kind].update(state[::2])
-        return is_same
+    def _unknown_state(self, entry: Entry) -> list[str]:
+        """Return every field that is edited, without a value, and count the entry if its write lacks one of them."""
+        first_kinds: dict[str, str] = {}
+        for step in entry.steps:
+            for name, _ in fields_of(None if step.kind == _SAW else step.values):
+                first_kinds.setdefault(name, step.kind)
+        self.with_unknown_start += _CHANGE in first_kinds.values()
+        return [part for name in first_kinds for part in (name, _NO_TOKEN)]
 
-    def _is_plain(self, key: _Key) -> bool:
-        """Return whether each read shows the latest edit, and no edit overlaps another."""
-        edits, place, is_plain = key.edits, 0, True
-        for read, token in key.reads:
-            while place + 1 < len(edits) and edits[place + 1][0].call_ns < read.return_ns:
-                place += 1
-            edit, written = edits[place]
-            if digest_of(written) == digest_of(token) and edit.outcome == ACKNOWLEDGED:
-                self.matched[read.kind].add(key.field)
-                is_plain &= edit.call_ns < read.return_ns
+    def _compare(self, entry: Entry, state: list[str], read: _Step, values: Values, doubtful: set[str]) -> bool:
+        """Add to `doubtful` the fields in which a read is not current. Returns whether it shows all of `state`."""
+        matched = self.matched[read.kind]
+        if values == "\t".join(state):
+            matched.update(state[::2])
+            return True
+        shown, is_same = values.split("\t"), True
+        for place in range(0, len(state), 2):
+            name = state[place]
+            if name not in shown:
+                is_same = False
+            elif (token := shown[shown.index(name) + 1]) == state[place + 1]:
+                matched.add(name)
             else:
-                is_plain = False
-                if key.field not in self.matched[read.kind] and digest_of(token) in {digest_of(t) for _, t in edits}:
-                    self.matched[read.kind].add(key.field)
-        return is_plain and all(one[0].return_ns < edits[at][0].call_ns for at, one in enumerate(edits[:-1], 1))
+                is_same, digest = False, digest_of(token)
+                if sources := [one for one in entry.steps if one.kind != _SAW and _has(one.values, name, digest)]:
+                    matched.add(name)
+                began_ns = read.call_ns - (self._within_ns if read.kind == _SAW else 0)
+                if not any(_is_current(one, entry, name, digest, (began_ns, read.return_ns)) for one in sources):
+                    doubtful.add(name)
+        return is_same
 
     def _check_pending(self) -> None:
         keys, self._pending, self._size = self._pending, [], 0

@@ -4,14 +4,13 @@ from array import array
 from collections import Counter, defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass, field
-from functools import partial
 from sys import intern
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import numpy as np
 
 from swarmproof.judge.foreign.events import LARGEST, Event
-from swarmproof.judge.run_events import Ints
+from swarmproof.judge.run_events import Ints, _EventStream
 from swarmproof.records._entry_values import Values
 from swarmproof.records._formats import LEDGER_FORMAT
 from swarmproof.records.ledgers import (
@@ -61,7 +60,7 @@ class _Step(NamedTuple):
 
 
 #: Makes a `_Step` of a tuple with all its fields, in a third of the time.
-_made_step: Final = partial(tuple.__new__, _Step)
+_new_tuple: Final = tuple.__new__
 
 
 @dataclass(slots=True)
@@ -127,25 +126,35 @@ def ledgers_in(events: Iterable[Event]) -> dict[str, LedgerHistory]:
     ledgers: dict[str, LedgerHistory] = defaultdict(LedgerHistory)
     others: dict[str, list[Event]] = defaultdict(list)
     try:
-        for event in events:
-            _, what, ref, call_ns, return_ns, status, _, name, request, _, _ = event[:]  # a plain tuple is faster
-            if what in _STEPS:
-                ledgers[name]._steps.append(_step(_STEPS[what], ref, call_ns, return_ns, _OUTCOMES[status], request))
+        for row in events.rows if isinstance(events, _EventStream) else events:
+            _, what, ref, call_ns, return_ns, status, _, name, request, _, _ = row
+            if (kind := _STEPS.get(what)) is not None:  # in line, because a call for each event is slow
+                key, values = ref[0], ref[1]
+                if type(key) is not str or (values is not None if kind is _DELETE else type(values) is not str):
+                    raise TypeError(f"a {kind} cannot have the value {ref!r}")
+                if kind is _SAW:
+                    call_ns, request = 0 if ref[2] is None else call_ns - int(ref[2]), intern(ref[3])
+                step = kind, key, values, call_ns, return_ns or LARGEST, _OUTCOMES[status], request or "", len(ref) == 3
+                ledgers[name]._steps.append(_new_tuple(_Step, step))
                 continue
             if what != WRITE:
                 if what == DECLARE:  # before the writes that follow it are misread as damaged
                     LEDGER_FORMAT.check(ref, f"the ledger {name!r}", HistoryError)
-                others[name].append(event)
+                others[name].append(Event(*row))
                 continue
             writes, server_id = ledgers[name].writes, None
             if type(ref) is list:
-                ref, server_id, attempts, *values = ref
-                if values:
-                    writes._values[len(writes.refs)] = _checked(*values)
+                if len(ref) > 3:
+                    ref, server_id, attempts, values = ref
+                    if type(values) is not str:
+                        raise TypeError(f"a value must be a string, not {values!r}")
+                    writes._values[len(writes.refs)] = values
+                else:
+                    ref, server_id, attempts = ref
                 if attempts > 1:
                     writes.attempts[ref] = attempts
             if type(ref) is not str or not (server_id is None or type(server_id) is str):
-                raise ValueError(f"refs and ids must be strings, not {event.value!r}")
+                raise ValueError(f"refs and ids must be strings, not {Event(*row).value!r}")
             writes.refs.append(ref)
             writes.ids.append(server_id)
             writes.requests.append(request)
@@ -159,21 +168,6 @@ def ledgers_in(events: Iterable[Event]) -> dict[str, LedgerHistory]:
     except (TypeError, ValueError, LookupError, AttributeError, OverflowError) as error:
         raise HistoryError(f"invalid ledger event: {error}") from error
     return dict(sorted(ledgers.items()))
-
-
-def _step(kind: str, value: Any, call_ns: int, return_ns: int | None, outcome: int, request: str | None) -> _Step:  # noqa: PLR0917
-    key, values, may_repeat = value[0], value[1], len(value) == 3
-    if type(key) is not str or (values is not None if kind is _DELETE else type(values) is not str):
-        raise TypeError(f"a {kind} cannot have the value {value!r}")
-    if kind is _SAW:
-        call_ns, request = 0 if value[2] is None else call_ns - int(value[2]), intern(value[3])
-    return _made_step((kind, key, values, call_ns, return_ns or LARGEST, outcome, request or "", may_repeat))
-
-
-def _checked(values: Any) -> Values:
-    if type(values) is not str:
-        raise TypeError(f"a value must be a string, not {values!r}")
-    return values
 
 
 def _complete(ledger: LedgerHistory, events: list[Event]) -> None:
@@ -246,9 +240,11 @@ def _final_read(event: Event, chunks: list[Event]) -> FinalRead | None:
             continue
         total += len(values)
         if chunk.what == _VALUES:
-            read._values.update((key, _checked(one)) for key, one in values)
+            read._values.update(values)
         elif set(map(type, values)) == {str}:
             read.counts.update(values)
         else:
             read.stored.update(values)
+    if set(map(type, read._values.values())) - {str}:
+        raise TypeError("the values of a final read must be strings")
     return read if total == fields["total"] else None

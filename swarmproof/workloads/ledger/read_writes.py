@@ -53,33 +53,53 @@ def writes_of(
     edited: dict[str, dict[str, RecordedEvent]] | None = None,
 ) -> dict[str, list[Write]]:
     """By ledger. `edited` receives, by ledger and key, the first change or deletion. Errors: HistoryError."""
-    writes: dict[str, list[Write]] = {name: [] for name in ledgers}
-    ids: dict[str, dict[str, list[str]]] = {name: {} for name in ledgers}
-    retracted: set[str] = set()
-    acknowledged = dict.fromkeys(ledgers, 0)  # of the ledgers that need more
+    collector = _WriteCollector(ledgers, max_acknowledged, edited)
     for event in cooperatively(read_events(run)):
-        if not acknowledged:
+        if not collector.acknowledged:
             break
-        if event.model != LEDGER or (name := event.key or "") not in writes:
-            continue
+        collector.add(event)
+    return collector.writes()
+
+
+class _WriteCollector:
+    """Takes the events of a run one by one. The arguments are those of `writes_of`."""
+
+    def __init__(
+        self, ledgers: Set[str], max_acknowledged: int | None, edited: dict[str, dict[str, RecordedEvent]] | None
+    ) -> None:
+        self._max_acknowledged, self._edited = max_acknowledged, edited
+        self._writes: dict[str, list[Write]] = {name: [] for name in ledgers}
+        self._ids: dict[str, dict[str, list[str]]] = {name: {} for name in ledgers}
+        self._retracted: set[str] = set()
+        #: Of the ledgers that need more.
+        self.acknowledged = dict.fromkeys(ledgers, 0)
+        #: The ledgers that have a change or a deletion.
+        self.with_edits: set[str] = set()
+
+    def add(self, event: RecordedEvent) -> None:
+        if event.model != LEDGER or (name := event.key or "") not in self._writes:
+            return
         if event.what == DETAIL:
             ref, server_id = ref_and_id(event)
             if server_id is not None:
-                ids[name].setdefault(ref, []).append(server_id)
+                self._ids[name].setdefault(ref, []).append(server_id)
             if _UNOBSERVED in event.value[3:]:
-                retracted.add(ref)
+                self._retracted.add(ref)
         elif event.what in (_CHANGE, _DELETE):
-            if edited is not None:
-                edited.setdefault(name, {}).setdefault(event.value[0], event)
-        elif event.what == WRITE and name in acknowledged:
+            self.with_edits.add(name)
+            if self._edited is not None:
+                self._edited.setdefault(name, {}).setdefault(event.value[0], event)
+        elif event.what == WRITE and name in self.acknowledged:
             values = None if isinstance(event.value, str) else next(iter(event.value[3:]), None)
-            writes[name].append(Write(*ref_and_id(event), event.status, event.return_ns or event.call_ns, values))
-            acknowledged[name] += event.status == OK
-            if acknowledged[name] == max_acknowledged:
-                del acknowledged[name]
-    for some in writes.values() if retracted else ():
-        some[:] = [write._replace(status=INFO) if write.ref in retracted else write for write in some]
-    return {name: list(_with_ids(some, ids[name])) for name, some in writes.items()}
+            self._writes[name].append(Write(*ref_and_id(event), event.status, event.return_ns or event.call_ns, values))
+            self.acknowledged[name] += event.status == OK
+            if self.acknowledged[name] == self._max_acknowledged:
+                del self.acknowledged[name]
+
+    def writes(self) -> dict[str, list[Write]]:
+        for some in self._writes.values() if self._retracted else ():
+            some[:] = [write._replace(status=INFO) if write.ref in self._retracted else write for write in some]
+        return {name: list(_with_ids(some, self._ids[name])) for name, some in self._writes.items()}
 
 
 def _own_prefixes(writes: Mapping[str, list[Write]]) -> dict[str, set[str]]:

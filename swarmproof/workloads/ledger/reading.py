@@ -9,19 +9,19 @@ from typing import TYPE_CHECKING, ClassVar, Final
 import gevent
 
 from swarmproof.fleet._final_reads.phase import READERS, FinalReader, FinalReadPhase
-from swarmproof.records.events import EventLog, RecordedEvent
+from swarmproof.records.events import EventLog
 from swarmproof.records.faults import read_faults
 from swarmproof.records.ledgers import LedgerLog, Reading
 from swarmproof.records.operations import OK
 from swarmproof.redaction import redact
-from swarmproof.workloads.ledger._expectations import Expectations, ValueSeries, expectations_of
+from swarmproof.workloads.ledger._expectations import Expectations, ValueSeries, writes_and_expectations
 from swarmproof.workloads.ledger._lateness import Lateness
 from swarmproof.workloads.ledger._read_series import ReadSeries
 from swarmproof.workloads.ledger._untracked import successes
 from swarmproof.workloads.ledger.proof import Proof, why_unproved
 from swarmproof.workloads.ledger.read_client import RECOVERY_S, BrokenReader, describe
 from swarmproof.workloads.ledger.read_pages import why_truncated
-from swarmproof.workloads.ledger.read_writes import _GENERATED_REF, Write, _own_prefixes, writes_of
+from swarmproof.workloads.ledger.read_writes import _GENERATED_REF, Write, _own_prefixes
 from swarmproof.workloads.ledger.reader import Reader, Snapshot
 
 if TYPE_CHECKING:
@@ -367,9 +367,9 @@ class LedgerFinalReader(FinalReader):
     def _final_reads(self) -> dict[str, FinalRead]:
         run = self.phase.run
         faults_ns = [fault.effect_ns for fault in read_faults(run) if fault.effect_ns is not None]
-        edited: dict[str, dict[str, RecordedEvent]] = {}
-        writes = writes_of(run, {reader.origin for reader in self._readers.values()}, edited=edited)
-        expected = expectations_of(run, {name for name in writes if name in edited or self.ledgers[name]._has_values})
+        origins = {reader.origin for reader in self._readers.values()}
+        with_values = {name for name in origins if self.ledgers[name]._has_values}
+        writes, expected = writes_and_expectations(run, origins, with_values)
         reads: dict[str, FinalRead] = {}
         prefixes = _own_prefixes(writes)
         for name, reader in self._readers.items():

@@ -1,5 +1,6 @@
 """Simulated histories of edits, judged against what the simulated server really did."""
 
+import random
 from collections import Counter
 
 import pytest
@@ -11,6 +12,7 @@ from swarmproof.judge.foreign.events import made_event
 from swarmproof.records._entry_values import digest_of, fields_of, label_of, selected, token_of, values_of
 from swarmproof.records.faults import FaultPeriod
 from swarmproof.records.ledgers import Reading
+from swarmproof.workloads.ledger._entries import entries_of
 from swarmproof.workloads.ledger._value_check import ValueCheck
 from swarmproof.workloads.ledger.checker import check_ledgers
 from swarmproof.workloads.ledger.history import ledgers_in
@@ -92,25 +94,51 @@ def test_a_correct_server_is_never_accused(operations, is_unique):
     assert story.found(table) == {}
 
 
-@settings(max_examples=300, deadline=None, derandomize=True)
-@given(st.lists(OPERATION, max_size=8), st.integers(0, 3))
-def test_the_shortcuts_give_the_findings_of_the_key_checker(operations, final):
-    def found():
-        story = Story().write("x", "v0").write("y", "v0").write("z", "v0").saw("z", "v0")
-        for place, (ref, what, outcome, number, before, after) in enumerate(operations):
-            at, status = (1000 + 50 * place - before, 1000 + 50 * place + after), outcome.replace("dropped", "info")
-            if what == "saw":
-                story.saw(ref, f"v{number}", at=at)
-            else:
-                story.change(ref, f"v{number}", status, at=at)
-        return story.found({"x": f"v{final}", "y": "v1", "z": "v0"})
+def _random_story(chance):
+    """Return overlapping edits and reads of one entry, whose values repeat and may be wrong, and its final value."""
+    width, wrong = chance.choice([5, 40, 120]), chance.choice([0, 0.1, 0.4])
 
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(ValueCheck, "_is_sequential", lambda *_, **__: False)
-        is_plain = ValueCheck._is_plain
-        patch.setattr(ValueCheck, "_is_plain", lambda *given: is_plain(*given) and False)
-        expected = found()
-    assert found() == expected
+    def value(*fields):
+        return {name: f"v{chance.randrange(4)}" for name in chance.choice(fields)}
+
+    def at(moment):
+        return moment - chance.randint(0, width), moment + chance.randint(0, width)
+
+    def shown():
+        return states[-1] if chance.random() > wrong else chance.choice([*states, value("ab", "a", "abc")])
+
+    story, states, statuses = Story(), [value("ab")], ["ok"] * 8 + ["info", "fail"]
+    if chance.random() < 0.9:
+        story.write("x", states[0], chance.choice(statuses), at=at(1000))
+    for moment in range(1050, 1050 + 50 * chance.randint(1, 7), 50):
+        if chance.random() < 0.4:
+            story.saw("x", shown(), at=at(moment))
+            continue
+        change, status = value("a", "a", "a", "b", "ab", "c"), chance.choice(statuses)
+        story.change("x", change, status, repeats=chance.random() < 0.05, at=at(moment))
+        if status == "ok" or chance.random() < (0.5 if status == "info" else wrong):
+            states.append(states[-1] | change)
+    return story, values_of(shown())
+
+
+class _WithoutShortcut(ValueCheck):
+    def _doubtful_fields(self, *_):
+        return set("abc")
+
+
+def test_the_shortcut_gives_the_findings_of_the_key_checker():
+    short, full, passed = ValueCheck(END, 30), _WithoutShortcut(END, 30), 0
+    for seed in range(1500):
+        story, final = _random_story(random.Random(seed))
+        (entry,) = entries_of(ledgers_in(story.events)["orders"])
+        entry.key = str(seed)
+        for check in (short, full):
+            check.add(entry, final, with_reads=True)
+        passed += not ValueCheck(END, 30)._doubtful_fields(entry, final, True)
+    found, expected = ([(one.kind, one.entry.key, *one[2:]) for one in check.findings()] for check in (short, full))
+    assert found == expected
+    assert {one[0] for one in expected} == {"lost_edits", "wrong_contents", "refused_edits", "stale_reads"}
+    assert passed > 750
 
 
 FATES = st.sampled_from(["right", "right", "reverts", "garbles", "returns", "deleted", "vanishes", "lags"])
@@ -164,6 +192,11 @@ def new():
         (new().delete("x", "info"), {}, {}),
         (Story().write("x", "new", "info").change("x", "paid"), {}, {"lost_edits": 1}),
         (Story().write("x", "new", at=(10, 90)).change("x", "paid", at=(40, 50)), {"x": "new"}, {"lost_edits": 1}),
+        (
+            Story().write("x", {"a": 1, "b": 1}, at=(50, 60)).change("x", {"a": 2}, at=(40, 70)).saw("x", {"b": 1}),
+            {"x": {"b": 1}},
+            {},
+        ),
         (Story().change("old", "paid"), {"old": "seeded"}, {"lost_edits": 1}),
         (Story().saw("old", "paid").change("old", "sent").change("old", "paid"), {"old": "paid"}, {}),
         (Story(within_s=1).write("x", "new").change("x", "paid").saw("x", "new"), {"x": "paid"}, {}),
