@@ -126,7 +126,7 @@ class _Store:
     def _edit(self, ref: str, client: int, row: Row) -> Iterator[int]:
         """One change, or two at once that take effect in either order. A read may come at any point between."""
         chance = self._chance
-        changes = [
+        changes: list[Row] = [
             chance.choice([{"state": chance.choice(("new", "paid", "sent"))}, {"note": chance.randbytes(6).hex()}])
             for _ in range(1 + (chance.random() < RACED))
         ]
@@ -148,7 +148,7 @@ class _Store:
 
     def _begin(self, ref: str, client: int, change: Row | None) -> Callable[[str], None]:
         """Begin a change or a deletion. Returns the function that ends it with a status."""
-        log, values = self._chance.choice(self._logs), change and values_of(change)
+        log, values = self._chance.choice(self._logs), values_of(change) if change else None
         number, request = log._begin_edit(client, ref, values), f"{'PATCH' if change else 'DELETE'} /orders/{ref}"
         return lambda status: log._end_edit(number, ref, values, status, f"{request} -> {200 if status == OK else 504}")
 
