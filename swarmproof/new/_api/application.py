@@ -4,6 +4,7 @@ import contextlib
 import os
 import re
 import tempfile
+import time
 import tomllib
 from collections.abc import Iterator
 from pathlib import Path
@@ -12,7 +13,7 @@ from urllib.parse import urlsplit, urlunsplit
 
 from swarmproof.new._api.description import is_prefix
 from swarmproof.new._api.parsing import MAX_DESCRIPTION_BYTES, parse
-from swarmproof.new._api.script import plan_text
+from swarmproof.new._api.script import target_text
 from swarmproof.new._api.session import Login, download, origin_of
 from swarmproof.new.protocol import NewFilesError
 from swarmproof.runtime._loopback import LOOPBACK, LOOPBACK_NAMES
@@ -67,6 +68,8 @@ class Application:
             raise NewFilesError("--host takes a scheme, a host and a plain path, such as http://127.0.0.1:8000/api")
         self._given = (given or self._url or Url("", "")).origin
         self.origin = self._given
+        #: How long `running` took to start it.
+        self.start_s = 0.0
         if command is None and not self.origin:
             raise NewFilesError(
                 "give --host or --command to say where the application is; a description's `servers` are ignored"
@@ -130,7 +133,7 @@ class Application:
         from swarmproof.systems.command.config import CommandTable
         from swarmproof.targets.base import Context
 
-        text = plan_text("", self.target)
+        text = target_text(self.target)
         try:
             keys = with_variables(tomllib.loads(text), text, "--command")["target"][0]
             table = CommandTable.model_validate(keys | {"cwd": str(Path.cwd())})
@@ -143,11 +146,12 @@ class Application:
             guard.protect(scratch)
             target = table.build(Context(guard, scratch))
             held.callback(target.stop)
+            began_s = time.monotonic()
             try:
                 target.start()
             except TargetError as error:  # its log is about to be removed
                 raise NewFilesError(re.sub(rf" \({re.escape(str(scratch))}[^)]*\)", "", str(error))) from None
-            self.origin = target.address
+            self.origin, self.start_s = target.address, time.monotonic() - began_s
             yield
         finally:
             with undisturbed():

@@ -7,7 +7,7 @@ import math
 import re
 import uuid
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum
 from itertools import pairwise
@@ -32,6 +32,10 @@ _QUANTITIES: Final = frozenset(
     "age amount capacity count day duration height length level limit max min minute position price priority quantity "  # noqa: SIM905
     "rank rating score second size slot stock time timeout total value version weight width year".split()
 )
+#: Of those, the ones that may identify an object, as the year of a budget does.
+_ORDINALS: Final = frozenset({"day", "level", "position", "rank", "slot", "version", "year"})
+#: Such a member may identify an object by its default, if a create omits it.
+_KEYS: Final = frozenset({"id", "key", "name", "slug", "code", "language", "lang", "locale"})
 _TOKEN_CHARS: Final = len(token())
 
 #: Only such names and constants are taken from a description. An address cannot be spelled this way.
@@ -127,9 +131,17 @@ def _number(value: Any, default: float) -> float:
 
 
 class BodyBuilder:
-    """Makes the template of one create, and changes it after a refusal. `refer(name)` finds what a member refers to."""
+    """Makes the template of one create, and changes it after a refusal. `refer(name)` finds what a member refers to.
 
-    def __init__(self, description: Description, body: Any, refer: Callable[[str], Candidate | None]) -> None:
+    `ids` are the placeholders that the response fills.
+    """
+
+    def __init__(
+        self, description: Description, body: Any, refer: Callable[[str], Candidate | None], ids: Sequence[str] = ()
+    ) -> None:
+        #: Of the latest template, by dotted path: the values, sent or default, that an existing object may have as a key.
+        self.fixed: dict[str, Any] = {}
+        self._ids = [words(name) for name in ids]
         self._description, self._body, self._refer = description, body, refer
         self._added: set[str] = set()
         #: For each member, how many of its values were refused.
@@ -143,7 +155,7 @@ class BodyBuilder:
         """Every template has a fresh text, by which its object is recognised. Raises Unusable."""
         texts = text_fields(self._description, self._body)
         self._added.update([name for name in _LABELS if name in texts][:1])
-        self._absent, self._variable, self._values = {}, [], 0
+        self._absent, self._variable, self._values, self.fixed = {}, [], 0, {}
         template = self._object(self._description.schema(self._body), "")
         if Fresh.TEXT not in values_in(template):
             if not (free := [path for path in texts if not self._refused[path]]):
@@ -168,6 +180,13 @@ class BodyBuilder:
     def _is_required(self, name: str) -> bool:
         return name in self._description.schema(self._body)["required"]
 
+    def _default_key(self, name: str, given: Any) -> Any:
+        """Return the default of a member that may identify the object, or None."""
+        if words(name) not in self._ids and " ".join(words(name)) not in _KEYS:
+            return None
+        schema = self._description.schema(given)
+        return schema["default"] if type(schema.get("default")) in (str, int) and schema["default"] != "" else None
+
     def _can_add(self, path: str, schema: Any) -> bool:
         try:
             self._value(schema, path)
@@ -187,6 +206,13 @@ class BodyBuilder:
                 result[name] = True
             elif not is_wanted:
                 self._absent[path] = given
+                if (default := self._default_key(name, given)) is None:
+                    continue
+                schema_of_key = self._description.schema(given)
+                if _is_free_text(name, schema_of_key) and not schema_of_key.get("readOnly") and not self._refused[path]:
+                    result[name] = self._value(self._absent.pop(path), path)
+                else:
+                    self.fixed[path] = default
             elif not self._description.schema(given).get("readOnly"):
                 result[name] = self._value(given, path)
         return result
@@ -214,7 +240,10 @@ class BodyBuilder:
             raise Unusable(f"no safe value is known for {path}")
         if self._refused[path] + 1 < len(choices):
             self._variable.append(path)
-        return choices[min(self._refused[path], len(choices) - 1)]
+        value = choices[min(self._refused[path], len(choices) - 1)]
+        if not depth and (_may_identify(name, value) or (words(name) in self._ids and type(value) in (str, int))):
+            self.fixed[path] = value
+        return value
 
     def _choices(self, schema: Node, name: str) -> list[Any]:
         """Return the values to try, in order. Patterns are not evaluated: the server says what it refuses."""
@@ -249,6 +278,13 @@ class BodyBuilder:
         fresh = [Fresh.TEXT] if shortest <= _TOKEN_CHARS <= longest else []
         filler = "x" * int(min(max(shortest, 1), longest, _MAX_VALUES))
         return [*fresh, *([Reference(name, target)] if target else []), *constants, *([] if fresh else [filler])]
+
+
+def _may_identify(name: str, value: Any) -> bool:
+    said = set(map(singular, words(name)))
+    if isinstance(value, str):
+        return not said & {"color", "colour"}
+    return type(value) in (int, float) and value != _UNUSED_ID and not said & (_QUANTITIES - _ORDINALS)
 
 
 def _is_plain(value: Any, pattern: re.Pattern[str]) -> bool:

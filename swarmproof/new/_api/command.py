@@ -1,6 +1,7 @@
 """Runs the stages of `swarmproof new api`, and says what each one found."""
 
 import shlex
+import statistics
 import sys
 from collections import Counter
 from collections.abc import Callable, Sequence
@@ -14,6 +15,8 @@ from swarmproof.new._api.application import Application
 from swarmproof.new._api.candidates import Candidate, find_candidates
 from swarmproof.new._api.description import Description
 from swarmproof.new._api.discovery import Discovery, Found
+from swarmproof.new._api.overlap import overlap_failure
+from swarmproof.new._api.pacing import WRITERS, Measured, Pace, pace_for
 from swarmproof.new._api.script import locustfile_text, plan_text
 from swarmproof.new._api.session import Login, OwnSession, needs_login
 from swarmproof.new.plan import USUAL_LOCUSTFILE, write_new
@@ -58,10 +61,11 @@ def write_api(
         document = application.read_file()
         with application.running():
             description = Description(document or application.download(login))
-            proved, prefix = _discover(description, application, login, skip, say, is_allowed=is_allowed)
+            proved, prefix, measured = _discover(description, application, login, skip, say, is_allowed=is_allowed)
+        pace = pace_for(measured, has_fault=bool(command))
         texts = {
-            USUAL_LOCUSTFILE: locustfile_text(proved, prefix, login),
-            _PLAN: plan_text(application.origin, application.target),
+            USUAL_LOCUSTFILE: locustfile_text(proved, prefix, login, pace),
+            _PLAN: plan_text(application.origin, application.target, pace),
         }
         copied = str([(prefix, one.candidate.item, one.candidate.create, one.template, one.ids) for one in proved])
         _check_for_secrets(copied, login, "a path or a body contains a value of --header, which is never written")
@@ -71,6 +75,7 @@ def write_api(
             write_new(folder / name, text)
     except (NewFilesError, TargetError) as error:
         raise NewFilesError("\n".join(map(login.shown, str(error).split("\n")))) from None
+    _show_pace(measured, pace, say)
     say(f"{folder / USUAL_LOCUSTFILE}: mixed load, checks and races for {plural(len(proved), 'resource')}")
     what = "starts the application, kills it under load," if command else "runs that load"
     say(f"{folder / _PLAN}: {what} and checks the result")
@@ -94,8 +99,8 @@ def _check_for_secrets(text: str, login: Login, message: str) -> None:
 
 def _discover(
     description: Description, application: Application, login: Login, skip: Sequence[str], say: Say, *, is_allowed: bool
-) -> tuple[list[Found], str]:
-    """Return the proved resources, and the prefix of their paths."""
+) -> tuple[list[Found], str, Measured]:
+    """Return the proved resources, the prefix of their paths, and how the application coped."""
     candidates = find_candidates(description, skip)
     if not candidates:
         raise NewFilesError(
@@ -119,6 +124,7 @@ def _discover(
             for one in tried:
                 discovery.examine(one)
                 _show_result(one, discovery, say)
+            failure = overlap_failure(discovery, session, prefix)
         finally:
             _clean_up(session, say)
     say(f"proved {len(discovery.proved)} of {plural(len(tried), 'resource')} with {session.requests} requests")
@@ -127,7 +133,9 @@ def _discover(
         if answered and all(error.status in (401, 403) for error in answered):
             raise needs_login(str(answered[0]), has_login=bool(login.headers))
         raise NewFilesError("no resource could be proved, for the reasons above; declare yours with `Resource`")
-    return list(discovery.proved.values()), prefix
+    proved = list(discovery.proved.values())
+    requests = sum(one.proof.requests for one in proved)
+    return proved, prefix, Measured(len(proved), statistics.fmean(session.times_s), requests, application.start_s, failure)
 
 
 def _find_prefix(
@@ -178,14 +186,28 @@ def _show_result(one: Candidate, discovery: Discovery, say: Say) -> None:
     if one in discovery.unproved:
         say(f"unproved  {one.item}: {discovery.unproved[one]}")
         return
-    proof = discovery.proved[one].proof
+    found = discovery.proved[one]
+    proof = found.proof
     say(
         f"proved    {one.item}: {', '.join(proof.operations)}"
         + (f" ({', '.join(proof.fields)})" if proof.fields else "")
     )
     for name, reason in (proof.dropped | proof.unproved).items():
-        if name != UPDATE or proof.dropped:
+        if name in found.failing_fields:
+            say(f"            updates of {name} fail, and the load will send them: {reason}")
+        elif name != UPDATE:
             say(f"            without {name}: {reason}")
+    if one.update and not found.fields:
+        why = "no field reads back" if proof.dropped else "it has no text field that is safe to change"
+        say(f"            without {one.update}: {why}, so edits will not be checked")
+
+
+def _show_pace(measured: Measured, pace: Pace, say: Say) -> None:
+    if measured.overlap_failure:
+        say(f"warning: a request failed when {WRITERS} clients wrote at once: {measured.overlap_failure}")
+    start = f", and the start {measured.start_s:.1f} s" if measured.start_s else ""
+    load = f"{plural(pace.users, 'user')} for {pace.run_time_s} s"
+    say(f"a request took {measured.request_s * 1000:.0f} ms{start}; the plan has {load}")
 
 
 def _clean_up(session: OwnSession, say: Say) -> None:

@@ -144,6 +144,12 @@ class Description:
                 return mapping(parameter.get("schema"))
         return None
 
+    def has_query(self, path: str, method: str) -> bool:
+        """Return whether an operation declares a parameter in the query."""
+        item = self.resolve(self.paths[path])
+        given = [*sequence(item.get("parameters")), *sequence(mapping(item.get(method)).get("parameters"))]
+        return any(self.resolve(one).get("in") == "query" for one in given)
+
     def result_name(self, operation: Any, statuses: tuple[str, ...]) -> str:
         """Return the reference that names the type of an operation's response, or ""."""
         responses = dict(members(mapping(operation).get("responses")))

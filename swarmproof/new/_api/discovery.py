@@ -3,12 +3,14 @@
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
+from functools import cache
 from itertools import islice, product
 from typing import Any, Final, NamedTuple
 
 from swarmproof.new._api.bodies import NAME, BodyBuilder, Reference, fill, is_prose, text_fields, values_in
 from swarmproof.new._api.candidates import Candidate, noun
 from swarmproof.new._api.description import Description, Unusable
+from swarmproof.new._api.fixed_values import check_fixed_values
 from swarmproof.new._api.refusals import words
 from swarmproof.new._api.session import OwnSession
 from swarmproof.workloads.resources._api import Api, Exchange
@@ -27,6 +29,8 @@ _MAX_ANCESTORS: Final = 8
 _ID_NAMES: Final = ("id", "number", "iid", "uid", "uuid", "pk", "name", "key", "slug", "login", "username", "index")
 _ID_VALUE: Final = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.:~-]{0,199}")
 _REPAIRABLE: Final = (400, 409, 422, 500)
+#: How the proof quotes an update that failed for a reason of the server's.
+_SERVER_ERROR: Final = re.compile(r"(PATCH|PUT) \S+ returned (5\d\d|429)\b")
 
 
 class Made(NamedTuple):
@@ -45,6 +49,15 @@ class Found:
     ids: list[str]
     shared: Made
     proof: ResourceProof = field(default_factory=ResourceProof)
+
+    @property
+    def failing_fields(self) -> list[str]:
+        """Those whose update got a server error. That may be the very defect, so the load sends them all the same."""
+        return [name for name, why in self.proof.dropped.items() if _SERVER_ERROR.match(why)]
+
+    @property
+    def fields(self) -> list[str]:
+        return [*self.proof.fields, *self.failing_fields]
 
     @property
     def references(self) -> list[Reference]:
@@ -145,16 +158,30 @@ class Discovery:
                 result[one] = value_at(reply, path) if path else values[one.target.names[-1]]
         return result
 
+    def new_request(self, found: Found) -> tuple[dict[str, Any], Any]:
+        """Return the placeholders and the body for another object of a proved resource."""
+        one = found.candidate
+        scope = self._scope(one, self.proved[one.parent].shared) if one.parent else {}
+        return self._request(one, found.template, scope)
+
+    def _request(self, one: Candidate, template: Any, scope: dict[str, Any]) -> tuple[dict[str, Any], Any]:
+        return scope if one.assigned else {**scope, one.names[-1]: token()}, fill(template, self._references(template))
+
     def _create(self, one: Candidate, template: Any, scope: dict[str, Any]) -> tuple[dict[str, Any], Exchange]:
-        body = fill(template, self._references(template))
-        values = scope if one.assigned else {**scope, one.names[-1]: token()}
+        values, body = self._request(one, template, scope)
         return values, self._api.send(one.method, _routes(one, one.assigned).create_path(values), body)
+
+    def _read_list(self, one: Candidate) -> tuple[Exchange, bool]:
+        listing = self._api.send("GET", one.create)
+        return listing, "Link" in self._session.headers or self._description.has_query(one.described_create, "get")
 
     def _find_body(self, one: Candidate, scope: dict[str, Any]) -> tuple[dict[str, Any], dict[str, Any], Exchange]:
         body = self._description.body(one.described_create, one.method.lower())
-        builder = BodyBuilder(self._description, body, lambda name: self._referred(one, name))
+        builder = BodyBuilder(self._description, body, lambda name: self._referred(one, name), one.assigned)
+        read_list = cache(lambda: self._read_list(one))
         for _ in range(_MAX_BODIES):
             template = builder.template()
+            check_fixed_values(one, builder.fixed, read_list)
             values, reply = self._create(one, template, scope)
             if reply.status not in _REPAIRABLE or not builder.repair(reply.document or reply.text):
                 break

@@ -182,6 +182,10 @@ class OwnSession:
         self.shared: list[str] = []
         #: That header of the response to the latest create.
         self.location = ""
+        #: The headers of the latest response.
+        self.headers: Mapping[str, str] = {}
+        #: The time that each response took, except those of siblings.
+        self.times_s: list[float] = []
         self._http, self._login = _Http(login.headers), login
         self._tokens: set[str] = set()
         self._latest_update = ""
@@ -201,12 +205,14 @@ class OwnSession:
         if method != "GET":
             self._before_write(method, path, json, is_create)
         self.requests += 1
+        began_s = time.monotonic()
         try:
             reply = self._http.exchange(method, url, _MAX_RESPONSE_BYTES, json=json, headers=headers, timeout=TIMEOUT_S)
         except OSError:
             self._unanswered += 1
             raise
-        self._unanswered = 0
+        self._unanswered, self.headers = 0, reply.headers
+        self.times_s.append(time.monotonic() - began_s)
         if is_create:
             self.location = reply.headers.get("Location", "")
         if 200 <= reply.status_code < 300:
@@ -228,7 +234,7 @@ class OwnSession:
         if not self.may_write or not (path in self.owned or method == "POST" or chosen):
             raise NotOurObject
         if method != "DELETE":
-            self._raise_interrupt()
+            self.raise_interrupt()
             if self._unanswered >= _MAX_UNANSWERED:
                 raise NewFilesError(f"{self.origin} stopped answering; check the application and try again")
         # An earlier token, such as a parent's name, may also be in other objects.
@@ -260,6 +266,18 @@ class OwnSession:
     def close(self) -> None:
         self._http.close()
 
+    def sibling(self) -> "OwnSession":
+        """Return a session for another thread. Pass it to `adopt` afterwards."""
+        other = OwnSession(self.origin, self._login)
+        other.may_write, other._earlier_tokens = self.may_write, set(self._earlier_tokens)
+        return other
+
+    def adopt(self, other: "OwnSession") -> None:
+        """Take over what a sibling has to delete or to report."""
+        self.requests += other.requests
+        self.owned += [path for path in other.owned if path not in self.owned and path not in self._foreign]
+        self.unidentified += other.unidentified
+
     def is_latest(self, path: str) -> bool:
         """Return whether this is the object of the latest create."""
         return not self._is_object_sought and self.owned[-1:] == [path]
@@ -284,7 +302,7 @@ class OwnSession:
         self._handlers = {number: signal.signal(number, self._on_signal) for number in numbers}
         try:
             yield
-            self._raise_interrupt()
+            self.raise_interrupt()
         finally:
             for number, handler in self._handlers.items():
                 signal.signal(number, handler)
@@ -292,7 +310,7 @@ class OwnSession:
     def _on_signal(self, number: int, _frame: object) -> None:
         self._signal = number
 
-    def _raise_interrupt(self) -> None:
+    def raise_interrupt(self) -> None:
         if (number := self._signal) is not None:
             self._signal = None
             if callable(handler := self._handlers[signal.Signals(number)]):
