@@ -139,7 +139,7 @@ class BodyBuilder:
     def __init__(
         self, description: Description, body: Any, refer: Callable[[str], Candidate | None], ids: Sequence[str] = ()
     ) -> None:
-        #: Of the latest template, by dotted path: the values, sent or default, that an existing object may have as a key.
+        #: Of the latest template, by dotted path: the values, sent or default, that may be the key of an object.
         self.fixed: dict[str, Any] = {}
         self._ids = [words(name) for name in ids]
         self._description, self._body, self._refer = description, body, refer

@@ -135,7 +135,11 @@ def _discover(
         raise NewFilesError("no resource could be proved, for the reasons above; declare yours with `Resource`")
     proved = list(discovery.proved.values())
     requests = sum(one.proof.requests for one in proved)
-    return proved, prefix, Measured(len(proved), statistics.fmean(session.times_s), requests, application.start_s, failure)
+    return (
+        proved,
+        prefix,
+        Measured(len(proved), statistics.fmean(session.times_s), requests, application.start_s, failure),
+    )
 
 
 def _find_prefix(
@@ -205,6 +209,7 @@ def _show_result(one: Candidate, discovery: Discovery, say: Say) -> None:
 def _show_pace(measured: Measured, pace: Pace, say: Say) -> None:
     if measured.overlap_failure:
         say(f"warning: a request failed when {WRITERS} clients wrote at once: {measured.overlap_failure}")
+        say(f"warning: the races may therefore end UNKNOWN; {_PLAN} shows how to accept that")
     start = f", and the start {measured.start_s:.1f} s" if measured.start_s else ""
     load = f"{plural(pace.users, 'user')} for {pace.run_time_s} s"
     say(f"a request took {measured.request_s * 1000:.0f} ms{start}; the plan has {load}")

@@ -16,7 +16,9 @@ from swarmproof.workloads.resources._documents import leaves
 _COUNTS: Final = frozenset({"count", "total"})
 
 
-def check_fixed_values(one: Candidate, fixed: Mapping[str, Any], read_list: Callable[[], tuple[Exchange, bool]]) -> None:
+def check_fixed_values(
+    one: Candidate, fixed: Mapping[str, Any], read_list: Callable[[], tuple[Exchange, bool]]
+) -> None:
     """Raise Unusable unless the create is harmless. `fixed` has the values that might identify, by dotted path.
 
     `read_list()` returns the read of the collection, and whether the description or a header suggests further pages.

@@ -1,7 +1,6 @@
 """The declarations of a mixed load, its users, and its clean-up."""
 
 import itertools
-import logging
 import os
 import random
 import sys
@@ -15,13 +14,12 @@ import requests
 from locust import HttpUser, events, task
 from locust.runners import WorkerRunner
 
+from swarmproof.records.plain_text import printable
 from swarmproof.redaction import redact, remember_secret
 from swarmproof.workloads.mixed_load._objects import Created, Objects, clean_up
 from swarmproof.workloads.resources._api import Api
 from swarmproof.workloads.resources._routes import Routes
 from swarmproof.workloads.resources.resource import Resource
-
-logger = logging.getLogger(__name__)
 
 #: Of one user and one resource. Each of them costs a final read and a deletion.
 MAX_OBJECTS: Final = 20
@@ -110,8 +108,8 @@ class MixedLoad:
         with requests.Session() as session:
             self._log_in(session)
             remaining = clean_up(Api(session, host or ""), reversed(paths))
-        for path, why in remaining.items():
-            logger.warning("%s", redact(f"{path} may be left behind; remove it yourself: {why}"))
+        for path, why in remaining.items():  # a run shows what a script prints, but not swarmproof's log
+            print(printable(redact(f"warning: {path} may be left behind; remove it yourself: {why}")), flush=True)
 
 
 class MixedLoadUser(HttpUser):

@@ -2,6 +2,7 @@
 
 import random
 import re
+import time
 import uuid
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -22,6 +23,8 @@ UUID: Final[Callable[[], str]] = lambda: str(uuid.uuid4())  # noqa: E731
 _TIMEOUT_S: Final = 30
 #: The clean-up stops after so many requests in a row without a response.
 _MAX_UNANSWERED: Final = 3
+#: Locust is stopped 60 s after the final reads, and the list of what remains must be printed before that.
+_CLEAN_UP_S: Final = 40.0
 #: Ids may be reused, so an object is changed only after a read has shown such a text.
 _OUR_TEXT: Final = re.compile(r"\bsp[0-9a-f]{10}\b", re.IGNORECASE)
 _GONE: Final = (404, 410)
@@ -154,7 +157,7 @@ def _is_ok(response: Any) -> bool:
 
 def clean_up(api: Api, paths: Iterable[str]) -> dict[str, str]:
     """Delete the objects in that order. Return the path of each one that may remain, with the reason."""
-    unanswered = 0
+    unanswered, deadline_s = 0, time.monotonic() + _CLEAN_UP_S
 
     def send(method: str, path: str) -> Exchange:
         nonlocal unanswered
@@ -165,6 +168,8 @@ def clean_up(api: Api, paths: Iterable[str]) -> dict[str, str]:
     def remove(path: str) -> str:
         if unanswered >= _MAX_UNANSWERED:
             return "the application does not answer"
+        if time.monotonic() > deadline_s:
+            return f"the clean-up had used its {_CLEAN_UP_S:.0f} s"
         if (read := send("GET", path)).status in _GONE:
             return ""
         if not read.ok:

@@ -4,6 +4,7 @@ import ast
 import json
 import os
 import pty
+import re
 import shlex
 import signal
 import socket
@@ -40,23 +41,30 @@ def declared(folder: Path) -> dict[str, dict[str, str]]:
         line.targets[0].id: {"item": line.value.args[0].value}
         | {k.arg: ast.unparse(k.value) for k in line.value.keywords}
         for line in ast.parse((folder / "locustfile.py").read_text()).body
-        if isinstance(line, ast.Assign) and ast.unparse(line.value).startswith("Kind(")
+        if isinstance(line, ast.Assign) and ast.unparse(line.value).startswith("api.resource(")
     }
+
+
+def run_briefly(folder: Path, *arguments: str):
+    script = folder / "locustfile.py"
+    text = script.read_text().replace("races=True", "races=False")
+    script.write_text(re.sub(r"between\(.*\)", "between(0.02, 0.05)", text))
+    return run("swarmproof", "run", "plan.toml", "-u", "4", *arguments, directory=folder)
 
 
 def test_parents_references_ids_and_refusals(app, other, tmp_path, capsys) -> None:
     app.description["servers"] = [{"url": other.url + PREFIX}]
     new_api(app, tmp_path)
     found = declared(tmp_path)
-    assert [one["item"].removeprefix(PREFIX) for one in found.values()] == [
+    assert [one["item"] for one in found.values()] == [
         "/folders/{id}/",
         "/pins/{id}.json",
         "/folders/{folder_id}/notes/{index}",
     ]
     assert (found["notes"]["id"], found["notes"]["update"]) == ("'number'", "'PUT'")
     assert found["folders"]["fields"] == "['body', 'title']"
-    assert "'folder_id': scope['folder_id']" in found["pins"]["example"]
-    assert "'color'" in found["pins"]["example"]
+    assert "'folder_id': folders.ref('id')" in found["pins"]["body"]
+    assert "'color'" in found["pins"]["body"]
     assert tomllib.loads((tmp_path / "plan.toml").read_text())["load"]["host"] == app.url
     assert 'returned 422: {"message": "the quarter is closed"}' in capsys.readouterr().out
     assert not any("webhooks" in path for _, path, *_ in app.requests)
@@ -249,7 +257,7 @@ def test_texts_of_the_description_stay_data(app, tmp_path) -> None:
 def test_a_file_with_the_prefix_in_the_host(app, tmp_path, servers, path) -> None:
     (tmp_path / "api.json").write_text(json.dumps(description(FOLDERS) | {"servers": servers}))
     new_api(tmp_path / "api.json", tmp_path, host=app.url + path)
-    assert declared(tmp_path)["folders"]["item"] == f"{PREFIX}/folders/{{id}}/"
+    assert f'MixedLoad("{PREFIX}"' in (tmp_path / "locustfile.py").read_text()
 
 
 @pytest.mark.parametrize(
@@ -298,11 +306,7 @@ def test_the_plan_is_valid_and_removes_only_its_own_objects(app, tmp_path, monke
     app.login, app.objects["/folders/0/"] = f"Bearer {SECRET}", dict(THEIRS)
     new_api(app, tmp_path, headers=[LOGIN])
     monkeypatch.setenv("API_AUTHORIZATION", app.login)
-    script = tmp_path / "locustfile.py"
-    script.write_text(
-        script.read_text().replace("login=login", "login=login, races=False").replace("0.1, 0.5", "0.02, 0.05")
-    )
-    done = run("swarmproof", "run", "plan.toml", "-t", "3s", "-u", "4", "--workers", workers, directory=tmp_path)
+    done = run_briefly(tmp_path, "-t", "3s", "--workers", workers)
     assert done.returncode == 0, done.stdout + done.stderr
     assert app.objects == {"/folders/0/": THEIRS}
     assert not any(SECRET.encode() in path.read_bytes() for path in tmp_path.rglob("*") if path.is_file())
@@ -312,13 +316,9 @@ def test_the_plan_is_valid_and_removes_only_its_own_objects(app, tmp_path, monke
 def test_an_application_that_ignores_deletions_later_is_invalid(app, tmp_path) -> None:
     app.description = description(FOLDERS)
     new_api(app, tmp_path)
-    script = tmp_path / "locustfile.py"
-    script.write_text(
-        script.read_text().replace("login=login", "login=login, races=False").replace("0.1, 0.5", "0.02, 0.05")
-    )
     app.requests.clear()
     app.intercept = lambda method, *_: method == "DELETE" and len(app.requests) > 200 and (200, {})
-    assert run("swarmproof", "run", "plan.toml", "-t", "6s", "-u", "4", directory=tmp_path).returncode == 1
+    assert run_briefly(tmp_path, "-t", "6s").returncode == 1
 
 
 @pytest.mark.slow
