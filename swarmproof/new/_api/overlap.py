@@ -14,14 +14,15 @@ from swarmproof.workloads.resources._documents import token, with_value
 from swarmproof.workloads.resources._routes import Routes
 
 #: A round takes four requests for each writer, and tries as many resources.
-_MAX_ROUNDS: Final = 3
+_MAX_ROUNDS: Final = 4
 _REFUSALS: Final = (0, 409, 423, 429)
 
 
 def overlap_failure(discovery: Discovery, session: OwnSession, prefix: str) -> str:
     """Have several writers create, update and delete an object each. Return the first failure, or ""."""
     proved = [one for one in discovery.proved.values() if "delete" in one.proof.operations]
-    for first in range(0, min(len(proved), _MAX_ROUNDS * WRITERS), WRITERS):
+    rounds = min(max(len(proved) // WRITERS, 1), _MAX_ROUNDS) if proved else 0
+    for first in range(0, rounds * WRITERS, WRITERS):
         session.raise_interrupt()
         chosen = [proved[(first + at) % len(proved)] for at in range(WRITERS)]
         sessions, barrier = [session.sibling() for _ in chosen], Barrier(WRITERS)

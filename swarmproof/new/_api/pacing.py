@@ -8,7 +8,7 @@ from swarmproof.outages._detection import RECOVERY_BOUND_S
 
 RESTART_AFTER_S: Final = 2
 #: So many writers are tried at once. The users wait long enough to keep fewer requests than that in flight on average.
-WRITERS: Final = 4
+WRITERS: Final = 3
 _USERS: Final = 10
 #: A user's wait between two turns: as a multiple of the time of a turn, and at least. A single user hardly waits.
 _WAIT_OF_MANY: Final = (3.0, 0.5)
