@@ -46,7 +46,7 @@ class MixedLoad:
         self._turns = itertools.count()
         self._existing: dict[str, None] = {}
         self._of_workers: dict[str, list[str]] = {}
-        events.init.add_listener(self._on_init)  # type: ignore[no-untyped-call]
+        events.init.add_listener(self._on_init)
 
     def resource(
         self,
@@ -74,7 +74,7 @@ class MixedLoad:
         if fields and update is None:
             raise ValueError(f'{path}: fields= needs update="PATCH" or update="PUT"')
         objects = Objects(routes, body, parent, update, fields, delete, self._existing)
-        more = {"races": self._races, "login": self._log_in, "scope": objects.scope, "example": objects.example} | more
+        more = {"races": self._races, "login": self._log_in, "scope": objects.scope, "example": objects.example, **more}
         declare = partial(Resource, path, create=create, id=id, update=update, fields=fields, **more)
         # A resource belongs to the module that calls it, and Locust may run a locustfile twice.
         FunctionType((lambda call: call()).__code__, sys._getframe(1).f_globals)(declare)
@@ -119,7 +119,7 @@ class MixedLoadUser(HttpUser):
     api: ClassVar[MixedLoad]
 
     def __init__(self, *arguments: Any, **named: Any) -> None:
-        super().__init__(*arguments, **named)
+        super().__init__(*arguments, **named)  # type: ignore[no-untyped-call]
         self.api._log_in(self.client)
         self._own: dict[Objects, list[Created]] = defaultdict(list)
 
