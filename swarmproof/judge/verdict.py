@@ -199,6 +199,16 @@ class Check:
         return cls(name, verdict, reason, brief=brief, not_checked=not_checked, rulings=rulings)
 
 
+def _reasons(checks: Sequence[Check], verdict: str) -> list[str]:
+    """Several races that failed share one reason, because each resource has three and they tend to fail together."""
+    races = [check for check in checks if "race" in check.evidence]
+    if len(races) < 2 or verdict != INVALID:
+        return [check.reason for check in checks]
+    names = _name_some(list(dict.fromkeys(str(check.evidence.get("resource")) for check in races)))
+    others = [check.reason for check in checks if "race" not in check.evidence]
+    return [*others, f"concurrent requests gave wrong results in {len(races)} races on {names}, without a fault"]
+
+
 @dataclass(slots=True)
 class Verdict:
     """The answer for a run or a history."""
@@ -281,7 +291,7 @@ class Verdict:
     def summary(self) -> str:
         """The reasons that carry the verdict, in one line."""
         worst = self.verdict
-        reasons = [check.reason for check in self.checks if check.verdict == worst]
+        reasons = _reasons([check for check in self.checks if check.verdict == worst], worst)
         if worst == VALID:
             reasons = [*self._established(), *self._valid(_WHATEVER_IS_CLAIMED)] or reasons
             reasons += [] if self.claimed else [NO_WRITE_CHECKED]

@@ -13,6 +13,7 @@ from swarmproof.report.ledgers import ledger_lines
 from swarmproof.report.lines import (
     LABEL,
     Line,
+    _race_lines,
     because_lines,
     check_lines,
     closing_lines,
@@ -58,7 +59,7 @@ def _writable(text: str, encoding: str) -> str:
         return text
 
 
-def report_lines(contents: Contents) -> list[Line]:
+def report_lines(contents: Contents, *, with_races: bool = True) -> list[Line]:
     summaries = [contents.latency.summary(name) for name in names_with_total(contents.latency)]
     lines: list[Line] = [("", text) for text in table_lines(summaries)]
     if lines:
@@ -73,7 +74,7 @@ def report_lines(contents: Contents) -> list[Line]:
     lines += reply_lines(contents.violations)
     lines += [line for check in contents.checks if check.get("name") == "thresholds" for line in threshold_lines(check)]
     lines += [("dim", labelled("note", note)) for note in contents.notes]
-    lines += _verdict(contents)
+    lines += _verdict(contents, with_races=with_races)
     if contents.run.file(REPORT_HTML).exists():
         lines.append(("", labelled("report", str(contents.run.file(REPORT_HTML)))))
     return [(style, printable(encodable(text))) for style, text in lines]
@@ -84,7 +85,7 @@ def _fault(contents: Contents, fault: FaultRecord) -> Line:
     return style, labelled("fault", fault_summary(contents, fault))
 
 
-def _verdict(contents: Contents) -> list[Line]:
+def _verdict(contents: Contents, *, with_races: bool) -> list[Line]:
     """The checks, the counterexample, and the closing block."""
     result = contents.result
     if result.exit_code is None:
@@ -96,6 +97,8 @@ def _verdict(contents: Contents) -> list[Line]:
     lines += explanation_lines(contents.verdict)
     if contents.verdict.get("verdict") == "invalid":
         lines += because_lines(contents.counterexample or contents.verdict.get("counterexample"))
+    if with_races:
+        lines += _race_lines(contents.verdict)
     return [*lines, ("", ""), *closing_lines(result, contents.clients_saw)]
 
 

@@ -5,14 +5,17 @@ plotly.js (4.8 MB) is embedded from the installed package, so the interactive ch
 
 import re
 import shlex
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
 from swarmproof.outages._periods import joined
 from swarmproof.records._load_info import LoadInfo
+from swarmproof.records._resource_notes import RACE_KINDS, UNTRIED_RACE
 from swarmproof.records._run_info import Machine
 from swarmproof.records.ledgers import LEDGER
 from swarmproof.records.run_directory import REPORT_HTML, RunDirectory, write_atomically
+from swarmproof.report._races import RACE_COLUMNS, race_of, races_of
 from swarmproof.report.comparing import start_time
 from swarmproof.report.contents import Contents, read_contents
 from swarmproof.report.failures import failure_rows
@@ -67,7 +70,10 @@ def render_html(contents: Contents) -> str:
         summary=verdict_sentence(contents),
         explanations=_explanations(contents),
         headline=_headline(contents),
-        checks=[_check(check) for check in contents.checks],
+        checks=[_check(check) for check in contents.checks if not race_of(check)],
+        races=races_of(contents.verdict),
+        race_columns=RACE_COLUMNS,
+        observations=[one for one in contents.result.observations if not _is_in_races(one)],
         counterexample=_counterexample(contents),
         ledgers=ledger_section(contents.verdict),
         faults_section=faults_section(contents),
@@ -82,6 +88,11 @@ def render_html(contents: Contents) -> str:
         data=data,
         plotly=_plotlyjs,
     )
+
+
+def _is_in_races(observation: Mapping[str, Any]) -> bool:
+    """The section of the races says the same, except for which tolerance explains it."""
+    return observation.get("kind") in (*RACE_KINDS.values(), UNTRIED_RACE) and not observation.get("explained_by")
 
 
 def _plotlyjs() -> str:

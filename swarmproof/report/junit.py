@@ -5,6 +5,7 @@ from typing import Any, Final
 from xml.etree import ElementTree
 
 from swarmproof.records.run_directory import JUNIT_XML, RunDirectory, write_atomically
+from swarmproof.report._races import finding_lines, race_of
 from swarmproof.report.contents import Contents, read_contents
 from swarmproof.report.failures import failure_lines
 from swarmproof.report.json_values import mapping, objects
@@ -102,6 +103,8 @@ def _case(scenario: str, check: dict[str, Any], reasons: str) -> ElementTree.Ele
         example = check.get("counterexample")
         if isinstance(example, dict):
             outcome.text = _clean(str(example.get("sentence", "")))
+        elif (race := race_of(check)) and race.waiver:
+            outcome.text = _clean("\n".join(finding_lines(race)))
         elif tag != "skipped":
             outcome.text = reasons
     else:

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from swarmproof.records.ledgers import LEDGER
-from swarmproof.report.json_values import is_number, mapping, objects
+from swarmproof.report.json_values import is_number, mapping, objects, texts
 from swarmproof.report.numbers import count
 
 _KINDS: Final = {"lost": "lost", "duplicated": "duplicated", "refused_present": "refused but present"}
@@ -100,6 +100,18 @@ def _indeterminate_note(ledger: Mapping[str, Any]) -> list[str]:
     causes = {"failed or unconfirmed": total - stopped, "in flight when the users stopped": stopped}
     listed = ", ".join(f"{count(number)} {cause}" for cause, number in causes.items() if number)
     return [f"indeterminate writes may have been applied: {listed}"]
+
+
+def _left_behind(verdict: Mapping[str, Any]) -> list[str]:
+    """For each resource, the objects that the run created and failed to delete."""
+    lines = []
+    for name, ledger in ledgers_of(verdict).items():
+        total, paths = ledger.get("left_behind"), texts(ledger.get("left_behind_paths"))
+        if total and isinstance(total, int):
+            more = f" and {count(total - len(paths))} more" if total > len(paths) else ""
+            what = f"{count(total)} object{'s' * (total > 1)}"
+            lines.append(f"{name}: the DELETE of {what} did not succeed: {', '.join(paths)}{more}")
+    return lines
 
 
 def follower_losses(verdict: Mapping[str, Any]) -> list[str]:

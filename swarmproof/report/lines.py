@@ -4,6 +4,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from swarmproof.outages.recovery import recovery_lines
+from swarmproof.report._races import finding_lines, races_of
 from swarmproof.report.failures import Failure, failure_lines
 from swarmproof.report.generator import generator_lines
 from swarmproof.report.json_values import mapping, objects
@@ -100,6 +101,7 @@ def closing_lines(result: Result, clients: str = "") -> list[Line]:
         *([("", labelled("clients", clients))] if clients else []),
         ("", labelled("lost", result.lost)),
         *[("yellow", labelled("observed", text)) for text in observed],
+        *[("yellow", labelled("left behind", text)) for text in result.left_behind],
         *[("yellow", labelled("not checked", text)) for text in result.not_checked],
         *([("yellow", labelled("exit", result.exit_note))] if result.exit_note else []),
     ]
@@ -137,6 +139,15 @@ def explanation_lines(verdict: Mapping[str, Any]) -> list[Line]:
             page = f" See {told['page']}" if told.get("page") else ""
             lines.append(("bold red", labelled("detail", f"{told['sentence']}{page}")))
     return lines
+
+
+def _race_lines(verdict: Mapping[str, Any]) -> list[Line]:
+    """Each race that failed, in a form that can be pasted into a bug report."""
+    return [
+        ("", labelled("", text)) if place else ("bold red", labelled("race", text))
+        for race in races_of(verdict)
+        for place, text in enumerate(finding_lines(race))
+    ]
 
 
 def because_lines(example: object) -> list[Line]:

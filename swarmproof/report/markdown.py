@@ -8,6 +8,7 @@ import re
 from collections.abc import Iterable, Sequence
 from typing import Final
 
+from swarmproof.report._races import RACE_COLUMNS, Race, finding_lines, races_of
 from swarmproof.report.comparing import HONESTY, Comparison
 from swarmproof.report.console import report_lines
 from swarmproof.report.contents import Contents
@@ -29,7 +30,7 @@ def run_markdown(contents: Contents) -> str:
     rows = [cells(one) for one in summaries[:MOST_OPERATIONS]]
     if len(summaries) > 1:
         rows.append(cells(contents.latency.summary()))
-    texts = [text for _, text in report_lines(contents)]
+    texts = [text for _, text in report_lines(contents, with_races=False)]
     # Their table stands above already, up to the first empty line.
     below = texts[texts.index("") + 1 :] if summaries and "" in texts else texts
     parts = [
@@ -39,8 +40,14 @@ def run_markdown(contents: Contents) -> str:
         table(LEDGER_COLUMNS, ledger_rows(contents.verdict)),
         table(_EDIT_COLUMNS, _edit_rows(contents.verdict)),
         fenced(below),
+        *_races(races_of(contents.verdict)),
     ]
     return _joined(parts)
+
+
+def _races(races: Sequence[Race]) -> list[str]:
+    rows = [[race.name, race.result, *race.counts] for race in races]
+    return ["#### Races", table(RACE_COLUMNS, rows), *map(fenced, map(finding_lines, races))] if races else []
 
 
 def comparison_markdown(found: Comparison, outcomes: Sequence[Outcome]) -> str:

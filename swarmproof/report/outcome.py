@@ -20,7 +20,7 @@ from swarmproof.records.run_directory import (
 )
 from swarmproof.report.contents import BROKEN, read_contents
 from swarmproof.report.json_values import mapping, objects
-from swarmproof.report.lines import because_lines, check_lines, closing_lines, explanation_lines
+from swarmproof.report.lines import _race_lines, because_lines, check_lines, closing_lines, explanation_lines
 from swarmproof.report.printer import Printer
 from swarmproof.report.result import result_of
 
@@ -103,7 +103,7 @@ def show_verdict(verdict: Verdict, printer: Printer, problems: Sequence[str] = (
         printer.say(f"detected as {verdict.taken_for}")
     for _, text in check_lines(found, label=False):
         printer.say(text)
-    for _, text in [*explanation_lines(found), *because_lines(verdict.counterexample)]:
+    for _, text in [*explanation_lines(found), *because_lines(verdict.counterexample), *_race_lines(found)]:
         printer.evidence(text)
     for problem in verdict.harness_problems:
         printer.error(problem)

@@ -11,7 +11,7 @@ from swarmproof.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EX
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID
 from swarmproof.records._load_info import LocustExit
 from swarmproof.report.json_values import objects, texts
-from swarmproof.report.ledgers import follower_losses
+from swarmproof.report.ledgers import _left_behind, follower_losses
 from swarmproof.report.numbers import count
 
 #: By exit code: the headline, and the verdict whose colour it has.
@@ -41,6 +41,8 @@ class Result:
     locust: LocustExit | None = None
     #: The abnormal things that the run saw, as verdict.json has them.
     observations: tuple[Mapping[str, Any], ...] = ()
+    #: For each resource, the objects that the run created and failed to delete.
+    left_behind: tuple[str, ...] = ()
 
     @property
     def observed(self) -> list[str]:
@@ -99,7 +101,8 @@ def result_of(verdict: Mapping[str, Any], problems: Sequence[str] = (), locust: 
     if code in (EXIT_HARNESS, EXIT_THRESHOLD):
         reason = (harness or missed)[0]
     observations = tuple(objects(verdict.get("observations")))
-    return Result(code, reason, harness, _lost(verdict), texts(verdict.get("not_checked")), locust, observations)
+    not_checked, left_behind = texts(verdict.get("not_checked")), tuple(_left_behind(verdict))
+    return Result(code, reason, harness, _lost(verdict), not_checked, locust, observations, left_behind)
 
 
 def _process_exit_code(exit_code: int, locust: LocustExit) -> int:

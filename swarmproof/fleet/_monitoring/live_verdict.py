@@ -86,6 +86,7 @@ def _judged(verdict: dict[str, Any], problems: Sequence[str] = ()) -> Standing:
         example = example or mapping(check.get("counterexample")) or None
     result = result_of(verdict, problems)
     checks += [("observed", "note", text) for text in result.observed]
+    checks += [("left behind", "note", text) for text in result.left_behind]
     checks += [("not checked", "note", text) for text in result.not_checked]
     return Standing(result.headline.lower(), result.reason, checks, example, result.colour)
 
