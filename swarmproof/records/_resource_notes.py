@@ -4,8 +4,10 @@ Each is a `resource` event whose value is a dict, and whose "note" is one of:
 
     plan      {"races": [...], "has_list": bool}, written before the load, so that a missing result is noticed
     proof     the fields of `ResourceProof` that the checks rely on
-    skip      {"path", "what", "why", "fields"}: something that cannot be checked; it lasts as long as its request
-    race      {"race", "pairs", "tried", "violations", "example", "why_not", "problem"}
+    skip      {"path", "what", "why", "fields", "removes"}: something that cannot be checked; it lasts as long as its
+              request. "removes" says that the request is expected to remove the object
+    race      {"race", "pairs", "tried", "violations", "errors", "example", "why_not", "problem", "lost"}
+    left      {"paths": [...]}: swarmproof's own objects that it could not delete
     list      {"strangers": [{field: digest}], "problem"}: the listed objects that no create is known to have made
 """
 
@@ -20,6 +22,7 @@ PROOF: Final = "proof"
 SKIP: Final = "skip"
 RACE: Final = "race"
 LIST: Final = "list"
+LEFT: Final = "left"
 
 #: What a skip concerns: some or all fields of an object, the object, all objects under a path, or any object.
 FIELDS: Final = "fields"
@@ -41,8 +44,6 @@ ETAG_RACE: Final = "etag"
 #: By race, its kind of observation.
 RACE_KINDS: Final = {FIELD_RACE: "field race", DELETE_RACE: "delete race", ETAG_RACE: "etag race"}
 UNCHECKED_PART: Final = "unchecked part"
-#: Ends the reason for dropping a field whose update succeeded.
-NOT_READ_BACK: Final = "the value did not read back"
 UNPROVED_EDITS: Final = "unproved edits"
 UNTRIED_RACE: Final = "untried race"
 #: Fewer overlapping pairs without a finding are no pass. So many find a race of 15 % with a probability of 96 %.

@@ -3,15 +3,20 @@
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
+from swarmproof.judge.checker import Asked
 from swarmproof.judge.gaps import _undecided
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined, grouped, plural
 from swarmproof.records import _resource_notes as notes
 from swarmproof.records._entry_values import digest_of, fields_of
 from swarmproof.records._observations import Observation
 from swarmproof.records.ledgers import _CHANGE
+from swarmproof.redaction import redact
+from swarmproof.workloads.ledger._entry_audit import EntryAudit
+from swarmproof.workloads.ledger._resource_coverage import BlindDeletions, blind_deletions
 from swarmproof.workloads.ledger._resource_history import ResourceFacts
+from swarmproof.workloads.ledger._value_check import LOST_EDITS, WRONG_CONTENTS
 from swarmproof.workloads.ledger.history import REFUSED, LedgerHistory
 
 #: By race: its subject, what a violation is, and what a pass is.
@@ -26,23 +31,74 @@ _WORDS: Final = {
 }
 #: So many reasons for leaving out objects are listed.
 _MAX_REASONS: Final = 8
+#: So many of the objects that could not be deleted are named.
+MAX_LEFT_BEHIND: Final = 20
+_BLIND: Final = "a DELETE is not known to fail for a missing object, so read each object just before deleting it"
 
 
-def resource_checks(name: str, ledger: LedgerHistory, check: Check) -> list[Check]:
-    """`check` is that of the ledger alone."""
+class _Coverage(NamedTuple):
+    """What the ledger's own counts include although no read has checked it."""
+
+    blind: BlindDeletions
+    #: The absent objects that a DELETE without a clear outcome excuses.
+    maybe_deleted: int
+    #: The acknowledged updates that a read has confirmed or contradicted, and the others.
+    checked_updates: int
+    unchecked_updates: int
+    #: The ledger's check is UNKNOWN just for lack of a checked update.
+    lacks_updates: bool
+
+
+def _coverage(ledger: LedgerHistory, audit: EntryAudit | None, gap: str, asked: Asked) -> _Coverage:
+    if audit is None:
+        return _Coverage(blind_deletions(ledger, asked), 0, 0, 0, lacks_updates=False)
+    seen, unseen = audit.values.seen_edits, audit.values.unseen_edits
+    wrong = min(unseen, len(audit.findings[LOST_EDITS]) + len(audit.findings[WRONG_CONTENTS]))
+    lacks_updates = bool(gap and gap == audit.gap and unseen and not seen)
+    return _Coverage(blind_deletions(ledger, asked), audit.maybe_deleted, seen + wrong, unseen - wrong, lacks_updates)
+
+
+def resource_checks(
+    name: str, ledger: LedgerHistory, check: Check, *, audit: EntryAudit | None, gap: str, asked: Asked
+) -> list[Check]:
+    """`check` is that of the ledger alone, and `gap` is why that proves nothing."""
     facts = ledger._resource
     assert facts is not None
-    check = _with_duplicates(name, ledger, facts, _qualified(name, ledger, facts, check))
+    covered = _coverage(ledger, audit, gap, asked)
+    check = _with_duplicates(name, ledger, facts, _qualified(name, ledger, facts, covered, check))
+    check = _recounted(name, facts, covered, check)
     omitted = [one for one in check.not_checked if not one.startswith(f"duplicates in {name}")]
     planned = facts.plan.get("races", ()) if facts.proof else ()
     races = [
         _race(name, race, facts.races.get(race)) for race in planned if not facts.races.get(race, {}).get("why_not")
     ]
-    observations = (*check.observations, *(_unchecked_parts(name, facts) if check.verdict == VALID else ()))
+    observations = (*check.observations, *(_unchecked_parts(name, facts, covered) if check.verdict == VALID else ()))
     return [replace(check, not_checked=(*omitted, *_not_checked(name, facts)), observations=observations), *races]
 
 
-def _unchecked_parts(name: str, facts: ResourceFacts) -> Iterator[Observation]:
+def _recounted(name: str, facts: ResourceFacts, covered: _Coverage, check: Check) -> Check:
+    """Count only the writes that were checked, and add what was left out or left behind."""
+    unread, evidence = len(covered.blind.unread), check.evidence
+    total = max(0, evidence["acknowledged_writes"] - unread - covered.maybe_deleted - covered.unchecked_updates)
+    evidence = evidence | {
+        "acknowledged_writes": total,
+        "checked_updates": covered.checked_updates,
+        "deleted_unread": unread,
+        "left_behind": len(facts.left_behind),
+        "left_behind_paths": [redact(one) for one in facts.left_behind[:MAX_LEFT_BEHIND]],
+    }
+    reason, omitted = check.reason, list(check.not_checked)
+    if unread:
+        omitted.append(f"whether {plural(unread, 'deleted object')} of {name} had been lost before: {_BLIND}")
+    if facts.proof and not covered.checked_updates:
+        why = "no read showed one" if evidence.get("changes") else "no update of an object of this test succeeded"
+        omitted.append(f"updates of {name}: {why}")
+        reason += ", but no update was checked" if check.verdict == VALID else ""
+    examined = check.examined and replace(check.examined, operations=total)
+    return replace(check, reason=reason, evidence=evidence, examined=examined, not_checked=tuple(omitted))
+
+
+def _unchecked_parts(name: str, facts: ResourceFacts, covered: _Coverage) -> Iterator[Observation]:
     """What was declared and then left out may be just what is broken, so the headline must say it."""
     if facts.unproved_deletions:
         count = plural(facts.unproved_deletions, "deletion")
@@ -52,14 +108,16 @@ def _unchecked_parts(name: str, facts: ResourceFacts) -> Iterator[Observation]:
         text = f"{name}: {plural(edits, 'edit')} of {field} cannot be checked: {facts.proof['dropped'][field]}"
         yield Observation(notes.UNPROVED_EDITS, name, text)
     parts = [f"the field {field} was not checked: {why}" for field, why in facts.proof["dropped"].items()]
+    if unread := len(covered.blind.unread):
+        parts.append(f"{plural(unread, 'deleted object')} may have been lost before: {_BLIND}")
     for (what, why), keys in facts.skipped.items():
         parts.append(f"{what}{' of ' if what else ''}{plural(len(keys), 'object')} could not be checked: {why}")
     for text in parts[:_MAX_REASONS]:
         yield Observation(notes.UNCHECKED_PART, name, f"{name}: {text}")
 
 
-def _qualified(name: str, ledger: LedgerHistory, facts: ResourceFacts, check: Check) -> Check:
-    objects = len(set(filter(None, ledger.writes.ids)))
+def _qualified(name: str, ledger: LedgerHistory, facts: ResourceFacts, covered: _Coverage, check: Check) -> Check:
+    objects, (unread, missing) = len(set(filter(None, ledger.writes.ids))), covered.blind
     if not facts.proof:
         why = ledger.problem.replace("the reader was not proved", "the resource was not proved") or "it was not proved"
     elif facts.doubt:
@@ -72,14 +130,20 @@ def _qualified(name: str, ledger: LedgerHistory, facts: ResourceFacts, check: Ch
     elif check.verdict == VALID and 2 * len(facts.released) > objects:
         reason = max((key for key in facts.skipped if not key[0]), key=lambda key: len(facts.skipped[key]))[1]
         why = f"{grouped(len(facts.released))} of {plural(objects, 'object')} could not be checked: {reason}"
+    elif check.verdict == VALID and missing:
+        count = plural(len(missing), "object")
+        why = f"{count} may be lost: {redact(missing[-1])} was absent before its DELETE, which succeeded anyway"
+    elif check.verdict == VALID and 2 * (len(unread) + len(facts.released)) > check.evidence["acknowledged"] and unread:
+        created = plural(check.evidence["acknowledged"], "object")
+        why = f"{grouped(len(unread))} of {created} may have been lost before their deletion: {_BLIND}"
     elif check.verdict == VALID and facts.plan.get("has_list") and (not facts.listing or facts.listing["problem"]):
         why = f"the list could not be read: {facts.listing.get('problem', 'the run ended before')}"
-    elif check.verdict == UNKNOWN and "call saw()" in check.reason:  # a resource has no such method
+    elif check.verdict == UNKNOWN and covered.lacks_updates:  # the ledger's remedy is a method that a resource lacks
         reasons = [*(why for _, why in facts.skipped), *facts.proof["dropped"].values()]
         why = f"no edit could be checked: {next(iter(reasons), 'edit a declared field, and read or keep the object')}"
         return replace(check, reason=f"{name}: {why}")
-    elif check.verdict == VALID and facts.released:
-        return replace(check, reason=f"{check.reason}, except {plural(len(facts.released), 'object')} not checked")
+    elif check.verdict == VALID and (left_out := len(facts.released) + len(unread)):
+        return replace(check, reason=f"{check.reason}, except {plural(left_out, 'object')} not checked")
     else:
         return check
     check = _undecided(check)
@@ -160,17 +224,21 @@ def _race(name: str, race: str, result: Mapping[str, Any] | None) -> Check:
     evidence = {"resource": name, "race": race, "tried": result["tried"], "pairs": pairs, "violations": violations}
     counted = plural(pairs, "overlapping pair")
     check = Check(f"race {name} {race}", VALID, f"{name}: {subject}: {success} in {counted}", evidence)
-    if errors := result.get("errors"):
+    evidence["errors"] = errors = int(result.get("errors", 0))
+    if errors:
         check.reason += f"; {plural(errors, 'request')} got a 5xx"
     check.examined = Examined(max(1, pairs), "overlapping pairs")
     if violations:
         (first, second), outcome = result["example"]["requests"], result["example"]["result"]
         waiver = f'tolerate = ["{kind.replace(" ", "-")}{{{name}}}"]'
         check.reason = f"{name}: {violation} in {grouped(violations)} of {counted}, without a fault"
-        sentence = f"{first} and {second} were sent at once, and then {outcome}"
         check.evidence |= {"requests": [first, second], "result": outcome, "waiver": waiver}
-        check.observations = (Observation(kind, name, f"{check.reason}: {sentence}; waiver: {waiver}"),)
-    elif pairs < notes.MIN_PAIRS:
+        check.observations = (Observation(kind, name, check.reason),)
+    if lost := result.get("lost"):  # no waiver of a race covers this
+        text = f"an object was created and never deleted, but is gone, so a write was lost or the login ended: {lost}"
+        check.evidence["lost_object"] = lost
+        check.verdict, check.reason = UNKNOWN, f"{name}: {subject}: {text}"
+    elif pairs < notes.MIN_PAIRS and not violations:
         check.reason = (
             f"{name}: {subject}: only {counted} of {result['tried']} counted, and {notes.MIN_PAIRS} are needed"
         )

@@ -1,6 +1,5 @@
 """Narrows the ledger of a `Resource` to what can be judged: this test's objects, proved fields and mapped requests."""
 
-import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
@@ -17,12 +16,9 @@ if TYPE_CHECKING:
     from swarmproof.workloads.ledger.history import LedgerHistory
 
 _ABSENT: Final = values_of(None)
-#: In the reason for leaving out an object: the request is expected to remove it.
-_REMOVES: Final = re.compile(
-    r"delet|archiv|trash|remov|discard|cancel|hide|merg|transfer|move|changed the id", re.IGNORECASE
-)
 #: A request below an object's path is taken to be harmless once it has left so many objects intact, and most.
 _MIN_INTACT: Final = 5
+_MOVED: Final = "a field that moves the object was sent"
 
 
 @dataclass
@@ -48,6 +44,8 @@ class ResourceFacts:
     unproved_deletions: int = 0
     #: Likewise, by field.
     unproved_edits: Counter[str] = field(default_factory=Counter)
+    #: The paths of the objects whose DELETE failed, and that are not known to be gone: swarmproof's, then the script's.
+    left_behind: list[str] = field(default_factory=list)
 
 
 def narrow(ledger: "LedgerHistory", events: Sequence[Event]) -> ResourceFacts:
@@ -57,6 +55,8 @@ def narrow(ledger: "LedgerHistory", events: Sequence[Event]) -> ResourceFacts:
         note = event.value["note"]
         if note == notes.SKIP:
             skips.append(event)
+        elif note == notes.LEFT:
+            facts.left_behind += map(str, event.value["paths"])
         elif note == notes.RACE:
             facts.races[event.value["race"]] = event.value
         else:
@@ -66,11 +66,6 @@ def narrow(ledger: "LedgerHistory", events: Sequence[Event]) -> ResourceFacts:
         narrowing.skip(event)
     narrowing.apply()
     return facts
-
-
-def _removes(why: str) -> bool:
-    """The names of collections say nothing about it."""
-    return _REMOVES.search(re.sub(r"/\S*\*", "", why)) is not None
 
 
 class _Narrowing:
@@ -88,9 +83,9 @@ class _Narrowing:
                 facts.foreign_edits += 1
                 self._note_stranger(step.key, step.request.partition(" ->")[0])
         self._fields = set(facts.proof.get("fields", ()))
-        self._ignored = {
-            name for name, why in facts.proof.get("dropped", {}).items() if why.endswith(notes.NOT_READ_BACK)
-        }
+        self._ignored = set(facts.proof.get("ignored_by_update", ()))
+        #: The reasons for leaving out objects whose requests are expected to remove them.
+        self._removing = {_MOVED}
         #: By path, the fields that are not compared; and the objects whose deletion is not required to hold.
         self._unread: dict[str, set[str]] = defaultdict(set)
         self._undeleted: set[str] = set()
@@ -109,6 +104,8 @@ class _Narrowing:
 
     def skip(self, event: Event) -> None:
         key, what, why = (str(event.value[name]) for name in ("path", "what", "why"))
+        if event.value.get("removes"):
+            self._removing.add(why)
         if what == notes.NOTHING:
             self._facts.omissions.add(why)
         elif what == notes.DOUBT:
@@ -164,17 +161,17 @@ class _Narrowing:
         self._optional.update(self._rows[key])
         self._facts.released.add(key)
         is_deleted = any(one.kind == _DELETE and one.outcome != REFUSED for one in self._steps.get(key, ()))
-        if self._ledger.read and not (self._ledger.read.counts[key] or is_deleted or _removes(why)):
+        if self._ledger.read and not (self._ledger.read.counts[key] or is_deleted or why in self._removing):
             self._facts.suspects[key] = why
         self._facts.skipped["", why].add(key)
 
     def _release_below(self) -> None:
         for why, keys in self._below.items() if self._ledger.read else ():
             differing = [key for key in keys if not self._is_intact(key)]
-            if _removes(why) or len(keys) - len(differing) < max(_MIN_INTACT, len(differing)):
+            if why in self._removing or len(keys) - len(differing) < max(_MIN_INTACT, len(differing)):
                 for key in differing:
                     is_decided = all(one.outcome != INDETERMINATE for one in self._steps.get(key, ()))
-                    if is_decided and not _removes(why):
+                    if is_decided and why not in self._removing:
                         self._facts.suspects[key] = why
                     self._release(key, why)
 
@@ -182,15 +179,17 @@ class _Narrowing:
         self._release_below()
         ledger, proof, writes = self._ledger, self._facts.proof, self._writes
         reuses_ids = proof.get("reuses_ids") or any(len(rows) > 1 for rows in self._rows.values())
-        moving = {name for name, why in proof.get("dropped", {}).items() if "moves the object" in why}
+        moving = set(proof.get("moving", ()))
         for key, rows in self._rows.items():
             steps = self._steps.get(key, [])
+            if self._is_left_behind(key, rows, steps):
+                self._facts.left_behind.append(key)
             if len(rows) > 1:
                 self._check_same_id(key, rows, steps)
             if moving and any(
                 name in moving for one in steps if one.kind == _CHANGE for name, _ in fields_of(one.values)
             ):
-                self._release(key, "a field that moves the object was sent")
+                self._release(key, _MOVED)
             elif self._has_overlap(rows, steps):
                 self._leave_fields(key, notes.SHARED)
             elif steps and self._may_be_another(key, rows, steps, reuses_ids=bool(reuses_ids)):
@@ -210,6 +209,12 @@ class _Narrowing:
         if ledger.read:  # Locust's statistics may show the requests of a native client, if nothing else explains them
             names = () if self._facts.foreign_edits or self._facts.skipped else ledger.read.how.edit_requests
             ledger.read.how = ledger.read.how._replace(edit_requests=[one for one in names if "/" in one[0]])
+
+    def _is_left_behind(self, key: str, rows: Sequence[int], steps: Sequence[_Step]) -> bool:
+        """Only the deletions since the latest create concern the object that has the id now."""
+        created_ns, read = max(self._writes.call_ns[row] for row in rows), self._ledger.read
+        outcomes = {one.outcome for one in steps if one.kind == _DELETE and one.call_ns > created_ns}
+        return bool(outcomes) and ACKNOWLEDGED not in outcomes and (read is None or read.counts[key] > 0)
 
     def _kept(self, key: str, values: Values | None, ignored: Iterable[str] = ()) -> Values:
         names = self._fields.difference(self._unread.get(key, ()), ignored)

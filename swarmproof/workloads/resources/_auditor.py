@@ -17,6 +17,7 @@ from swarmproof.records import _resource_notes as notes
 from swarmproof.records.events import EventLog
 from swarmproof.records.ledgers import LedgerLog
 from swarmproof.records.operations import OK
+from swarmproof.redaction import redact
 from swarmproof.workloads.ledger.read_client import BrokenReader, ReadClient, ReadError, describe
 from swarmproof.workloads.ledger.read_writes import Write
 from swarmproof.workloads.ledger.reader import Reader
@@ -204,7 +205,7 @@ class Auditor:
         except Exception as error:  # from the script's functions
             self.failure, self._given_login = describe(error), None
             return
-        self.say_left(proof.left_behind)
+        self.note_left(proof.left_behind)
         if not proof.ok:
             self.failure, self._given_login = proof.failure, None
             if proof.failure_status in (*_REFUSALS, 500) and declared.example is None:  # a name may have to be unique
@@ -212,7 +213,9 @@ class Auditor:
                 self._renews_all = True
             return
         self.proof = proof
-        recorded = {name: value for name, value in asdict(proof).items() if name != "deleted_marker"}
+        recorded = {
+            name: value for name, value in asdict(proof).items() if name not in ("deleted_marker", "left_behind")
+        }
         notes.add_note(self.log, self.name, notes.PROOF, **recorded)
         LedgerLog(self.log, self.name).proof(routes.item)
         fields = f" of {', '.join(proof.fields)}" if proof.fields else ""
@@ -221,11 +224,10 @@ class Auditor:
         for name, why in (proof.dropped | proof.unproved).items():
             self.phase.say(f"resource {self.name}: dropped {name}: {why}")
 
-    def say_left(self, paths: Sequence[str]) -> None:
+    def note_left(self, paths: Sequence[str]) -> None:
+        """Record those of swarmproof's own objects that could not be deleted."""
         if paths:
-            self.phase.say(
-                f"resource {self.name}: could not delete {len(paths)} of its own objects, such as {paths[0]}"
-            )
+            notes.add_note(self.log, self.name, notes.LEFT, paths=[redact(key_of(one)) for one in paths])
 
     def prepare(self, reader: Reader, writes: Sequence[Write]) -> None:
         """Begin a read of these writes."""
@@ -322,6 +324,6 @@ class Auditor:
             else:
                 return ""
             finally:
-                self.say_left(objects.clean_up())
+                self.note_left(objects.clean_up())
                 objects.api.session.close()
         return why

@@ -106,7 +106,7 @@ def _race(auditor: Auditor, budget: Budget) -> None:
                 try:
                     result = races.run(race, budget.next_race())
                 finally:
-                    auditor.say_left(objects.clean_up())
+                    auditor.note_left(objects.clean_up())
         except Exception as error:  # from the script's functions
             result = RaceResult(race, problem=describe(error))
         notes.add_note(auditor.log, auditor.name, notes.RACE, **asdict(result))

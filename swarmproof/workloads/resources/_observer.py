@@ -32,6 +32,8 @@ _PLAIN: Final = re.compile(r"[a-z0-9](?:[a-z0-9_-]| (?! )){0,39}(?<! )")
 _REFORMATTED: Final = re.compile(r"\d+[-:./]\d|\s|.*\s$", re.DOTALL)
 #: Members that can hide an object from its creator.
 _HIDING: Final = re.compile(r"delet|archiv|trash|hidden|active|publish|visib|owner|expir|ttl", re.IGNORECASE)
+#: The words below an object's path with which a request is expected to remove an object.
+_REMOVING: Final = re.compile(r"delet|archiv|trash|remov|discard|cancel|hide|merg|transfer|move", re.IGNORECASE)
 #: A process remembers so many objects, logins and references. Reads of older objects are not recorded.
 _MAX_OBJECTS: Final = 200_000
 _MAX_LOGINS: Final = 20_000
@@ -115,7 +117,12 @@ class Observer:
         if method == "POST" and self._matcher.create(path) is not None:
             self._skip("", notes.NOTHING, f"objects that {why} created")
         elif target := self._target(method, path):
-            self._skip(*target, f"{why} sent {method} {_shape(path)}")
+            self._skip(*target, f"{why} sent {method} {_shape(path)}", removes=self._removes(method, path))
+
+    def _removes(self, method: str, path: str) -> bool:
+        """Return whether a request that cannot be mapped is expected to remove objects."""
+        item = self._matcher.item(path)
+        return method == "DELETE" or bool(item and _REMOVING.search(path[len(item[0]) :]))
 
     def _target(self, method: str, path: str) -> tuple[str, str] | None:
         """Return what a request may change that is no create, edit or deletion of one object."""
@@ -133,8 +140,10 @@ class Observer:
             yield
             return
         self._ledger._writer_for("write", is_edit=True)
-        text = f"{why}, {method} {_shape(path)}"
-        number = notes.begin_note(log, self._ledger.name, notes.SKIP, path=target[0], what=target[1], why=text)
+        text, removes = f"{why}, {method} {_shape(path)}", self._removes(method, path)
+        number = notes.begin_note(
+            log, self._ledger.name, notes.SKIP, path=target[0], what=target[1], why=text, removes=removes
+        )
         status = INFO
         try:
             yield
@@ -143,7 +152,7 @@ class Observer:
             if log is recorder.events:
                 log.complete(number, status)
 
-    def _skip(self, key: str, what: str, why: str, fields: Sequence[str] = ()) -> None:
+    def _skip(self, key: str, what: str, why: str, fields: Sequence[str] = (), *, removes: bool = False) -> None:
         mark = (key, what, why, *fields)
         if self._events is None or self._events is not recorder.events or mark in self._noted:
             return
@@ -151,7 +160,16 @@ class Observer:
             self._noted.add(mark)
         self._ledger._writer_for("write", is_edit=True)
         # Left open, because its end is not known.
-        notes.begin_note(self._events, self._ledger.name, notes.SKIP, path=key, what=what, why=why, fields=list(fields))
+        notes.begin_note(
+            self._events,
+            self._ledger.name,
+            notes.SKIP,
+            path=key,
+            what=what,
+            why=why,
+            fields=list(fields),
+            removes=removes,
+        )
 
     def _values(self, body: Any) -> dict[str, Any]:
         values = {name: value_at(body, name) for name in self._declared.fields}
@@ -240,7 +258,7 @@ class Observer:
         for noun, keys in self._references.get(last, {}).items():
             if noun and (noun in collection.lower() or "paren" in noun):
                 for key in keys:
-                    self._skip(key, notes.OBJECT, f"DELETE {_shape(path)} removed what they refer to")
+                    self._skip(key, notes.OBJECT, f"DELETE {_shape(path)} removed what they refer to", removes=True)
 
     def _edit(self, call: Call, send: Callable[[], Any], key: str, base_url: str) -> Any:
         body = None if call.method == "DELETE" else call.body()
@@ -281,7 +299,7 @@ class Observer:
             return
         ids = [value_at(body, path) for path in (*routes.ids, routes.names[-1])]
         if any(one is not MISSING and f"/{one}" not in key for one in ids):
-            self._skip(key, notes.OBJECT, f"a {method} changed the id")
+            self._skip(key, notes.OBJECT, f"a {method} changed the id", removes=True)
         elif hiding := [name for name, _ in leaves(body) if name not in fields and _HIDING.search(name)]:
             self._skip(key, notes.HIDDEN, f"a {method} sent {redact(hiding[0])}, which may hide an object")
         if method == "PUT" and (omitted := [name for name in fields if name not in values]):
@@ -295,7 +313,9 @@ class Observer:
             failure = response.failure
 
             def reject(*arguments: Any, **named: Any) -> Any:
-                self._skip(key, notes.OBJECT, f"the script failed a successful {call.method}")
+                self._skip(
+                    key, notes.OBJECT, f"the script failed a successful {call.method}", removes=call.method == "DELETE"
+                )
                 return failure(*arguments, **named)
 
             response.failure = reject

@@ -1,7 +1,8 @@
 """Proves on the live application what the checks of a resource rely on. It does not import Locust.
 
 Two objects are created. One is edited field by field and then deleted; the other is the control, which shows that the
-login can still read when the first is absent. A third shows whether ids are reused. All are deleted in the end.
+login can still read when the first is absent. A third shows whether ids are reused. All are deleted in the end,
+the control twice, to learn whether a DELETE notices that its object is missing.
 """
 
 import re
@@ -10,7 +11,6 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from swarmproof.records._resource_notes import NOT_READ_BACK
 from swarmproof.workloads.resources._api import Api, Exchange
 from swarmproof.workloads.resources._documents import (
     MISSING,
@@ -40,6 +40,11 @@ _NO_SUCH_METHOD: Final = (404, 405, 415, 501)
 _MARKER: Final = re.compile(r"delet|archiv|remov|trash|discard", re.IGNORECASE)
 #: With `within_s`, a read is repeated so often until it shows the latest request.
 _POLLS: Final = 10
+#: A request that meets a passing failure is sent again after each of these pauses.
+RETRY_PAUSES_S: Final = (0.1, 0.4)
+#: The server has not acted; and it may have, so that a second create or DELETE could concern another object.
+_BUSY: Final = (429, 503)
+_FAILING: Final = (500, 502, 504)
 
 
 @dataclass
@@ -57,6 +62,9 @@ class ResourceProof:
     #: The fields that read back, and the reason for each other one.
     fields: list[str] = field(default_factory=list)
     dropped: dict[str, str] = field(default_factory=dict)
+    #: The dropped fields whose update succeeded without effect, and those whose update moved the object.
+    ignored_by_update: list[str] = field(default_factory=list)
+    moving: list[str] = field(default_factory=list)
     #: The kept fields that a create was given and did not store as given.
     ignored_by_create: list[str] = field(default_factory=list)
     #: The status of reading a deleted object. With 200, `deleted_marker` is a dotted path and the value that it has
@@ -64,6 +72,8 @@ class ResourceProof:
     absent_status: int | None = None
     deleted_marker: tuple[str, Any] | None = None
     reuses_ids: bool = False
+    #: A DELETE of a missing object is refused, so one that succeeds shows that its object still existed.
+    delete_needs_object: bool = False
     #: Other members of the responses that equalled the id. Only objects under another parent can tell them apart.
     id_twins: list[str] = field(default_factory=list)
     etag: str = NO_ETAG
@@ -97,7 +107,7 @@ def prove_resource(
     scope: Mapping[str, Any] | None = None,
     within_s: float | None = None,
 ) -> ResourceProof:
-    """Prove one resource with about 11 requests, and two for each field.
+    """Prove one resource with about 13 requests, and two for each field.
 
     `session` is a `requests.Session` that is logged in. `item`, `create`, `fields`, `id` and `update` are as for
     `Resource`. `example()` returns a new JSON body for a create, and `scope` fills the create path's placeholders.
@@ -123,7 +133,7 @@ class Unproved(Exception):
 
     def __init__(self, what: str, reply: Exchange) -> None:
         super().__init__(f"{what}: {reply}" if what else str(reply))
-        self.status = reply.status
+        self.reply, self.status = reply, reply.status
 
 
 @dataclass
@@ -147,11 +157,22 @@ class Objects:
         #: The paths of those that are known to be ours, and not yet deleted.
         self.alive: list[str] = []
 
+    def send(self, method: str, path: str, body: Any = None, *, if_match: str = "") -> Exchange:
+        """Send a request, and repeat it after a failure that may pass."""
+        passing = _BUSY if method in ("POST", "DELETE") else _BUSY + _FAILING
+        reply = self.api.send(method, path, body, if_match=if_match)
+        for pause_s in RETRY_PAUSES_S:
+            if reply.status not in passing:
+                break
+            time.sleep(pause_s)
+            reply = self.api.send(method, path, body, if_match=if_match)
+        return reply
+
     def create(self) -> Object:
         """Create an object and read it. Raises Unproved."""
         routes, body = self.routes, self._example()
         values = {**self._scope, **({routes.chosen: token()} if routes.chosen else {})}
-        reply = self.api.send(routes.create_method, routes.create_path(values), body)
+        reply = self.send(routes.create_method, routes.create_path(values), body)
         if not reply.ok:
             raise Unproved("", reply)
         if reply.status == 202 and not self._within_s:
@@ -179,16 +200,16 @@ class Objects:
         return all(value_at(document, path) in (one, MISSING) for path, one in echoed)
 
     def read(self, path: str, is_current: Callable[[Exchange], bool]) -> Exchange:
-        reply = self.api.send("GET", path)
+        reply = self.send("GET", path)
         for _ in range(_POLLS):
             if not self._within_s or is_current(reply):
                 break
             time.sleep(self._within_s / _POLLS)
-            reply = self.api.send("GET", path)
+            reply = self.send("GET", path)
         return reply
 
     def delete(self, path: str) -> Exchange:
-        reply = self.api.send("DELETE", path)
+        reply = self.send("DELETE", path)
         if path in self.alive and (reply.ok or reply.status in (404, 410)):
             self.alive.remove(path)
         return reply
@@ -209,7 +230,7 @@ def update_body(method: str, one: Object, name: str, value: Any) -> dict[str, An
 class _Prover:
     def __init__(self, objects: Objects, update: str | None) -> None:
         self.result = ResourceProof()
-        self._objects, self._api = objects, objects.api
+        self._objects = objects
         self._methods = [update] if update else ["PATCH", "PUT"]
 
     def prove(self, fields: Sequence[str]) -> None:
@@ -220,12 +241,14 @@ class _Prover:
         first = subject.read
         for name in fields:
             if name in objects.routes.ids:
+                result.moving.append(name)
                 result.dropped[name] = "it is the id, so changing it moves the object"
             elif why := self._try_field(subject, name, fields):
                 result.dropped[name] = why
         if kept := [name for name in fields if name not in result.dropped]:
             self._try_again(subject, kept, first.etag)
         result.fields = [name for name in fields if name not in result.dropped]
+        result.ignored_by_update = [name for name in result.dropped if name in result.ignored_by_update]
         sent = {name: value_at(control.body, name) for name in result.fields}
         result.ignored_by_create = [
             name for name, value in sent.items() if value not in (MISSING, value_at(control.read.document, name))
@@ -243,7 +266,7 @@ class _Prover:
 
     def _update(self, subject: Object, name: str, value: Any, if_match: str = "") -> Exchange:
         method = self._methods[0]
-        reply = self._api.send(method, subject.path, update_body(method, subject, name, value), if_match=if_match)
+        reply = self._objects.send(method, subject.path, update_body(method, subject, name, value), if_match=if_match)
         if reply.status in _NO_SUCH_METHOD and len(self._methods) > 1:
             del self._methods[0]
             return self._update(subject, name, value, if_match)
@@ -265,12 +288,14 @@ class _Prover:
         read = self._objects.read(subject.path, lambda one: value_at(one.document, name) == value)
         if read.status != 200:
             self._follow_move(subject, reply, value, read)
+            self.result.moving.append(name)
             return f"changing it moves the object: {read}"
         subject.read = read
         if not reply.ok:
             return str(reply)
         if value_at(read.document, name) != value:
-            return f"{reply.method} returned {reply.status}, but {NOT_READ_BACK}"
+            self.result.ignored_by_update.append(name)
+            return f"{reply.method} returned {reply.status}, but the value did not read back"
         subject.body = with_value(subject.body, name, value)
         others = [one for one in dict.fromkeys([*fields, *dict(leaves(subject.body))]) if one != name]
         if reset := [one for one in others if value_at(before, one) != value_at(read.document, one)]:
@@ -281,7 +306,7 @@ class _Prover:
     def _follow_move(self, subject: Object, reply: Exchange, value: Any, read: Exchange) -> None:
         objects, routes = self._objects, self._objects.routes
         values = subject.values | (routes.assigned_in(reply.document) or {routes.names[-1]: value})
-        moved = self._api.send("GET", routes.item_path(values))
+        moved = self._objects.send("GET", routes.item_path(values))
         if moved.status != 200 or value not in dict(leaves(moved.document)).values():
             raise Unproved("an object cannot be read after its update", read)
         objects.alive[objects.alive.index(subject.path)] = moved.path
@@ -310,17 +335,29 @@ class _Prover:
         if read.status == 200 and not result.deleted_marker and self._is_another(subject, read):
             result.operations.append(DELETE)  # under load, the id was given away at once
             result.reuses_ids, result.absent_status = True, 404
+            objects.create()
+            self._try_second_delete(control)
             return
         if not (read.status in _ABSENT or result.deleted_marker):
             result.unproved[DELETE] = f"{NOT_ABSENT}: {read}"
             return
         result.absent_status = read.status
-        other = self._api.send("GET", control.path)
+        other = self._objects.send("GET", control.path)
         if other.status != 200 or result.shows_absence(other.status, other.document):
             raise Unproved("after one object was deleted, another cannot be read", other)
         result.operations.append(DELETE)
         if objects.routes.assigned:
             result.reuses_ids = objects.create().path == subject.path
+        self._try_second_delete(control)
+
+    def _try_second_delete(self, control: Object) -> None:
+        """A counter does not return to the control's id while the third object, which is newer, exists."""
+        result, objects = self.result, self._objects
+        if not objects.delete(control.path).ok:
+            return
+        read = objects.read(control.path, lambda one: result.shows_absence(one.status, one.document))
+        if result.shows_absence(read.status, read.document):
+            result.delete_needs_object = objects.delete(control.path).status in _ABSENT
 
     def _is_another(self, subject: Object, read: Exchange) -> bool:
         marks = [(path, value) for path, value in leaves(subject.read.document) if is_token(value)]

@@ -70,6 +70,8 @@ class RaceResult:
     #: Why the race does not apply; and why pairs did not count.
     why_not: str = ""
     problem: str = ""
+    #: The reads of an object that is gone although no DELETE was sent to it.
+    lost: str = ""
 
 
 class Allowance(NamedTuple):
@@ -129,8 +131,21 @@ class Races:
                 attempt()
         except Unproved as error:
             result.problem = str(error)
+            if error.reply.method == "GET" and self._proof.shows_absence(error.status, error.reply.document):
+                self._explain_absence(error.reply)
         self._confirm()
         return result
+
+    def _explain_absence(self, first: Exchange) -> None:
+        """The proof has shown that ids lead to their objects, so this one is either late or lost."""
+        gevent.sleep(self._confirm_s)
+        read, alive = self._objects.send("GET", first.path), self._objects.alive
+        seen = f"GET {redact(first.path)} returned {first.status}, and {self._confirm_s:g} s later"
+        if read.status == 200 and not self._proof.shows_absence(read.status, read.document):
+            self._result.problem = f"{seen} the object; if new objects appear late, pass within="
+            alive += [] if first.path in alive else [first.path]
+        else:
+            self._result.problem = self._result.lost = f"{seen} {read.status or 'nothing'}"
 
     def _why_not(self, race: str) -> str:
         proof = self._proof
@@ -152,7 +167,7 @@ class Races:
         method, body, _ = self._update(one, self._proof.fields[0])
         if not (deleted := self._objects.delete(one.path)).ok:
             raise Unproved("", deleted)
-        if not self._objects.api.send(method, one.path, body).ok:
+        if not self._objects.send(method, one.path, body).ok:
             return ""
         self._objects.alive.append(one.path)
         return f"a {method} also succeeds after the deletion"
@@ -202,7 +217,7 @@ class Races:
         return is_decided
 
     def _reread(self, one: Object) -> Exchange:
-        read = self._objects.api.send("GET", one.path)
+        read = self._objects.send("GET", one.path)
         if read.status != 200:
             raise Unproved("", read)
         one.read = read
@@ -244,7 +259,7 @@ class Races:
                 else ""
             )
 
-        read = self._objects.api.send("GET", one.path)
+        read = self._objects.send("GET", one.path)
         if wrong(read):
             self._suspects.append(_Suspect(pair, wrong))
         elif self._proof.shows_absence(read.status, read.document):
@@ -274,7 +289,7 @@ class Races:
         if self._suspects:
             gevent.sleep(self._confirm_s)
         for pair, wrong in self._suspects:
-            read = self._objects.api.send("GET", pair[0].path)
+            read = self._objects.send("GET", pair[0].path)
             if what := wrong(read):
                 self._report(pair, what)
             elif read.status != 200 and not self._proof.shows_absence(read.status, read.document):

@@ -24,6 +24,11 @@ DAMAGE = defaultdict(Counter)
 ENDED_LOGINS = set()
 #: For each edit and deletion in a collection with "turns", its name.
 TURNS = []
+#: By collection: the requests that were answered with 503, the paths whose DELETE failed, and those of lost objects.
+ERRORS = Counter()
+UNDELETED = defaultdict(list)
+VANISHED = defaultdict(list)
+UPDATING = set()
 
 
 class Request:
@@ -49,6 +54,8 @@ class Request:
     def answer(self):
         if self.has("busy") and self.method != "GET" and self.count("writes") > 1:
             return 429, {}
+        if self.has("hiccups") and self.count(self.method) in (1, 3):
+            return self.unavailable()
         if not self.rest:
             return self.collection()
         key, *action = self.rest
@@ -59,6 +66,8 @@ class Request:
         if self.method == "PUT" and self.has("chosen") and key not in self.rows:
             return self.create(key)
         row = self.rows.get(key)
+        if row is None and self.method == "DELETE" and self.has("idempotent"):
+            return 204, None
         if row is None or row["owner"] != self.login:
             return (403 if self.has("forbidden") else 404), {}
         if self.method == "GET":
@@ -68,7 +77,22 @@ class Request:
             return 200, OLD.get((self.place, key), row) if is_stale else row
         if self.method == "DELETE" or action == ["archive"]:
             return self.delete(key)
-        return self.update(key, row)
+        return self.contend(key) if self.has("contended") else self.update(key, row)
+
+    def unavailable(self):
+        ERRORS[self.name] += 1
+        return 503, {}
+
+    def contend(self, key):
+        """Every fourth update that meets another fails."""
+        if (self.place, key) in UPDATING and self.count("meetings") % 4 == 1:
+            return self.unavailable()
+        UPDATING.add((self.place, key))
+        LOCK.release()
+        time.sleep(WINDOW_S)
+        LOCK.acquire()
+        UPDATING.discard((self.place, key))
+        return self.update(key, self.rows[key]) if key in self.rows else (404, {})
 
     def collection(self):
         if self.method == "GET":
@@ -90,6 +114,8 @@ class Request:
     def create(self, key):
         row = {"title": "", "body": "", "state": "open", **self.stored(), "id": key, "owner": self.login, "version": 1}
         self.rows[key] = row
+        if self.has("leaky") and row["title"] == "own" and self.count("own") > OBJECTS_OF_PROOF:
+            VANISHED[self.name].append(f"/{self.name}/{self.rows.pop(key)['id']}")
         if self.has("twin"):  # the path takes the number, which equals the id under the first parent only
             row |= {"number": key, "id": key if self.place.endswith("/first") else f"100{key}"}
         return (202 if self.has("async") else 201), {"done": True} if self.has("noid") else row
@@ -99,6 +125,9 @@ class Request:
         return {name: value for name, value in body.items() if name != "state"}
 
     def delete(self, key):
+        if self.has("undeletable"):
+            UNDELETED[self.name].append(f"/{self.name}/{key}")
+            return 409, {}
         if self.has("soft"):
             self.rows[key] = self.rows[key] | {"deleted": True}
         elif not self.has("sticky"):
@@ -131,7 +160,9 @@ class Request:
                 return 409, {}
             ENDED_LOGINS.add((self.name, self.login))
             return 204, None
-        if kind != "hidden":  # that is a loss which the script may have caused
+        if kind == "hidden":  # a loss that cannot be proved
+            VANISHED[self.name].append(f"/{self.name}/{key}")
+        else:
             DAMAGE[self.name][kind] += 1
         if kind in ("lost", "hidden"):
             del self.rows[key]
@@ -157,7 +188,7 @@ class Handler(BaseHTTPRequestHandler):
         with LOCK:
             if self.path == "/_truth":
                 status, document = 200, {"damage": DAMAGE, "rows": {name: len(rows) for name, rows in ROWS.items()}}
-                document["turns"] = TURNS
+                document |= {"turns": TURNS, "errors": ERRORS, "undeleted": UNDELETED, "vanished": VANISHED}
             elif self.path == "/_login":
                 status, document, headers = 204, None, {"Set-Cookie": f"sid={body['secret']}; Path=/"}
             else:

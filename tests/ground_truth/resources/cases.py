@@ -21,11 +21,12 @@ class Case(NamedTuple):
 _HOLDS, _FAILS = (dict.fromkeys(("fields", "delete", "etag"), verdict) for verdict in ("valid", "invalid"))
 
 _WITH_SCOPE = {"scope": lambda client: {"folder": 7}, "example": lambda scope: {"title": "own", **scope}}
+_ONE_FIELD = {"fields": ["body"], "example": lambda: {"title": "own"}}
 
 #: These run with workers and in the web UI too.
 CORE = ("etag-login", "etag-racy", "damaged-login", "damaged-soft", "emptied", "duplicates", "hangs", "nested-twin")
 CORE += ("reuse-put", "trims", "cached", "upsert", "racy-shared", "others", "actions", "noid")
-CORE += ("deleted-scope", "turns-a", "turns-b")
+CORE += ("deleted-scope", "turns-a", "turns-b", "idempotent", "idempotent-read", "undeletable", "leaky")
 
 CASES = {
     "etag-login": Case(races=_HOLDS),
@@ -37,6 +38,14 @@ CASES = {
     "emptied": Case("lose_all", "invalid"),
     "deleted": Case("delete_all"),
     "deleted-scope": Case("delete_all", options=_WITH_SCOPE),
+    "idempotent": Case("lose_and_delete", says="3 deleted objects"),
+    "idempotent-read": Case("read_and_delete"),
+    "idempotent-all": Case("delete_all", "unknown", "12 of 12 objects"),
+    "idempotent-absent": Case("lose_read_and_delete", "unknown", "3 objects may be lost"),
+    "undeletable": Case("delete_all", options={"refused": 409}),
+    "undeletable-many": Case("delete_two", "unknown", "409", races={"fields": "valid"}),
+    "leaky": Case("create", options=_ONE_FIELD, races={"delete": "unknown"}),
+    "contended": Case(races={"fields": "valid", "delete": "valid"}),
     "duplicates": Case("duplicate", "invalid", options={"list": "GET /duplicates"}),
     "turns-a": Case("create"),
     "turns-b": Case("create"),

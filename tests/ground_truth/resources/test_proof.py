@@ -11,6 +11,7 @@ import requests
 from swarmproof.runtime.ports import free_ports
 from swarmproof.workloads.resources._documents import token
 from swarmproof.workloads.resources._proof import prove_resource
+from tests.ground_truth.locust_runs import post
 from tests.processes import Process
 
 ALL = ["create", "read", "update", "delete"]
@@ -37,7 +38,9 @@ def prove(host, name, **options):
         ("reuse-put", {"fields": ["title", "body"], "update": "PUT", "reuses_ids": True}),
         ("etag", {"etag": "enforced", "fields": ["title", "body"]}),
         ("forbidden", {"absent_status": 403, "operations": ALL}),
-        ("moves", {"fields": ["body"]}),
+        ("moves", {"fields": ["body"], "moving": ["title"]}),
+        ("strict", {"delete_needs_object": True}),
+        ("idempotent", {"delete_needs_object": False, "operations": ALL}),
         ("resets", {"fields": [], "operations": ["create", "read", "delete"]}),
     ],
 )
@@ -45,7 +48,21 @@ def test_the_proof_learns_the_behaviour_and_cleans_up(host, name, facts):
     proof, rows = prove(host, name)
     assert (proof.failure, rows, proof.left_behind) == ("", 0, [])
     assert {key: getattr(proof, key) for key in facts} == facts
-    assert proof.requests <= 19
+    assert proof.requests <= 21
+
+
+def truth(host):
+    return json.loads(post(f"{host}/_truth"))
+
+
+def test_passing_failures_drop_nothing(host):
+    proof, rows = prove(host, "hiccups")
+    assert (proof.operations, proof.dropped, rows) == (ALL, {}, 0)
+    assert truth(host)["errors"]["hiccups"] == 8  # two for each method
+
+
+def test_a_lasting_failure_is_retried_twice(host):
+    assert prove(host, "busy-always")[0].requests == 2 + 3 + 3  # the control, the second create, and the clean-up
 
 
 def test_a_soft_deletion_is_recognized_by_its_marker(host):

@@ -1,7 +1,7 @@
 """What is said about each resource agrees with the application's own log, however Locust is run."""
 
+import html
 import json
-import signal
 import sys
 from contextlib import closing
 from itertools import groupby
@@ -10,40 +10,22 @@ from pathlib import Path
 import pytest
 
 from swarmproof.judge.files import judge_file
-from swarmproof.runtime.ports import free_ports
+from swarmproof.records.run_directory import RunDirectory
+from swarmproof.report.console import render_report
+from swarmproof.report.contents import read_contents
+from swarmproof.report.markdown import run_markdown
+from swarmproof.workloads.ledger._resource_checks import MAX_LEFT_BEHIND
 from tests.ground_truth.expected import check_named
-from tests.ground_truth.resources.cases import CASES, CORE, SECRET, USERS
-from tests.ground_truth.values.test_runs import counts, post
-from tests.processes import Process, wait_until
+from tests.ground_truth.locust_runs import DEADLINE_S, load, post
+from tests.ground_truth.resources.cases import CASES, CORE, ROUNDS, SECRET, USERS
+from tests.ground_truth.values.test_runs import counts
+from tests.processes import Process
 
 HERE = Path(__file__).parent
-DEADLINE_S = 200
 
 #: How Locust is run, and with which cases. The first is in the main suite.
 WAYS = {"workers": CORE, "one": tuple(CASES), "web": CORE}
 MARKS = {way: [] if way == "workers" else [pytest.mark.extended] for way in WAYS}
-
-
-def load(folder, way, host):
-    port, web_port = map(str, free_ports(2))
-    options = {
-        "one": ["--headless", f"-u{USERS}", f"-r{USERS}"],
-        "workers": ["--headless", f"-u{USERS}", f"-r{USERS}", "--processes=2", "--master-bind-host=127.0.0.1"],
-        "web": ["--web-host=127.0.0.1", f"--web-port={web_port}"],
-    }[way] + [f"--master-bind-port={port}", f"--master-port={port}"] * (way == "workers")
-    command = [sys.executable, "-m", "locust", "-f", str(HERE / "users.py"), "-H", host, "--only-summary", *options]
-    command = ["sh", "-c", 'exec "$@" >&2', "sh", *command]  # its output would fill a pipe
-    env = {"no_proxy": "127.0.0.1", "CASES": ",".join(WAYS[way])}
-    with closing(Process(["env", "-C", str(folder), *command], env=env)) as locust:
-        if way == "web":
-            form = f"user_count={USERS}&spawn_rate={USERS}".encode()
-            wait_until(lambda: post(f"http://127.0.0.1:{web_port}/swarm", form), "the web UI", DEADLINE_S)
-        wait_until(lambda: len(list(folder.glob("done-*"))) == USERS, "the last round", DEADLINE_S)
-        if way == "web":
-            post(f"http://127.0.0.1:{web_port}/stop")
-            wait_until((folder / "runs/latest/report.html").exists, "the report", DEADLINE_S)
-        locust.signal(signal.SIGTERM)
-        assert locust.wait(DEADLINE_S) == 1, locust.log_tail()
 
 
 @pytest.fixture(scope="module", params=[pytest.param(way, marks=MARKS[way]) for way in WAYS])
@@ -51,7 +33,7 @@ def outcome(request, tmp_path_factory):
     folder = tmp_path_factory.mktemp("resources")
     with closing(Process([sys.executable, str(HERE / "application.py")])) as server:
         host = f"http://127.0.0.1:{int(server.read_line())}"
-        load(folder, request.param, host)
+        load(HERE / "users.py", folder, request.param, host, users=USERS, env={"CASES": ",".join(WAYS[request.param])})
         truth = json.loads(post(f"{host}/_truth"))
     run = folder / "runs" / "latest"
     return json.loads((run / "verdict.json").read_text()), truth, run
@@ -89,10 +71,65 @@ def test_a_race_shows_its_requests_everywhere(outcome):
     verdict, truth, run = outcome
     checks = [check_named(verdict, f"race etag-racy {race}") for race in ("fields", "delete", "etag")]
     assert sum(one["evidence"]["violations"] for one in checks) <= truth["damage"]["etag-racy"]["raced"]
-    for check in checks:
-        path = check["evidence"]["requests"][0].split()[1]
-        assert all(line in check["reason"] for line in check["evidence"]["requests"])
-        assert all(f"GET {path} returned" in (run / file).read_text() for file in ("report.html", "junit.xml"))
+    texts = [*outputs(run), (run / "junit.xml").read_text()]
+    for evidence in (check["evidence"] for check in checks):
+        for line in (*evidence["requests"], evidence["result"], evidence["waiver"]):
+            assert all(line in html.unescape(text) for text in texts)
+            assert line not in verdict["summary"]
+    assert verdict["summary"].count("etag-racy") == 1
+
+
+def outputs(run):
+    """The console, Markdown and the HTML report."""
+    opened = RunDirectory.open(run)
+    return render_report(opened), run_markdown(read_contents(opened)), (run / "report.html").read_text()
+
+
+def evidence_of(outcome, name):
+    if not any(one["name"] == name for one in outcome[0]["checks"]):
+        assert name.split()[1] not in CORE
+        pytest.skip("this case runs in one process only")
+    return check_named(outcome[0], name)["evidence"]
+
+
+def test_a_write_that_a_deletion_may_hide_is_not_counted_as_checked(outcome):
+    creates, lost = USERS * ROUNDS, len(outcome[1]["vanished"]["idempotent"])
+    blind, read, strict = (
+        evidence_of(outcome, f"ledger {one}") for one in ("idempotent", "idempotent-read", "deleted-scope")
+    )
+    assert [one["deleted_unread"] for one in (blind, read, strict)] == [lost, 0, 0]
+    assert blind["acknowledged_writes"] == outcome[1]["rows"]["idempotent"] + blind["deletions"]
+    assert read["acknowledged_writes"] == strict["acknowledged_writes"] == 2 * creates
+    assert ("unchecked part", "idempotent") in [(one["kind"], one["subject"]) for one in outcome[0]["observations"]]
+
+
+def test_a_resource_without_a_checked_update_says_so(outcome):
+    counted = [evidence_of(outcome, f"ledger {name}")["checked_updates"] for name in ("turns-a", "etag-login")]
+    assert counted == [0, 2 * USERS * ROUNDS]
+    for text in outputs(outcome[2]):
+        assert ("updates of turns-a:" in text, "updates of etag-login:" in text) == (True, False)
+
+
+@pytest.mark.parametrize("name", ["undeletable", "undeletable-many", "etag-racy", "hangs"])
+def test_the_objects_whose_deletion_failed_are_listed(outcome, name):
+    evidence, remaining = evidence_of(outcome, f"ledger {name}"), set(outcome[1]["undeleted"].get(name, ()))
+    paths = evidence["left_behind_paths"]
+    assert evidence["left_behind"] == len(remaining) >= (USERS * ROUNDS + 2) * ("undeletable" in name)
+    assert len(remaining.intersection(paths)) == len(paths) == min(len(remaining), MAX_LEFT_BEHIND)
+    assert all(", ".join(paths) in text for text in outputs(outcome[2]))
+
+
+def test_an_object_that_is_lost_in_a_race_is_named(outcome):
+    (path,) = outcome[1]["vanished"]["leaky"]
+    lost = evidence_of(outcome, "race leaky delete")["lost_object"]
+    assert path in lost.split()
+    assert lost in check_named(outcome[0], "race leaky delete")["reason"]
+
+
+def test_the_server_errors_of_a_race_are_counted(outcome):
+    errors = [evidence_of(outcome, f"race contended {race}")["errors"] for race in ("fields", "delete")]
+    assert sum(errors) == outcome[1]["errors"]["contended"] > 0
+    assert evidence_of(outcome, "race etag-login fields")["errors"] == 0
 
 
 def test_the_objects_of_the_proof_and_the_races_are_deleted(outcome):

@@ -65,6 +65,20 @@ class Script:
     def delete_all(self):
         self.client.delete(self.create())
 
+    def lose_and_delete(self):
+        self.once(lambda path: (self.harm(path, "hidden"), self.client.delete(path)))
+
+    def lose_read_and_delete(self):
+        self.once(lambda path: (self.harm(path, "hidden"), self.client.get(path), self.client.delete(path)))
+
+    def read_and_delete(self):
+        self.client.get(path := self.create())
+        self.client.delete(path)
+
+    def delete_two(self):
+        self.delete_all()
+        self.delete_all()
+
     def duplicate(self):
         self.harm(self.create(), "duplicated")
 

@@ -1,0 +1,47 @@
+"""When a read vouches for an object whose DELETE would also have succeeded without it."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from swarmproof.records._entry_values import values_of
+from swarmproof.records.ledgers import _CHANGE, _DELETE, _SAW
+from swarmproof.workloads.ledger._resource_coverage import blind_deletions
+from swarmproof.workloads.ledger._resource_history import ResourceFacts
+from swarmproof.workloads.ledger.history import ACKNOWLEDGED, LedgerHistory, _Step
+
+PRESENT = values_of({"title": "a"})
+STEPS = {"read": (_SAW, PRESENT), "404": (_SAW, values_of(None)), "edit": (_CHANGE, PRESENT), "delete": (_DELETE, None)}
+
+
+@pytest.mark.parametrize(
+    ("story", "unread", "missing"),
+    [
+        ("create read", 0, 0),
+        ("create delete", 1, 0),
+        ("create read delete", 0, 0),
+        ("create fault read delete fault", 0, 0),
+        ("create read fault delete", 1, 0),
+        ("create read edit delete", 1, 0),
+        ("create read 404 delete", 1, 1),
+        ("create 404 read delete", 0, 0),
+        ("create delete 404", 1, 0),
+        ("create delete create read delete create", 1, 0),
+    ],
+)
+def test_only_a_read_just_before_the_deletion_counts(story, unread, missing):
+    ledger, faults = LedgerHistory(_resource=ResourceFacts()), []
+    for place, word in enumerate(story.split(), 1):
+        call_ns, return_ns = 10 * place, 10 * place + 5
+        if word == "fault":
+            faults.append(SimpleNamespace(requested_ns=call_ns, healed_ns=return_ns))
+        elif word == "create":
+            ledger.writes.ids.append("/a/1")
+            ledger.writes.outcomes.append(ACKNOWLEDGED)
+            ledger.writes.call_ns.append(call_ns)
+            ledger.writes.return_ns.append(return_ns)
+        else:
+            kind, values = STEPS[word]
+            ledger._steps.append(_Step(kind, "/a/1", values, call_ns, return_ns, ACKNOWLEDGED, ""))
+    found = blind_deletions(ledger, SimpleNamespace(faults=faults))
+    assert (len(found.unread), len(found.missing)) == (unread, missing)
