@@ -74,7 +74,10 @@ def check_ledgers(ledgers: Mapping[str, LedgerHistory], asked: Asked) -> list[Ch
     checks: list[Check] = []
     for name, audit in audits.items():
         check = audit.as_check()
-        checks += resource_checks(name, audit.ledger, check) if audit.ledger._resource else [check]
+        if audit.ledger._resource:
+            checks += resource_checks(name, audit.ledger, check, audit=audit._edits, gap=audit.gap, asked=asked)
+        else:
+            checks.append(check)
     return checks
 
 
