@@ -209,7 +209,6 @@ def _show_result(one: Candidate, discovery: Discovery, say: Say) -> None:
 def _show_pace(measured: Measured, pace: Pace, say: Say) -> None:
     if measured.overlap_failure:
         say(f"warning: a request failed when {WRITERS} clients wrote at once: {measured.overlap_failure}")
-        say(f"warning: the races may therefore end UNKNOWN; {_PLAN} shows how to accept that")
     start = f", and the start {measured.start_s:.1f} s" if measured.start_s else ""
     load = f"{plural(pace.users, 'user')} for {pace.run_time_s} s"
     say(f"a request took {measured.request_s * 1000:.0f} ms{start}; the plan has {load}")

@@ -28,7 +28,7 @@ _TAKEN: Final = frozenset({"api", "between", *dir(builtins), *keyword.kwlist})
 
 _PLAN: Final = """\
 title = {title}
-{waiver}
+
 {target}[load]
 locustfile = "{locustfile}"
 {host}users = {users}
@@ -37,11 +37,6 @@ options = {{ stop_timeout = 10 }}  # a create that is cut off would leave its ob
 
 {fault}[thresholds]
 {limits}
-"""
-#: It is the user's decision to accept races that decide nothing, so the line is a comment.
-_WAIVER: Final = """\
-# A race is UNKNOWN if the application refuses most of its pairs. To accept that, and still fail on a finding:
-# tolerate = ["untried-race"]
 """
 _FAULT: Final = """\
 [[fault]]
@@ -62,7 +57,6 @@ def plan_text(origin: str, target: Mapping[str, Any] | None, pace: Pace) -> str:
     """`target` has the keys of the application's table, if the plan starts it."""
     return _PLAN.format(
         title=toml_text("the API under mixed load" + (", killed once" if target else "")),
-        waiver="" if pace.users > 1 else _WAIVER,
         target=target_text(target) if target else "",
         locustfile=USUAL_LOCUSTFILE,
         host="" if target else f"host = {toml_text(origin)}\n",

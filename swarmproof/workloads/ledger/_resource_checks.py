@@ -227,6 +227,11 @@ def _race(name: str, race: str, result: Mapping[str, Any] | None) -> Check:
     evidence["errors"] = errors = int(result.get("errors", 0))
     if errors:
         check.reason += f"; {plural(errors, 'request')} got a 5xx"
+    if busy := int(result.get("busy_pairs", 0)):
+        evidence["busy_pairs"] = busy
+        refusals = f"in {grouped(busy)} of {counted}, the server refused one request as busy"
+        check.reason = f"{name}: {subject}: nothing was undone, but {refusals}"
+        check.not_checked = (f"{subject} in {name} when both are carried out: {refusals}",)
     check.examined = Examined(max(1, pairs), "overlapping pairs")
     if violations:
         (first, second), outcome = result["example"]["requests"], result["example"]["result"]

@@ -1,6 +1,7 @@
 """Judges the values of entries with the key checker: each field is a key, an edit is a put, and a read is a get."""
 
 from collections.abc import Iterable, Iterator
+from math import inf
 from typing import Final, NamedTuple
 
 from swarmproof.judge.findings import ABORTED
@@ -121,12 +122,17 @@ class ValueCheck:
         return self._findings
 
     def _count_seen(self, entry: Entry, final: Values | None) -> None:
-        reads = [step.values or "" for step in entry.steps if step.kind == _SAW] if entry.has_reads else []
-        shown = "\t".join([final or "", *reads, ""])
+        """A read shows an edit only if it ended after the edit began."""
+        shown_until = dict.fromkeys(tokens_of(final), inf)
+        for step in entry.steps if entry.has_reads else ():
+            if step.kind == _SAW:
+                for token in tokens_of(step.values):
+                    if step.return_ns > shown_until.get(token, -1):
+                        shown_until[token] = step.return_ns
         for step in entry.steps:
             if step.kind == _CHANGE and step.outcome == ACKNOWLEDGED:
                 for token in tokens_of(step.values):
-                    if f"\t{token}\t" in shown:
+                    if shown_until.get(token, -1) >= step.call_ns:
                         self.seen_edits += 1
                         break
                 else:

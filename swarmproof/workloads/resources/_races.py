@@ -44,6 +44,8 @@ CONFIRM_S: Final = 1.0
 _DELAYS: Final = (0.0, 0.0, 0.15, 0.0, 0.3)
 #: A server that detects the conflict may refuse one request of a pair.
 _CONFLICTS: Final = (409, 412, 423)
+#: It may also turn one away as busy. Such pairs hardly race, so they count only if too few others do.
+_BUSY: Final = (429, 503)
 _MAX_SHOWN_BODY: Final = 300
 
 _Request = tuple[str, Any, str]
@@ -63,6 +65,8 @@ class RaceResult:
     tried: int = 0
     pairs: int = 0
     violations: int = 0
+    #: The pairs in which one request succeeded and the other was turned away as busy; 0 unless `pairs` includes them.
+    busy_pairs: int = 0
     #: The requests of its pairs that got a 5xx.
     errors: int = 0
     #: "requests", with two lines, and "result".
@@ -133,6 +137,9 @@ class Races:
             result.problem = str(error)
             if error.reply.method == "GET" and self._proof.shows_absence(error.status, error.reply.document):
                 self._explain_absence(error.reply)
+        if result.pairs >= MIN_PAIRS:
+            result.busy_pairs = 0
+        result.pairs += result.busy_pairs
         self._confirm()
         return result
 
@@ -211,10 +218,14 @@ class Races:
         return None
 
     def _count(self, pair: tuple[Exchange, Exchange], is_decided: bool) -> bool:
-        self._result.pairs += is_decided
-        if not is_decided:
-            self._result.problem = str(next((one for one in pair if not one.ok), pair[0]))
-        return is_decided
+        """Return whether the pair's result is to be checked."""
+        if is_decided:
+            self._result.pairs += 1
+            return True
+        self._result.problem = str(next((one for one in pair if not one.ok), pair[0]))
+        is_busy = _one_won(pair, _BUSY)
+        self._result.busy_pairs += is_busy
+        return is_busy
 
     def _reread(self, one: Object) -> Exchange:
         read = self._objects.send("GET", one.path)
@@ -278,7 +289,8 @@ class Races:
             raise Unproved("a read has no ETag", one.read)
         pair = self._pair(one, self._update(one, names[0], 1, etag), self._update(one, names[0], 2, etag))
         read = self._reread(one)
-        if pair and self._count(pair, _one_won(pair) or all(each.ok for each in pair)) and not _one_won(pair):
+        both_won = pair is not None and all(each.ok for each in pair)
+        if pair and self._count(pair, _one_won(pair) or both_won) and both_won:
             if 202 in (pair[0].status, pair[1].status):
                 self._result.why_not = "updates are only accepted, and may be refused later"
                 return
@@ -303,8 +315,8 @@ class Races:
             self._result.example = {"requests": lines, "result": f"GET {redact(pair[0].path)} {what}"}
 
 
-def _one_won(pair: tuple[Exchange, Exchange]) -> bool:
-    return any(won.ok and lost.status in _CONFLICTS for won, lost in (pair, pair[::-1]))
+def _one_won(pair: tuple[Exchange, Exchange], refusals: tuple[int, ...] = _CONFLICTS) -> bool:
+    return any(won.ok and lost.status in refusals for won, lost in (pair, pair[::-1]))
 
 
 def _shown(document: Any) -> str:

@@ -84,8 +84,14 @@ class Request:
         return 503, {}
 
     def contend(self, key):
-        """Every fourth update that meets another fails."""
-        if (self.place, key) in UPDATING and self.count("meetings") % 4 == 1:
+        """Every fourth update that meets another fails, or every one. A "sloppy" one restores the row that it read."""
+        if (self.place, key) in UPDATING and (self.has("locked") or self.count("meetings") % 4 == 1):
+            row = self.rows[key]
+            while self.has("sloppy") and (self.place, key) in UPDATING:
+                LOCK.release()
+                time.sleep(WINDOW_S)
+                LOCK.acquire()
+                self.rows[key] = row
             return self.unavailable()
         UPDATING.add((self.place, key))
         LOCK.release()

@@ -45,6 +45,8 @@ CASES = {
     "undeletable": Case("delete_all", options={"refused": 409}),
     "undeletable-many": Case("delete_two", "unknown", "409", races={"fields": "valid"}),
     "leaky": Case("create", options=_ONE_FIELD, races={"delete": "unknown"}),
+    "contended-locked": Case(races={"fields": "valid", "delete": "valid"}),
+    "contended-locked-sloppy": Case(races={"fields": "invalid", "delete": "valid"}),
     "contended": Case(races={"fields": "valid", "delete": "valid"}),
     "duplicates": Case("duplicate", "invalid", options={"list": "GET /duplicates"}),
     "turns-a": Case("create"),

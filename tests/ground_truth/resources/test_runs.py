@@ -132,6 +132,12 @@ def test_the_server_errors_of_a_race_are_counted(outcome):
     assert evidence_of(outcome, "race etag-login fields")["errors"] == 0
 
 
+def test_pairs_with_a_busy_refusal_count_only_if_too_few_others_do(outcome):
+    assert "busy_pairs" not in evidence_of(outcome, "race contended fields")
+    locked = evidence_of(outcome, "race contended-locked fields")
+    assert 0 < locked["busy_pairs"] <= locked["errors"] <= outcome[1]["errors"]["contended-locked"]
+
+
 def test_the_objects_of_the_proof_and_the_races_are_deleted(outcome):
     assert outcome[1]["rows"]["etag-racy"] == outcome[1]["rows"]["etag-login"] == 2 * USERS
     assert outcome[1]["rows"]["emptied"] == 0

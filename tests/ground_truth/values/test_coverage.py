@@ -87,3 +87,9 @@ def test_a_follower_must_have_the_values_of_its_leader(index, expected):
         "valid",
         "invalid" if expected else "valid",
     )
+
+
+def test_a_read_before_an_edit_does_not_show_it():
+    story = Story().write("x", "new").saw("x", "new", at=(50, 60)).write("y", "new")
+    story.change("x", "new", at=(100, 140)).change("x", "paid", at=(110, 150)).delete("x")
+    assert story.check({"y": "new"}).verdict == "unknown"
