@@ -35,6 +35,8 @@ ENFORCED: Final = "enforced"
 
 NOT_ABSENT: Final = "a deleted object does not look absent"
 
+#: It fits a signed 32-bit column.
+_FAR_ID: Final = 2_147_480_021
 _ABSENT: Final = (403, 404, 410)
 _NO_SUCH_METHOD: Final = (404, 405, 415, 501)
 _MARKER: Final = re.compile(r"delet|archiv|remov|trash|discard", re.IGNORECASE)
@@ -351,13 +353,16 @@ class _Prover:
         self._try_second_delete(control)
 
     def _try_second_delete(self, control: Object) -> None:
-        """A counter does not return to the control's id while the third object, which is newer, exists."""
+        """Delete an absent object. A small number could be given to another meanwhile, so a far one replaces it."""
         result, objects = self.result, self._objects
         if not objects.delete(control.path).ok:
             return
-        read = objects.read(control.path, lambda one: result.shows_absence(one.status, one.document))
+        ids = {name: str(control.values[name]) for name in objects.routes.assigned[-1:]}
+        far = {name: _FAR_ID for name, one in ids.items() if one.isdecimal() and int(one) < _FAR_ID // 2}
+        path = objects.routes.item_path({**control.values, **({} if result.deleted_marker else far)})
+        read = objects.read(path, lambda one: result.shows_absence(one.status, one.document))
         if result.shows_absence(read.status, read.document):
-            result.delete_needs_object = objects.delete(control.path).status in _ABSENT
+            result.delete_needs_object = objects.delete(path).status in _ABSENT
 
     def _is_another(self, subject: Object, read: Exchange) -> bool:
         marks = [(path, value) for path, value in leaves(subject.read.document) if is_token(value)]

@@ -133,3 +133,16 @@ def test_invalid_arguments_are_refused_by_name():
             line = script.read_line()
             assert line.startswith("Resource(")
             assert argument in line
+
+
+def test_no_id_is_deleted_twice_if_the_server_could_give_it_away(host):
+    deleted = []
+    with requests.Session() as session:
+        session.trust_env = False
+        session.hooks["response"].append(
+            lambda one, **_: deleted.append((one.request.method, one.status_code, one.url))
+        )
+        options = {"create": "POST /reuse", "fields": ["title"], "example": lambda: {"title": token()}}
+        assert prove_resource(session, host, "/reuse/{id}", **options).delete_needs_object
+    (absent,) = [url for method, status, url in deleted if (method, status) == ("DELETE", 404)]
+    assert int(absent.rpartition("/")[2]) > 10**9
