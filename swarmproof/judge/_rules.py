@@ -131,6 +131,7 @@ RULES: Final[dict[str, Rule]] = {
     load.INTERNAL_ERROR: Rule("swarmproof's or Locust's own code raised an exception", UNKNOWN),
     load.CUT_RESPONSE: Rule("A streamed body broke off, which fails its request", NOTED, True, ("failures", OVERLOAD)),
     load.RESENT_REQUEST: Rule("A client repeated a request by itself", NOTED, True, ("resends", OVERLOAD)),
+    load.OTHER_PROTOCOL: Rule("A user that asked for HTTP/2 had to use HTTP/1.1", NOTED, False, ("http1",)),
     load.LATE_REPLY: Rule("A reply came after its request had timed out", NOTED, True, ("failures", OVERLOAD)),
     load.EARLY_END: Rule(
         "The script or a person ended the load before its run time, or a feed ran out", NOTED, False, ("early-end",)

@@ -1,7 +1,7 @@
 """From an address to a socket: through a proxy if there is one, with TLS as the user class wants it."""
 
 import ssl
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -29,14 +29,17 @@ class Terms(NamedTuple):
     proxy: tuple[str, int] | None = None
     kernel_times: bool = False
     hurries: bool = False
+    http2: bool = False
 
 
-def connect(endpoint: Endpoint, terms: Terms, timeout_s: float) -> "tuple[_socket.socket, TlsFilter | None]":
+def connect(
+    endpoint: Endpoint, terms: Terms, timeout_s: float, protocols: Sequence[str] = ()
+) -> "tuple[_socket.socket, TlsFilter | None]":
     """One attempt. Blocks this greenlet only. Raises ConnectFailed."""
     tunnel = partial(_ask_proxy, endpoint.address) if terms.proxy is not None and endpoint.tls else None
     context = terms.context() if endpoint.tls else None
     try:
-        sock, tls = dial(endpoint, timeout_s, context=context, via=terms.proxy, tunnel=tunnel)
+        sock, tls = dial(endpoint, timeout_s, context=context, via=terms.proxy, tunnel=tunnel, protocols=protocols)
     except ConnectFailed as failure:
         if isinstance(failure.__context__, ConnectionRefusedError):
             raise Refused(failure.text) from None

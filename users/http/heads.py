@@ -96,6 +96,10 @@ class Head:
     status: int
 
     @property
+    def version(self) -> str:
+        return self.raw[: len("HTTP/1.1")].decode("latin-1")
+
+    @property
     def reason(self) -> str:
         return self._parsed[0] if self._parsed else self.raw[_REASON_AT : self.raw.index(b"\r")].decode("latin-1")
 

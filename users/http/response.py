@@ -158,6 +158,11 @@ class Response:
         return "" if self._head is None else self._head.reason
 
     @property
+    def http_version(self) -> str:
+        """The protocol of this response, such as "HTTP/1.1" or "HTTP/2"; "" if no response arrived."""
+        return "" if self._head is None else self._head.version
+
+    @property
     def headers(self) -> Any:
         """The headers as a case-insensitive mapping; None if no response arrived."""
         if self._headers is None and self._head is not None:

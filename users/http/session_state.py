@@ -7,6 +7,7 @@ from typing import Any, Self
 
 from swarmproof.load.recording.failures import ConnectFailed
 from swarmproof.load.timing import open_load
+from swarmproof.users.http.connection import NotTaken
 from swarmproof.users.http.cookies import Cookies
 from swarmproof.users.http.encoder import Encoder, basic_auth
 from swarmproof.users.http.pool import Pool
@@ -136,7 +137,7 @@ class SessionState(Verbs):
         try:
             if not connection.is_open:
                 connection.open(0.0, self._pool.terms.connection_timeout_s)
-        except ConnectFailed:
+        except (ConnectFailed, NotTaken):
             pass
         finally:
             self._home.give(connection)

@@ -50,7 +50,7 @@ class FastHttpUser(ProtocolUser, RestMixin[Any]):
     """An abstract HTTP user with the API of Locust's `FastHttpUser`: change the import and keep the locustfile.
 
     `self.client` is a `FastHttpSession`. The class attributes are Locust's, with the same defaults, plus
-    `max_body_bytes`, `request_id_header` and `engine_mix`.
+    `http2`, `max_body_bytes`, `request_id_header` and `engine_mix`.
     """
 
     abstract = True
@@ -78,6 +78,8 @@ class FastHttpUser(ProtocolUser, RestMixin[Any]):
     #: Returns the TLS context, for a private CA or a client certificate.
     ssl_context_factory: Callable[..., ssl.SSLContext] | None = None
 
+    #: Whether to use HTTP/2: by ALPN for https://, and with prior knowledge for http://.
+    http2: bool = False
     #: A larger body is a failure, unless it is read with `stream=True`.
     max_body_bytes: int = MAX_BODY_BYTES
     #: The header for each request's unique id, or None for no id. An id that the server echoes is checked.
@@ -98,6 +100,8 @@ class FastHttpUser(ProtocolUser, RestMixin[Any]):
         session = self.client
         if not self.engine_mix:
             return super()._make_engine_connection()
+        if self.http2:
+            raise options.OptionMistake(f"--engine sends only HTTP/1.1, and {type(self).__name__} has http2 = True")
         try:
             mix = mix_of(session.encoder, self.environment, tuple(self.engine_mix.items()))
         except BadUrl as problem:
@@ -166,6 +170,7 @@ class FastHttpUser(ProtocolUser, RestMixin[Any]):
             proxy,
             wants_kernel_times(self),
             hurries=self.depth == 1 and open_load.of(self.environment) is None and never_thinks(type(self)),
+            http2=bool(self.http2),
         )
 
 
@@ -187,7 +192,8 @@ def _trusting() -> ssl.SSLContext:
     return context
 
 
-_shared: WeakKeyDictionary[HTTPClientPool, Pool] = WeakKeyDictionary()
+#: For each `client_pool`, by whether its users want HTTP/2.
+_shared: WeakKeyDictionary[HTTPClientPool, dict[bool, Pool]] = WeakKeyDictionary()
 # Of geventhttpclient's pool, with its defaults.
 _POOL_DEFAULTS = {"concurrency": 1, "connection_timeout": 5.0, "network_timeout": 5.0}
 _POOL_KNOWN = {*_POOL_DEFAULTS, "insecure", "ssl_context_factory", "proxy_host", "proxy_port"}
@@ -195,7 +201,8 @@ _POOL_KNOWN = {*_POOL_DEFAULTS, "insecure", "ssl_context_factory", "proxy_host",
 
 def _shared_pool(given: HTTPClientPool, terms: Terms, depth: int, on_stray: Any) -> Pool:
     """The connections of all users that have this `client_pool`, with its settings. Raises OptionMistake."""
-    pool = _shared.get(given)
+    pools = _shared.setdefault(given, {})
+    pool = pools.get(terms.http2)
     if pool is None:
         settings = {**_POOL_DEFAULTS, **given.client_args}
         unknown = sorted(set(settings) - _POOL_KNOWN)
@@ -212,5 +219,5 @@ def _shared_pool(given: HTTPClientPool, terms: Terms, depth: int, on_stray: Any)
             changes["context"] = context_from(settings["ssl_context_factory"], "", insecure=settings.get("insecure"))
         elif "insecure" in settings:
             changes["context"] = _trusting if settings["insecure"] else lambda: client_context("")
-        pool = _shared[given] = Pool(terms._replace(**changes), settings["concurrency"], depth, on_stray)
+        pool = pools[terms.http2] = Pool(terms._replace(**changes), settings["concurrency"], depth, on_stray)
     return pool

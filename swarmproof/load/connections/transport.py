@@ -11,7 +11,7 @@ import _socket
 import errno
 import socket
 import ssl
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import lru_cache
 from typing import Any, Final, NamedTuple
 
@@ -77,13 +77,25 @@ class TlsFilter:
 
     __slots__ = ("_incoming", "_outgoing", "_records", "_tls")
 
-    def __init__(self, server_name: str, context: ssl.SSLContext | None = None) -> None:
+    def __init__(self, server_name: str, context: ssl.SSLContext | None = None, protocols: Sequence[str] = ()) -> None:
+        """`protocols` are offered by ALPN."""
         self._incoming = ssl.MemoryBIO()
         self._outgoing = ssl.MemoryBIO()
         context = context or client_context("")
-        self._tls = context.wrap_bio(self._incoming, self._outgoing, server_hostname=server_name)
+        if protocols:
+            context.set_alpn_protocols(protocols)
+        try:
+            self._tls = context.wrap_bio(self._incoming, self._outgoing, server_hostname=server_name)
+        finally:
+            if protocols:  # the session has copied them, and other users may share the context
+                context.set_alpn_protocols([])
         # SSLObject's read and write only forward to this. The handshake does not bypass it: subclasses verify there.
         self._records: Any = getattr(self._tls, "_sslobj", self._tls)
+
+    @property
+    def protocol(self) -> str | None:
+        """The protocol that the server chose by ALPN."""
+        return self._tls.selected_alpn_protocol()
 
     def handshake(self, sock: socket.socket) -> None:
         """Shake hands over a blocking socket. Raises ssl.SSLError, OSError."""
@@ -134,10 +146,12 @@ def dial(
     context: ssl.SSLContext | None = None,
     via: tuple[str, int] | None = None,
     tunnel: Callable[[socket.socket], None] | None = None,
+    protocols: Sequence[str] = (),
 ) -> tuple[socket.socket, TlsFilter | None]:
     """Connect a cooperative socket and shake TLS hands; blocks this greenlet only. Raises ConnectFailed.
 
     `context`: TLS other than by `ca_file`. `via`: a proxy to connect to instead; `tunnel` asks it the way, before TLS.
+    `protocols` are offered by ALPN.
     """
     limit = Timeout(timeout_s, ConnectFailed("connecting timed out"))
     sock = None
@@ -149,7 +163,8 @@ def dial(
                 tunnel(sock)
             tls = None
             if endpoint.tls:
-                tls = TlsFilter(endpoint.host, context or endpoint.context or client_context(endpoint.ca_file))
+                context = context or endpoint.context or client_context(endpoint.ca_file)
+                tls = TlsFilter(endpoint.host, context, protocols)
                 tls.handshake(sock)
             connected, sock = sock, None
             return connected, tls

@@ -190,16 +190,15 @@ def _httpx(module: Any) -> None:
     _whole_responses(module.Client)
 
 
-def _own_http(_: Any) -> None:
+def _exchanges(owner: Any) -> None:
+    """Observe a class of our HTTP client whose `exchange` takes a request in the form of HTTP/1.1."""
+    from swarmproof.load.connections._http2 import StreamRefused
     from swarmproof.load.recording.failures import ConnectFailed
-    from swarmproof.users.http.connection import HttpConnection
-    from swarmproof.users.http.reports import CaughtResponse
-    from swarmproof.users.http.round_trips import RoundTrips
 
-    original = HttpConnection.exchange
+    original = owner.exchange
 
     # Without `_around`: forwarding `*arguments` would show in this client's throughput.
-    def exchange(self: HttpConnection, request_id: Any, data: bytes, call: Any) -> Any:
+    def exchange(self: Any, request_id: Any, data: bytes, call: Any) -> Any:
         if not SCOPES or (scope := SCOPES.get(getcurrent())) is None:
             return original(self, request_id, data, call)
         method, url, _ = data[: data.index(b"\r\n")].decode("latin-1").split(" ", 2)
@@ -207,13 +206,28 @@ def _own_http(_: Any) -> None:
         attempt = scope.begin(method, url, head)
         scope.add_body(attempt, body)
         attempt.peer = _peer_of(self._sock)
-        with _covering(scope):
-            answer = original(self, request_id, data, call)
+        try:
+            with _covering(scope):
+                answer = original(self, request_id, data, call)
+        except (StreamRefused, ConnectFailed):
+            attempt.unsent = True
+            raise
         attempt.status, attempt.location = answer.head.status, answer.head.location
         _note_graphql_errors(scope, lambda: answer.body)
         return answer
 
-    HttpConnection.exchange = exchange  # type: ignore[method-assign]
+    owner.exchange = exchange
+
+
+def _own_http(_: Any) -> None:
+    from swarmproof.load.recording.failures import ConnectFailed
+    from swarmproof.users.http._http2_lane import Lane
+    from swarmproof.users.http.connection import HttpConnection
+    from swarmproof.users.http.reports import CaughtResponse
+    from swarmproof.users.http.round_trips import RoundTrips
+
+    _exchanges(HttpConnection)
+    _exchanges(Lane)
 
     @_around(RoundTrips, "make")
     def make(scope: Scope, call: Any, _trips: Any, trip: Any, *_: Any) -> Any:
