@@ -184,7 +184,7 @@ class LatencyLog:
         self._process = process
 
     def append(self, delta: Delta) -> None:
-        if delta["operations"] or "evidence" in delta:
+        if delta["operations"] or "evidence" in delta or "metrics" in delta:
             self._file.write(msgpack.packb(delta))
 
     def close(self) -> None:

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Protocol
 from weakref import WeakSet
 
+from swarmproof.records._metrics import MetricRecorder
 from swarmproof.records.breakers import BreakerLog
 from swarmproof.records.events import EventLog
 from swarmproof.records.evidence import Evidence
@@ -43,6 +44,8 @@ class Recorder:
         self.latency = LatencyRecorder()
         #: Every request name passes through this. The Locust extension sets one with a limit for each test.
         self.names = RequestNames()
+        #: Series of numbers that are not requests.
+        self.metrics = MetricRecorder(lambda name: name in self.names.protected)
         self.violations = ViolationLog()
         self.breakers = BreakerLog()
         self.operations: OperationLog | None = None
@@ -84,6 +87,7 @@ class Recorder:
         self.run.prepare()
         self.keep_events(self.run, process)
         self.latency.reset()
+        self.metrics.take()
         self.evidence = Evidence()
         self.offered.set(0, 0, 0)
         self.think_ns = 0
@@ -119,6 +123,8 @@ class Recorder:
             delta["names"] = [self.names.limit, self.names.protected]
         if evidence := self.evidence.take():
             delta["evidence"] = evidence
+        if metrics := self.metrics.take():
+            delta["metrics"] = metrics
         if self.warming_up:
             delta["warm_up"] = True
         if self._latency_log:
