@@ -29,6 +29,7 @@ from swarmproof.locust_adapter._hidden_failures import (
     was_closed_while_idle,
     watch_body,
 )
+from swarmproof.records._stream_life import leave_all
 from swarmproof.records.evidence import note_loss
 from swarmproof.records.latency import CANCELLED, FAILED, OK
 from swarmproof.records.recorder import recorder
@@ -118,6 +119,7 @@ def cancel_remaining() -> None:
     """At the end of a test: Locust does not stop the greenlets that tasks have spawned."""
     for greenlet in list(_in_flight):
         _cancel(greenlet)
+    leave_all()
 
 
 def _cancel(greenlet: Any) -> None:

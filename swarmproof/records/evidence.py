@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple
 
 from swarmproof.records._observations import Observation
+from swarmproof.records._stream_waits import StreamWaits
 from swarmproof.redaction import redact
 
 #: Different exceptions, and different reasons, that are kept apart; what is beyond is counted under OTHERS.
@@ -129,6 +130,7 @@ class Evidence:
         #: By the monotonic second in which it was noticed, up to a second late: how many users started, ended or
         #: were quiet, and how many connections they attempted. It tells why a request name fell silent.
         self.activity: dict[str, Counter[int]] = {key: Counter() for key in _ACTIVITIES}
+        self.streams = StreamWaits()
         self._taken: dict[str, set[str]] = {}
 
     def add_raised(self, place: Place, message: str, after_loss_s: int | None) -> None:
@@ -211,6 +213,8 @@ class Evidence:
             self.observed = {}
         if activity := {key: dict(seconds) for key, seconds in self.activity.items() if seconds}:
             taken["activity"], self.activity = activity, {key: Counter() for key in self.activity}
+        if streams := self.streams.take():
+            taken["streams"] = streams
         if self.blocked:
             taken["blocked"], self.blocked = self.blocked, {}
         if self.users_until_s is not None:
@@ -232,6 +236,7 @@ class Evidence:
         for key, counted in self.activity.items():
             seconds = taken.get("activity", {}).get(key, {})
             counted.update({int(second) + shift_s: int(number) for second, number in seconds.items()})
+        self.streams.add(taken.get("streams", {}), shift_s)
         self.refused.update(_counts(taken.get("refused", {})))
         self.idle.update(_counts(taken.get("idle", {})))
         _count_bounded(self.destinations, _counts(taken.get("destinations", {})))

@@ -1,0 +1,258 @@
+"""The life of one streamed response, for any protocol: its head, its progress and its end.
+
+The client records the request itself, with the time to the head, and fails it if the stream is cut. It tells the rest
+to a `StreamLife`, from which come stalls, the evidence of service and three metrics:
+
+    life = StreamLife(operation, due_ns, head_ns)   # in the task's greenlet, once the server has accepted the request
+    life.expect_events()                            # if the stream consists of events or messages
+    life.progress(now_ns)                           # whenever data arrives; may be called in the event loop
+    life.event(arrived_ns)                          # for each whole event: "first event NAME", "event gap NAME"
+
+    life.is_awaited = True                          # around each wait of the script for more
+    try: wait()
+    except BaseException as error: life.interrupt(error); raise
+    life.is_awaited = False
+
+    life.complete(arrived_ns)                       # it has ended properly: "stream NAME"
+    life.cut()                                      # it has failed; call it in the task, whose exception it excuses
+    life.leave()                                    # the script reads no further, or its user is stopped
+
+The first of the last three counts, and `leave_all` ends the rest with the test. A client that stops taking data
+(flow control) calls `listen` when it goes on, so that the pause is not the server's. All times are `monotonic_ns()`.
+"""
+
+import math
+import sys
+from collections.abc import Iterator
+from time import monotonic_ns
+from typing import Any, Final
+from weakref import ref
+
+from greenlet import GreenletExit, getcurrent
+
+from swarmproof.records._load_kinds import CUT_RESPONSE
+from swarmproof.records._metrics import TIME
+from swarmproof.records._stream_waits import ANSWERED, BROKEN, SHORT_NS, STOPPED
+from swarmproof.records.evidence import note_loss
+from swarmproof.records.recorder import recorder
+
+_NS_PER_S: Final = 1_000_000_000
+#: Outside a test, request names have no limit. Further ones share the records of this name.
+_MAX_NAMES: Final = 5_000
+_OTHERS: Final = "other streams"
+
+
+class _Times:
+    """One metric of one request name."""
+
+    __slots__ = ("longest_ns", "series")
+
+    def __init__(self, name: str) -> None:
+        self.series = recorder.metrics.series(name, TIME)
+        self.longest_ns = 0
+
+    def add(self, took_ns: int) -> None:
+        self.longest_ns = max(self.longest_ns, took_ns)
+        self.series.add(took_ns)
+
+    def add_unfinished(self, passed_ns: int, now_ns: int, *, is_lost: bool) -> None:
+        """A lower bound would flatter the percentiles, so it is a value only if it exceeds all measured ones."""
+        is_value = 0 < self.longest_ns < passed_ns and passed_ns >= _NS_PER_S
+        if is_value:
+            self.series.add(passed_ns)
+        if self.series.name and (is_lost or not is_value):
+            recorder.evidence.streams.add_missing(self.series.name, math.inf if is_lost else passed_ns, now_ns)
+
+
+class _Name:
+    """What the streams of one request name share. Short waits are added up here, which is all that most events cost."""
+
+    __slots__ = ("first", "gaps", "operation", "total", "until_ns", "waited_ns")
+
+    def __init__(self, operation: str) -> None:
+        self.operation = operation
+        self.first, self.gaps, self.total = (
+            _Times(f"{kind} {operation}") for kind in ("first event", "event gap", "stream")
+        )
+        self.waited_ns = self.until_ns = 0
+
+    def hand_on(self) -> None:
+        if self.until_ns:
+            recorder.evidence.streams.add_short(self.operation, self.waited_ns, self.until_ns // _NS_PER_S - 1)
+            self.waited_ns = self.until_ns = 0
+
+
+class _Streams:
+    """The streams of this process."""
+
+    def __init__(self) -> None:
+        self.open: set[StreamLife] = set()
+        self._names: dict[str, _Name] = {}
+        self._metrics: Any = None
+
+    def name(self, operation: str) -> _Name:
+        if self._metrics is not recorder.metrics:
+            self._metrics, self._names = recorder.metrics, {}
+        if operation not in self._names and len(self._names) >= _MAX_NAMES:
+            operation = _OTHERS
+        return self._names.get(operation) or self._names.setdefault(operation, _Name(operation))
+
+    def parts(self) -> Iterator[None]:
+        """The recorder calls this before it flushes."""
+        for name in self._names.values():
+            name.hand_on()
+        return iter(())
+
+
+_streams: Final = _Streams()
+recorder.gatherers.add(_streams)
+
+
+class StreamLife:
+    """One stream. `operation` is from `recorder.names.operation`; `due_ns` is when its response time began."""
+
+    __slots__ = (
+        "_due_ns",
+        "_event_ns",
+        "_expects_events",
+        "_has_data",
+        "_interrupted",
+        "_name",
+        "_since_ns",
+        "is_awaited",
+        "is_open",
+        "last_ns",
+        "reader",
+    )
+
+    def __init__(self, operation: str, due_ns: int, head_ns: int) -> None:
+        self._name = _streams.name(operation)
+        self._due_ns = due_ns
+        #: When data last arrived.
+        self.last_ns = self._since_ns = head_ns
+        self._event_ns = 0
+        self._has_data = self._expects_events = False
+        self._interrupted: tuple[int, str] | None = None
+        #: Whether the script is waiting for it. Silence that nobody waits through is no stall.
+        self.is_awaited = False
+        self.is_open = True
+        greenlet: Any = getcurrent()
+        greenlet.latest_stream, self.reader = self, ref(greenlet)
+        _streams.open.add(self)
+
+    def progress(self, now_ns: int) -> None:
+        """Data has arrived."""
+        waited_ns, name = now_ns - self._since_ns, self._name
+        self.last_ns = self._since_ns = now_ns
+        if waited_ns < SHORT_NS and now_ns < name.until_ns and self._has_data:
+            name.waited_ns += waited_ns
+        elif not self.is_open:
+            return
+        elif waited_ns < SHORT_NS and self._has_data:
+            name.hand_on()
+            name.waited_ns, name.until_ns = waited_ns, (now_ns // _NS_PER_S + 1) * _NS_PER_S
+        else:
+            waits = recorder.evidence.streams
+            waits.add_wait(name.operation, waited_ns, now_ns, ANSWERED, is_first=not self._has_data)
+            self._has_data = True
+
+    def listen(self, now_ns: int) -> None:
+        """The client takes data again. The time since the last data was no wait for the server."""
+        self._since_ns = now_ns
+
+    def expect_events(self) -> None:
+        """From now on, a stream that ends without an event leaves a value of "first event" missing."""
+        self._expects_events = True
+
+    def event(self, arrived_ns: int) -> None:
+        """A whole event had arrived at this time, however much later it was read."""
+        before_ns, self._event_ns = self._event_ns, arrived_ns
+        if before_ns:
+            gaps, gap_ns = self._name.gaps, arrived_ns - before_ns
+            if gap_ns > gaps.longest_ns:  # noqa: PLR1730  # `_Times.add`, without its calls
+                gaps.longest_ns = gap_ns
+            gaps.series.add(gap_ns)
+        else:
+            self._name.first.add(arrived_ns - self._due_ns)
+
+    @property
+    def has_event(self) -> bool:
+        """Whether `event` was called."""
+        return bool(self._event_ns)
+
+    def interrupt(self, error: BaseException) -> None:
+        """An exception has ended the script's wait: its user is stopped, or it has a timeout of its own."""
+        self.is_awaited = False
+        self._interrupted = monotonic_ns(), STOPPED if isinstance(error, GreenletExit) else BROKEN
+
+    @property
+    def was_stopped(self) -> bool:
+        """Whether it is open, or was open when its user was stopped."""
+        return self.is_open or (self._interrupted is not None and self._interrupted[1] == STOPPED)
+
+    def complete(self, arrived_ns: int) -> None:
+        """It has ended properly, at this time."""
+        if self.is_open and arrived_ns > self.last_ns:
+            self.progress(arrived_ns)
+        if self._close():
+            self._name.total.add(arrived_ns - self._due_ns)
+            if self._expects_events and not self._event_ns:
+                self._name.first.add_unfinished(arrived_ns - self._due_ns, arrived_ns, is_lost=True)
+
+    def cut(self, at_ns: int | None = None) -> None:
+        """It broke off, timed out or broke its protocol, by default now. The client must also fail the request."""
+        observe_cut(self._name.operation)
+        self.fail(at_ns)
+
+    def fail(self, at_ns: int | None = None) -> None:
+        """As `cut`, for a stream that is whole but useless."""
+        if self._close():
+            self._unfinished(at_ns or monotonic_ns(), BROKEN, is_awaited=True)
+
+    def leave(self) -> None:
+        """Nobody reads any more. If the script chose that, the total time ends with the last data."""
+        if not self._close():
+            return
+        now_ns, stopped_ns = monotonic_ns(), recorder.latency.stopped_ns
+        if self._interrupted is not None and self._interrupted[0] >= self.last_ns and not self.is_awaited:
+            self._unfinished(*self._interrupted, is_awaited=True)
+        elif self.is_awaited or isinstance(sys.exception(), GreenletExit) or now_ns >= (stopped_ns or math.inf):
+            self._interrupted = now_ns, STOPPED
+            self._unfinished(now_ns if self.is_awaited else self.last_ns, STOPPED, is_awaited=self.is_awaited)
+        elif self._has_data:
+            self._name.total.add(self.last_ns - self._due_ns)
+
+    def _close(self) -> bool:
+        was_open, self.is_open = self.is_open, False
+        _streams.open.discard(self)
+        return was_open
+
+    def _unfinished(self, end_ns: int, outcome: str, *, is_awaited: bool) -> None:
+        end_ns = max(min(end_ns, recorder.latency.stopped_ns or end_ns), self._since_ns)
+        name, is_lost = self._name, outcome == BROKEN
+        name.total.add_unfinished(end_ns - self._due_ns, end_ns, is_lost=is_lost)
+        if not is_awaited:
+            return
+        waits = recorder.evidence.streams
+        waits.add_wait(name.operation, end_ns - self._since_ns, end_ns, outcome, is_first=not self._has_data)
+        if self._event_ns:
+            name.gaps.add_unfinished(end_ns - self._event_ns, end_ns, is_lost=is_lost)
+        elif self._expects_events:
+            name.first.add_unfinished(end_ns - self._due_ns, end_ns, is_lost=is_lost)
+
+
+def observe_cut(operation: str) -> None:
+    """Report that the current greenlet could not read a streamed body to its end."""
+    note_loss(getcurrent(), monotonic_ns())
+    recorder.evidence.observe(CUT_RESPONSE, operation, f"the response to {operation} was cut short")
+
+
+def open_streams() -> list[StreamLife]:
+    """Return the streams of this process that have not ended."""
+    return list(_streams.open)
+
+
+def leave_all() -> None:
+    """End the streams that are open at the end of a test."""
+    for life in open_streams():
+        life.leave()
