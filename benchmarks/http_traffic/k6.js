@@ -63,6 +63,25 @@ const task = {
     const end = response.status === 200 ? String.fromCharCode(...new Uint8Array(response.body, 100000)) : "";
     check(response, { export: end === String(number) });
   },
+  large() {
+    const number = draw();
+    const response = http.get(`${host}/api/files/${number}`, {
+      headers: { Authorization: token },
+      tags: { name: "/api/files/:id" },
+      responseType: "binary",
+    });
+    const start = 995000 + (number % 10) * 1000;
+    const end = response.status === 200 ? String.fromCharCode(...new Uint8Array(response.body, start)) : "";
+    check(response, { file: end === String(number % 10) });
+  },
+  redirect() {
+    const number = draw();
+    const response = http.get(`${host}/api/links/${number}`, {
+      headers: { Authorization: token },
+      tags: { name: "/api/links/:id" },
+    });
+    check(response, { item: response.status === 200 && response.json().id === number });
+  },
   identical() {
     http.get(`${host}/health`);
   },

@@ -55,6 +55,24 @@ def download(user: "Shopper") -> None:
             response.failure("wrong export")
 
 
+def large(user: "Shopper") -> None:
+    number = random.getrandbits(30)
+    with user.client.get(
+        f"/api/files/{number}", headers={"Authorization": user.token}, name="/api/files/:id", catch_response=True
+    ) as response:
+        if response.status_code != 200 or response.content[995_000 + number % 10 * 1_000 :] != b"%d" % (number % 10):
+            response.failure("wrong file")
+
+
+def redirect(user: "Shopper") -> None:
+    number = random.getrandbits(30)
+    with user.client.get(
+        f"/api/links/{number}", headers={"Authorization": user.token}, name="/api/links/:id", catch_response=True
+    ) as response:
+        if response.status_code != 200 or response.json()["id"] != number:
+            response.failure("wrong item")
+
+
 def identical(user: "Shopper") -> None:
     user.client.get("/health")
 
@@ -63,6 +81,7 @@ class Shopper(Client):  # type: ignore[misc]
     """One connection, one token, one cookie jar."""
 
     tasks = [globals()[os.environ["TRAFFIC_TASK"]]]  # noqa: RUF012
+    http2 = os.environ["TRAFFIC_LISTENER"] == "http2"
     wait_time = constant_throughput(USER_RATE) if USER_RATE else constant(THINK_S)
 
     def on_start(self) -> None:

@@ -90,7 +90,7 @@ def check_counts(traffic: Traffic, requests: int, failures: int, seen: Counters)
     """Compares the tool's summary with nginx's counters. Each user may have had one request in flight at the end."""
     if failures:
         raise InvalidRun(f"{failures} failures")
-    if not 0 <= seen.requests - requests <= traffic.users:
+    if not 0 <= seen.requests - requests * traffic.hops <= traffic.users * traffic.hops:
         raise InvalidRun(f"the tool counted {requests} requests, nginx {seen.requests}")
     # wrk opens one more connection to test the address.
     if seen.connections < requests if traffic.listener == "closing" else seen.connections > traffic.users + 1:

@@ -82,7 +82,7 @@ def child(command: Sequence[str], cores: slice, **options: Any) -> Iterator["sub
 def serving(traffic: Traffic) -> Iterator[Nginx]:
     """A fresh nginx on the last core, in a temporary folder that the tool may use too."""
     with tempfile.TemporaryDirectory(prefix="http-traffic-") as name:
-        folder, ports = Path(name), _free_ports("plain", "tls", "closing")
+        folder, ports = Path(name), _free_ports("plain", "tls", "closing", "http2")
         # nginx closes idle connections when fewer than a sixteenth of its slots are free.
         slots, timing = traffic.users * 9 // 8 + 256, _TIMING if traffic.timed else ""
         _write_files(folder, {**ports, "connections": slots, "details": _details(), "timing": timing})
@@ -109,6 +109,8 @@ def _write_files(folder: Path, settings: dict[str, object]) -> None:
     configuration = re.sub(r"@(\w+)@", lambda word: str(settings[word[1]]), template)
     (folder / "nginx.conf").write_text(configuration, encoding="utf-8")
     (folder / "export").write_text(os.urandom(50_000).hex(), encoding="utf-8")
+    for digit in range(10):
+        (folder / f"file{digit}").write_bytes(os.urandom(995_000 + digit * 1_000) + b"%d" % digit)
     command = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"]
     command += ["-subj", "/CN=benchmark", "-keyout", "key.pem", "-out", "cert.pem"]
     subprocess.run(command, cwd=folder, check=True, capture_output=True, timeout=60)

@@ -36,7 +36,9 @@ class Tool(NamedTuple):
     pinned: bool = True
 
     def can_send(self, traffic: Traffic) -> bool:
-        return self.name != "wrk" or not traffic.intended_rate
+        if traffic.listener == "http2":
+            return self.name in ("swarmproof", "k6")
+        return self.name != "wrk" or not (traffic.intended_rate or traffic.hops > 1)
 
     @property
     def stop_signal(self) -> int:

@@ -11,9 +11,9 @@ class Traffic(NamedTuple):
     """What every tool is asked to send."""
 
     title: str
-    #: A function of this name is in locustfile.py, k6.js and wrk.lua.
+    #: A function of this name is in locustfile.py, k6.js and, except for `redirect`, wrk.lua.
     task: str = "get"
-    #: One of nginx's listeners: plain, tls, or closing (TLS without keep-alive).
+    #: One of nginx's listeners: plain, tls, closing (TLS without keep-alive), or http2 (TLS; it refuses HTTP/1.1).
     listener: str = "tls"
     users: int = 20
     think_s: float = 0.0
@@ -21,6 +21,8 @@ class Traffic(NamedTuple):
     rate: int = 0
     #: Whether nginx logs each request, and the tool keeps the response times of the measured window.
     timed: bool = False
+    #: The requests that nginx sees for one that the tool counts.
+    hops: int = 1
 
     @property
     def intended_rate(self) -> float:
@@ -34,6 +36,10 @@ ROWS: Final = {
     "post": Traffic("TLS POST, gzip, cookies", task="post"),
     "think": Traffic("TLS GET, 500 users, 0.4 s think time", users=500, think_s=0.4),
     "chunked": Traffic("TLS GET, 100 KB chunked", task="download"),
+    "large": Traffic("TLS GET, 1 MB", task="large"),
+    "redirect": Traffic("TLS GET, redirected once (per hop)", task="redirect", hops=2),
+    "http2": Traffic("HTTP/2 TLS GET", listener="http2"),
+    "http2post": Traffic("HTTP/2 TLS POST, gzip, cookies", task="post", listener="http2"),
     "connect": Traffic("TLS GET, new connection each", listener="closing"),
     "rate": Traffic("TLS GET, 50 users, open loop at 2,000/s", users=50, rate=2_000),
     "identical": Traffic("best case: identical GETs", task="identical", listener="plain"),

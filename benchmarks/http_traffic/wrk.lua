@@ -21,6 +21,10 @@ function tasks.download(number)
   return wrk.format("GET", "/api/exports/" .. number, { Authorization = token })
 end
 
+function tasks.large(number)
+  return wrk.format("GET", "/api/files/" .. number, { Authorization = token })
+end
+
 local task = tasks[os.getenv("TRAFFIC_TASK")]
 if task then
   function request() return task(math.random(2 ^ 30)) end
