@@ -53,6 +53,7 @@ class Lanes:
             timeout_s=terms.network_timeout_s,
             on_stray=on_stray,
             kernel_times=terms.kernel_times,
+            hurries=terms.hurries,
         )
 
     def new(self) -> HttpConnection:
@@ -133,11 +134,14 @@ class Lane:
                 connection: Http2Connection = self._connection
                 reader = self.session = ResponseReader(request_id, self.terms.most_body_bytes, *wishes)
                 connection.begin(reader, block, body, connection._timeout_ns)
-                call.call_ns = call.call_ns or reader.sent_ns
                 if closes:
                     connection.protocol.retire()
-                while reader.outcome is None:
-                    reader.wait()
+                try:
+                    while reader.outcome is None:
+                        reader.wait()
+                finally:
+                    call.call_ns = call.call_ns or reader.sent_ns
+                    call.first_byte_ns = reader.first_byte_ns and max(reader.first_byte_ns, reader.sent_ns)
                 outcome = reader.outcome
                 if type(outcome) is Answer:
                     call.return_ns = reader.return_ns

@@ -20,12 +20,12 @@ from swarmproof.users.http.streams import Stream
 class ResponseReader(Exchange):
     """`outcome` is set once the caller can go on: to the answer, or to the exception that it should raise."""
 
-    __slots__ = ("_answer", "_body", "_most_bytes", "_request_id", "_streams", "outcome", "return_ns")
+    __slots__ = ("_answer", "_body", "_most_bytes", "_request_id", "_streams", "first_byte_ns", "outcome", "return_ns")
 
     def __init__(self, request_id: Any, most_bytes: int, is_head: bool = False, streams: bool = False) -> None:
         self.has_no_body = is_head
         self.outcome: Answer | BaseException | None = None
-        self.return_ns = 0
+        self.first_byte_ns = self.return_ns = 0
         self._request_id = request_id
         self._most_bytes = most_bytes
         self._streams = streams
@@ -38,6 +38,7 @@ class ResponseReader(Exchange):
         return not (self.has_head or isinstance(self.outcome, StreamReset | StreamRefused))
 
     def on_head(self, status: int, fields: list[Field], values: dict[bytes, bytes]) -> None:
+        self.first_byte_ns = self.connection.heard_ns
         head = head_from(status, fields, values)
         echoed = ""
         if head.echoes and isinstance(self._request_id, int):

@@ -3,11 +3,16 @@
 import ssl
 from collections.abc import Callable, Sequence
 from functools import partial
+from time import monotonic_ns
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+from gevent import GreenletExit
 
 from swarmproof.load.connections.transport import Endpoint, TlsFilter, dial, raw_socket
 from swarmproof.load.recording.failures import ConnectFailed
 from swarmproof.protocols.errors import RemoteProtocolError
+from swarmproof.records._metrics import TIME
+from swarmproof.records.recorder import recorder
 from swarmproof.users.http.failures import Refused
 from swarmproof.users.http.heads import _refuse_bare_line_feeds, head_of
 from swarmproof.users.http.reader import MAX_HEAD_BYTES
@@ -32,18 +37,46 @@ class Terms(NamedTuple):
     http2: bool = False
 
 
+def unfinished_ns(began_ns: int, timeout_s: float, error: BaseException) -> int:
+    """Return the time to record for a wait that `error` ended. `began_ns` is 0 if it had not begun.
+
+    A failure counts as the whole timeout: left out, or counted as quick, it would help a threshold to pass. If the user
+    was stopped, all that is known is the time so far.
+    """
+    waited_ns = began_ns and monotonic_ns() - began_ns
+    return waited_ns if isinstance(error, GreenletExit) else max(waited_ns, round(timeout_s * 1e9))
+
+
 def connect(
     endpoint: Endpoint, terms: Terms, timeout_s: float, protocols: Sequence[str] = ()
 ) -> "tuple[_socket.socket, TlsFilter | None]":
-    """One attempt. Blocks this greenlet only. Raises ConnectFailed."""
+    """One attempt, which adds to the metrics `connect` and `tls`. Blocks this greenlet only. Raises ConnectFailed."""
     tunnel = partial(_ask_proxy, endpoint.address) if terms.proxy is not None and endpoint.tls else None
     context = terms.context() if endpoint.tls else None
+    step, began_ns = "connect", monotonic_ns()
+
+    def on_connected() -> None:
+        nonlocal step, began_ns
+        if endpoint.tls:
+            recorder.metrics.series(step, TIME).add(monotonic_ns() - began_ns)
+            step, began_ns = "tls", monotonic_ns()
+
     try:
-        sock, tls = dial(endpoint, timeout_s, context=context, via=terms.proxy, tunnel=tunnel, protocols=protocols)
-    except ConnectFailed as failure:
-        if isinstance(failure.__context__, ConnectionRefusedError):
-            raise Refused(failure.text) from None
+        sock, tls = dial(
+            endpoint,
+            timeout_s,
+            context=context,
+            via=terms.proxy,
+            tunnel=tunnel,
+            protocols=protocols,
+            on_connected=on_connected,
+        )
+    except BaseException as caught:
+        recorder.metrics.series(step, TIME).add(unfinished_ns(began_ns, timeout_s, caught))
+        if isinstance(caught, ConnectFailed) and isinstance(caught.__context__, ConnectionRefusedError):
+            raise Refused(caught.text) from None
         raise
+    recorder.metrics.series(step, TIME).add(monotonic_ns() - began_ns)
     return raw_socket(sock), tls
 
 

@@ -124,10 +124,11 @@ class HttpConnection(Connection):
 
     def _on_readable(self) -> None:
         recv = self._recv  # not called through `self`: Python finds methods of the class faster only
+        reader = self.session
         try:
             data = recv(RECV_BYTES)
             if self._tls is not None and data:
-                data = self._tls.receive(data)
+                data = self._tls.receive(data) if reader.large_body is None else self._decrypt_body(data)
                 if not data:
                     return
         except BlockingIOError:
@@ -138,7 +139,7 @@ class HttpConnection(Connection):
         except OSError as error:
             self._break(ConnectionLost(loss(error)))
             return
-        call, reader = self.call, self.session
+        call = self.call
         caller = call.greenlet
         answer = reader.whole(data, call.request_id) if caller is not None and reader.is_between else None
         if answer is None:
@@ -166,12 +167,27 @@ class HttpConnection(Connection):
         elif len(woken) >= MOST_TOGETHER:
             departures.go_on()
 
+    def _decrypt_body(self, data: bytes) -> bytes:
+        """Decrypt straight into the large body that is being read. Returns the plain bytes around its end."""
+        tls, body = self._tls, self.session.large_body
+        assert tls is not None
+        assert body is not None
+        size_bytes, rest = tls.receive_into(data, body.getbuffer()[body.tell() :])
+        if size_bytes:
+            self.session.skip(size_bytes)
+            self._heard_ns = monotonic_ns()
+        return rest
+
     def _take(self, data: bytes) -> None:
         """Whatever has come."""
         reader = self.session
+        was_between = reader.is_between
         answers = reader.receive_data(data)
         self._heard_ns = monotonic_ns()
         calls = self._match(answers) if answers else None
+        if (was_between or answers) and self._pending and reader.stream is None:
+            oldest = next(iter(self._pending.values()))
+            oldest.first_byte_ns = 0 if reader.is_between else max(self._now(), oldest.call_ns)
         # Before the callers go on: what they ask next belongs on another connection if this one is over.
         if reader.error is not None:
             self._break_malformed(reader.error)

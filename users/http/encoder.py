@@ -147,11 +147,7 @@ class Encoder:
         else:
             full, address, target = self._locate(url)
         fields = self._fields(address, headers or {}, defaults, authorization)
-        template = Template(method, full, address, b"", fields)
-        template.tag = url_tag(target)
-        if self._through_proxy and not address.tls:
-            target = address.origin.encode("latin-1") + target
-        template.lines = b"".join((template.method.encode(), b" ", target, b" HTTP/1.1\r\n", fields.lines))
+        template = self.assemble(method, full, address, target, fields)
         if is_bare:
             if len(self._templates) >= MAX_TEMPLATES:
                 self._templates.clear()
@@ -161,6 +157,15 @@ class Encoder:
                 if type(value) is not str:
                     return template  # a list may change, and True equals 1
             self._last = arguments, template
+        return template
+
+    def assemble(self, method: str, url: str, address: Address, target: bytes, fields: Fields) -> Template:
+        """Make a template of parts that have been checked."""
+        template = Template(method, url, address, b"", fields)
+        template.tag = url_tag(target)
+        if self._through_proxy and not address.tls:
+            target = address.origin.encode("latin-1") + target
+        template.lines = b"".join((template.method.encode(), b" ", target, b" HTTP/1.1\r\n", fields.lines))
         return template
 
     def write(self, template: Template, payload: bytes, cookies: Cookies, request_id: int) -> bytes:

@@ -6,6 +6,7 @@ to count bytes. Responses come in the order of their requests, and name none: wh
 """
 
 from collections.abc import Sequence
+from io import SEEK_CUR, BytesIO
 from itertools import islice
 from typing import Any, Final
 
@@ -22,6 +23,8 @@ from swarmproof.users.http.streams import Stream
 
 # No server writes so much of itself: it is not HTTP what comes there.
 MAX_HEAD_BYTES: Final = 262_144
+# From this declared length on, a body is collected in one buffer instead of being joined from pieces.
+_LARGE_BODY_BYTES: Final = 65_536
 
 _END: Final = b"\r\n\r\n"
 _START: Final = b"HTTP/"
@@ -69,6 +72,8 @@ class HttpReader(Session):
         self.failure: RequestFailure | None = None
         #: What came last, for the records, if it was malformed or left a response incomplete.
         self.latest = b""
+        #: Has the full length of the body that is being read, if that is large. Its value is taken without a copy.
+        self.large_body: BytesIO | None = None
         self._most_bytes = most_bytes
         self._rest = b""  # of a head that is not complete
         self._head: Head | None = None  # whose body is being read
@@ -184,6 +189,8 @@ class HttpReader(Session):
             self._answers.append(Answer(head, b"", self._echoed, self.stream))
         elif size > self._most_bytes:
             self.failure = too_large(self._most_bytes)
+        elif size >= _LARGE_BODY_BYTES:
+            self.large_body = BytesIO(bytes(size))
         self._missing = size
         if size == 0:
             self._complete()
@@ -191,6 +198,12 @@ class HttpReader(Session):
             self._chunks = ChunkedBody()
 
     # -- bodies --------------------------------------------------------------------------------------------------
+
+    def skip(self, size_bytes: int) -> None:
+        """The caller has put so many further bytes into `large_body`, but not its last one."""
+        assert self.large_body is not None
+        self.large_body.seek(size_bytes, SEEK_CUR)
+        self._missing -= size_bytes
 
     def _take_body(self, data: bytes) -> bytes:
         """Read as much of a body as there is; what stands behind it."""
@@ -203,7 +216,7 @@ class HttpReader(Session):
             self._taken += len(data)
             rest, is_complete = b"", False
         else:
-            pieces.append(data[:missing])
+            (pieces.append if self.large_body is None else self.large_body.write)(data[:missing])
             self._missing -= len(data)
             rest, is_complete = data[missing:], self._missing <= 0
         if self.stream is not None:
@@ -222,13 +235,14 @@ class HttpReader(Session):
             self.stream.end()
             self.stream = None
         else:
-            answer = Answer(self._head, b"".join(self._pieces), self._echoed)
+            body = b"".join(self._pieces) if self.large_body is None else self.large_body.getvalue()
+            answer = Answer(self._head, body, self._echoed)
             if self._is_head:
                 answer.closes = self._head.says_close
             self._answers.append(answer)
             self._pieces = []
         self._taken = 0
-        self._head = self._chunks = None
+        self._head = self._chunks = self.large_body = None
 
 
 def _echo(head: Head, request_id: Any) -> str:

@@ -1,6 +1,6 @@
 """What is written down of an HTTP request: Locust's row is (method, name), as for its own users."""
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from functools import cached_property
 from typing import Any, Final
 
@@ -8,6 +8,7 @@ from swarmproof.load.connections.call import Call
 from swarmproof.load.recording.requests import _EPOCH_OFFSET_S, Recording
 from swarmproof.locust_adapter._hidden_failures import fail_afterwards
 from swarmproof.locust_adapter.listeners import prepend_listener
+from swarmproof.records._metrics import TIME
 from swarmproof.records.latency import FAILED, OK
 from swarmproof.records.recorder import Recorded, recorder
 from swarmproof.users.http.caches import CacheWatch
@@ -26,6 +27,7 @@ class HttpRecording(Recording):
     def __init__(self, environment: Any, method: str, host: str) -> None:
         super().__init__(environment, method, host, dict)
         self._authority = host
+        self._first_bytes: dict[str, Callable[[int], None]] = {}
 
     def for_method(self, method: str) -> "HttpRecording":
         return recording_of(self._environment, method, self._authority)
@@ -39,7 +41,19 @@ class HttpRecording(Recording):
         prepend_listener(self._environment.events.test_stop, watch.settle)  # before the last records are written
         return watch
 
-    def count(self, name: str, intended_ns: int, call_ns: int, return_ns: int, length: int) -> bool:
+    def first_byte_of(self, name: str) -> Callable[[int], None]:
+        """Return the function that adds a time, in nanoseconds, to this request's metric `first byte`."""
+        add = self._first_bytes.get(name)
+        if add is None:
+            request_type, row_name = recorder.names.row(self.request_type, name, self.others)
+            add = recorder.metrics.series(f"first byte {request_type} {row_name}", TIME).add
+            if row_name == name:  # there is no end to the others
+                self._first_bytes[name] = add
+        return add
+
+    def count(  # noqa: PLR0917  # keywords are slower
+        self, name: str, intended_ns: int, call_ns: int, return_ns: int, length: int, first_byte_ns: int
+    ) -> bool:
         """Add a success to its batch. False, with nothing recorded, if a listener needs Locust's event for it."""
         if self._listeners != self._locust_alone:
             return False
@@ -50,6 +64,7 @@ class HttpRecording(Recording):
         tally.intended.append(intended_ns)
         tally.call.append(call_ns)
         tally.returned.append(return_ns)
+        (self._first_bytes.get(name) or self.first_byte_of(name))(first_byte_ns)
         return True
 
     def ended(
@@ -74,6 +89,7 @@ class HttpRecording(Recording):
         if failure is not None:
             self._note_failure(failure)
         self._record(self.operation(name), *times, OK if failure is None else FAILED)
+        self.first_byte_of(name)(response._first_byte_ns)
         self._fire(
             request_type=self.request_type,
             name=name,
@@ -97,8 +113,10 @@ class HttpRecording(Recording):
         shown = f"{request_id:016x}" if isinstance(request_id, int) else request_id
         super().violation(kind, name, detail, request_id=shown, **others)
 
-    def raised(self, name: str, times: tuple[int, int, int], error: BaseException) -> None:
-        """A request whose task raised while it had the response: its check has failed, or its user is stopped."""
+    def raised(self, name: str, times: tuple[int, int, int], error: BaseException, first_byte_ns: int) -> None:
+        """A request that an exception in its task ended: its check has failed, or its user is stopped."""
+        if first_byte_ns:  # otherwise it was stopped before it was sent
+            self.first_byte_of(name)(first_byte_ns)
         call = Call()
         intended_ns, call.call_ns, call.return_ns = times
         self.interrupted(name, intended_ns, call, error)

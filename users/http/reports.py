@@ -84,8 +84,7 @@ class RequestReport:
             recorder.evidence._count_diversion(recording.operation(name if meta is None else meta["name"]))
         if meta is None:
             self._sent = recording, name, times[2], failure is None
-            if failure is None and recording.is_quiet:
-                recording.succeeded(name, *times, length=response.length)
+            if failure is None and recording.count(name, *times, response.length, response._first_byte_ns):
                 return
             length, context, url = response.length, self._context(), response.asked_url
         else:
@@ -111,11 +110,11 @@ class RequestReport:
             if was_success:
                 recording.fail_afterwards(name, return_ns, failure)
 
-    def raised(self, error: BaseException) -> None:
+    def raised(self, error: BaseException, first_byte_ns: int) -> None:
         """The block ended by an exception."""
         recording, self._recording = self._recording, None
         if recording is not None:
-            recording.raised(self._name, self._times, error)
+            recording.raised(self._name, self._times, error, first_byte_ns)
 
 
 class CaughtResponse:
@@ -127,6 +126,7 @@ class CaughtResponse:
     _report: RequestReport | None = None
     _unreported: tuple[HttpRecording, str, int, int, int, int, Any]  # name, three times, length, user
     _is_counted = False
+    _first_byte_ns: int
     error: Exception | None
 
     def _full_report(self) -> RequestReport:
@@ -149,7 +149,7 @@ class CaughtResponse:
         result = self._manual_result
         if exc is None and self._report is None and (result is True or (result is None and self.error is None)):
             recording, name, intended_ns, call_ns, return_ns, length, _ = self._unreported
-            if self._is_counted or recording.count(name, intended_ns, call_ns, return_ns, length):
+            if self._is_counted or recording.count(name, intended_ns, call_ns, return_ns, length, self._first_byte_ns):
                 self._is_counted = True
                 return True
         report = self._full_report()
@@ -165,7 +165,7 @@ class CaughtResponse:
         if isinstance(value, StopUser) and self.error is not None:
             report.send(self, self.error)
         else:
-            report.raised(value)
+            report.raised(value, self._first_byte_ns)
         return False
 
     def _withdraw_success(self) -> None:

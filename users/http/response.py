@@ -93,6 +93,7 @@ class Response:
     _head: Head | None
     _data: bytes | None
     _elapsed_ns: int
+    _first_byte_ns: int
 
     @classmethod
     def of(cls, template: Template, head: Head | None, data: bytes | None, start: int, elapsed_ns: int) -> Self:
@@ -101,7 +102,7 @@ class Response:
         response._template = template
         response._head = head
         response._data = data and data[start:]
-        response._elapsed_ns = elapsed_ns
+        response._elapsed_ns = response._first_byte_ns = elapsed_ns
         return response
 
     # -- what came -------------------------------------------------------------------------------------------------
@@ -218,6 +219,11 @@ class Response:
     def elapsed(self) -> timedelta:
         """The time from sending the first byte to the end of the response; with `stream=True`, to its headers."""
         return timedelta(microseconds=self._elapsed_ns / 1_000)
+
+    @property
+    def time_to_first_byte(self) -> timedelta | None:
+        """The part of `elapsed` until the response began to arrive; None if no response arrived."""
+        return None if self._head is None else timedelta(microseconds=self._first_byte_ns / 1_000)
 
     @property
     def request(self) -> Request:

@@ -6,7 +6,6 @@ Locust's own client. If the server had received the request, or `max_retries` re
 """
 
 from typing import Any, Final
-from urllib.parse import urljoin
 
 from swarmproof.load.connections.base import BaseConnection
 from swarmproof.load.connections.call import Call
@@ -18,7 +17,7 @@ from swarmproof.users.http.encoder import NO_BODY, Body, Encoder, Template, head
 from swarmproof.users.http.failures import BadUrl, TooManyRedirects
 from swarmproof.users.http.pool import Connections, Pool
 from swarmproof.users.http.reader import Answer, HttpCall
-from swarmproof.users.http.urls import is_absolute, locate
+from swarmproof.users.http.urls import is_absolute, join, locate
 
 REPEATABLE: Final = frozenset({"GET", "HEAD", "OPTIONS", "TRACE", "PUT", "DELETE"})
 # With these the method and the body stay; with the others the next request is a GET.
@@ -47,6 +46,7 @@ class Trip:
         "body",
         "call_ns",
         "connection",
+        "first_byte_ns",
         "history",
         "last",
         "redirects",
@@ -67,7 +67,7 @@ class Trip:
         #: Why it was sent again, each time.
         self.resends: list[str] = []
         self.streams = False
-        self.call_ns = self.return_ns = 0
+        self.call_ns = self.first_byte_ns = self.return_ns = 0
         self.request_id: Any = None
         self.connection: BaseConnection | None = None  # the last one
         self.answer: Answer | None = None
@@ -84,9 +84,10 @@ class Trip:
         if not connection.was_closed_idle:
             self.resends.append(DROPPED)
 
-    def note(self, connection: HttpConnection, call: Call) -> None:
+    def note(self, connection: HttpConnection, call: Call, is_answered: bool) -> None:
         """A request of it has ended."""
         self.call_ns = self.call_ns or call.call_ns
+        self.first_byte_ns = call.first_byte_ns or (call.return_ns if is_answered else 0)
         self.return_ns = call.return_ns
         self.request_id, self.connection = call.request_id, connection
 
@@ -131,16 +132,21 @@ class RoundTrips:
 
     def _redirected(self, template: Template, body: Body, answer: Answer) -> tuple[Template, Body]:
         """The request that the server asks for instead."""
-        url = urljoin(template.url, _as_utf8(answer.head.location))
+        url = join(template.url, _as_utf8(answer.head.location))
         if not is_absolute(url):
             raise BadUrl("redirected to a URL that is not HTTP")
-        method = template.method
-        dropped = ["cookie", *template.fields.removed]
+        method, fields = template.method, template.fields
+        address, target = locate(url)
+        dropped = ["cookie", *fields.removed]
+        keeps_headers = address == template.address and not fields.has_cookie
         if answer.head.status not in _SAME_AGAIN:
             method, body = "HEAD" if method == "HEAD" else "GET", NO_BODY
             dropped += _OF_A_BODY
-        sent = template.fields.headers.copy()
-        if locate(url).address != template.address:  # these were meant for the first server alone
+            keeps_headers = keeps_headers and not (fields.is_chunked or b"content-" in fields.lines.lower())
+        if keeps_headers:
+            return self._encoder.assemble(method, url, address, target.encode(), fields), body
+        sent = fields.headers.copy()
+        if address != template.address:  # these were meant for the first server alone
             sent.discard("host")
             dropped.append("authorization")
         headers: dict[str, Any] = {
@@ -155,11 +161,16 @@ class RoundTrips:
         """One request and its response."""
         assert template.address is not None
         connections = self.pool.to(template.address)
-        call: Call = Call()
-        if trip.streams or template.method == "HEAD":
-            call = HttpCall(template.method == "HEAD", trip.streams)
+        is_head = template.method == "HEAD"
+        trip.first_byte_ns = 0  # that of a redirect does not count
         while True:
             connection = connections.take()
+            if trip.streams or is_head:
+                call: Call = HttpCall(is_head, trip.streams)
+            else:
+                call = connection.call if self.pool.depth == 1 else Call()
+                call.call_ns = call.first_byte_ns = call.return_ns = 0
+            answer: Answer | None = None
             was_used = False
             gives_back = True
             try:
@@ -168,7 +179,8 @@ class RoundTrips:
                 was_used = connection.was_used
                 request_id = connection.next_id()
                 data = self._encoder.write(template, body.data, self._cookies, request_id)
-                answer: Answer = connection.exchange(request_id, data, call)
+                answer = connection.exchange(request_id, data, call)
+                assert answer is not None
                 if answer.stream is not None:
                     gives_back = not self._hold(connections, connection, answer)
                 return answer
@@ -186,7 +198,8 @@ class RoundTrips:
                     connection.drop()
                 raise
             finally:
-                trip.note(connection, call)
+                trip.note(connection, call, answer is not None)
+                call.reply = None  # an idle connection must not keep a body alive
                 if gives_back:
                     connections.give(connection)
 

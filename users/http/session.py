@@ -11,10 +11,12 @@ from typing import Any, Final, NamedTuple
 
 from geventhttpclient.header import Headers
 
+from swarmproof.load.connections.call import Call
 from swarmproof.load.recording.failures import ConnectFailed, ConnectionLost, RequestFailure
 from swarmproof.locust_adapter._diversions import is_diverted
 from swarmproof.locust_adapter._hidden_failures import observe_resend
 from swarmproof.users.http.checks import judge
+from swarmproof.users.http.connecting import unfinished_ns
 from swarmproof.users.http.connection import NotTaken
 from swarmproof.users.http.decoding import decode
 from swarmproof.users.http.encoder import (
@@ -149,7 +151,7 @@ class FastHttpSession(SessionState):
         if free and free[-1].is_open and self._pool.depth == 1 and not (stream or outcome or template.method == "HEAD"):
             connection = free.pop()
             call = connection.call
-            call.call_ns = call.return_ns = 0  # in case encoding raises
+            call.call_ns = call.first_byte_ns = call.return_ns = 0  # in case encoding raises
             try:
                 request_id = connection.next_id()
                 sent = encoder.write(template, body.data, self._cookies, request_id)
@@ -159,7 +161,8 @@ class FastHttpSession(SessionState):
                 outcome = None if was_stale and may_repeat(connection, template) else failure
             except BaseException as error:
                 connection.drop()  # its user is stopped, or has a timeout of its own: what comes next is nobody's
-                recording.interrupted(name, intended_ns, call, error)
+                times = intended_ns, call.call_ns, call.return_ns
+                recording.raised(name, times, error, self._first_byte_ns(call, error))
                 raise
             finally:
                 call.reply = None  # an idle connection must not keep a body alive
@@ -183,9 +186,10 @@ class FastHttpSession(SessionState):
                     response._head = head
                     response._data = content
                     response._elapsed_ns = return_ns - call_ns
+                    response._first_byte_ns = first_byte_ns = (call.first_byte_ns or return_ns) - call_ns
                     response._body = body
                     if not catch_response:
-                        if recording.count(name, intended_ns, call_ns, return_ns, len(content)):
+                        if recording.count(name, intended_ns, call_ns, return_ns, len(content), first_byte_ns):
                             return response
                     elif not context and recording._listeners == recording._locust_alone:
                         response._unreported = recording, name, intended_ns, call_ns, return_ns, len(content), self.user
@@ -195,7 +199,7 @@ class FastHttpSession(SessionState):
 
         trip = Trip(template, body)
         if connection is not None:
-            trip.note(connection, connection.call)
+            trip.note(connection, connection.call, type(outcome) is Answer)
             if outcome is None and not isinstance(connection.call.error, NotTaken):
                 trip.resend_after_close(connection)
         trip.streams = stream
@@ -231,7 +235,8 @@ class FastHttpSession(SessionState):
         except RequestFailure as caught:
             failure = caught
         except BaseException as error:
-            recording.raised(manner.name, (intended_ns, trip.call_ns, trip.return_ns), error)
+            times = intended_ns, trip.call_ns, trip.return_ns
+            recording.raised(manner.name, times, error, self._first_byte_ns(trip, error))
             raise
         finally:
             for why in trip.resends:
@@ -241,6 +246,7 @@ class FastHttpSession(SessionState):
         if response is None:
             assert failure is not None
             response = self._without_answer(trip, failure)
+            response._first_byte_ns = self._first_byte_ns(trip, failure)
             if isinstance(failure, ConnectFailed):
                 self.pace.refused()  # a user without think time would do nothing but knock
             elif isinstance(failure, Malformed):
@@ -258,11 +264,18 @@ class FastHttpSession(SessionState):
                 response._is_diverted = is_diverted(trip.template.url, trip.answer.head.location or response.url)
         return self._tell(manner, (intended_ns, trip.call_ns or intended_ns, return_ns), response)
 
+    def _first_byte_ns(self, sent: Call | Trip, error: BaseException) -> int:
+        """Return the time to the first byte of a request that `error` has ended."""
+        if sent.first_byte_ns:
+            return sent.first_byte_ns - sent.call_ns
+        return unfinished_ns(sent.call_ns, self._pool.terms.network_timeout_s, error)
+
     def _tell(self, manner: Manner, times: tuple[int, int, int], response: Response) -> Any:
         """Record the request and return its response. With `catch_response`, it is recorded when its block ends."""
         recording, name, is_caught, context, _ = manner
         is_final = not (is_caught or response._is_diverted or isinstance(response, StreamedResponse))
-        if is_final and response.error is None and recording and recording.count(name, *times, response.length):
+        is_success = is_final and response.error is None
+        if is_success and recording and recording.count(name, *times, response.length, response._first_byte_ns):
             return response
         of_user = self.user.context
         if is_caught and recording is not None and not recording.is_quiet:
@@ -292,7 +305,7 @@ class FastHttpSession(SessionState):
             most_bytes = self._pool.terms.most_body_bytes
             body = decode(answer.body, head.encoding, most_bytes) if head.encoding else answer.body
             response = Response.of(template, head, body, 0, elapsed_ns)
-        response._body = sent_body
+        response._body, response._first_byte_ns = sent_body, trip.first_byte_ns - trip.call_ns
         if trip.history:
             response.history = [Response.of(one, sent.head, sent.body, 0, 0) for one, sent in trip.history]
         return response

@@ -3,7 +3,7 @@
 import re
 from functools import lru_cache
 from typing import Final, NamedTuple
-from urllib.parse import SplitResult, unquote, urlsplit, urlunsplit
+from urllib.parse import SplitResult, unquote, urljoin, urlsplit, urlunsplit
 
 from requests.utils import requote_uri
 
@@ -17,6 +17,7 @@ _SAFE: Final = r"[A-Za-z0-9\-._~!$&'()*+,/:;=?@\[\]]*+"
 _ESCAPE: Final = r"%(?i:[0189A-F][0-9A-F]|2[0-9ABCF]|3[A-F]|[46]0|5[B-E]|7[BCDF])"
 _PLAIN: Final = re.compile(rf"{_SAFE}(?:{_ESCAPE}{_SAFE})*", re.ASCII)
 _ORIGIN: Final = re.compile(r"https?://[\w.:\[\]-]++(?=/)", re.ASCII)
+_SIMPLE_ORIGIN: Final = re.compile(r"https?://[\w.:-]++(?=/)", re.ASCII)
 #: Matches a path and query that go into the request line unchanged.
 is_plain_target: Final = re.compile(rf"/{_PLAIN.pattern}(?<!\?)", re.ASCII).fullmatch
 _ABSOLUTE: Final = re.compile(r"https?://", re.IGNORECASE)
@@ -78,6 +79,20 @@ def parse_base(url: str) -> Base:
     bare = urlunsplit(split._replace(netloc=split.netloc.rpartition("@")[2]))
     slash = "/" if split.path == "/" and bare.endswith("/") else ""
     return Base(bare.removesuffix(slash), place, credentials, slash)
+
+
+def join(url: str, location: str) -> str:
+    """Return what `urljoin` does, but without its cost in the usual cases. Raises BadUrl."""
+    if ";" not in location:
+        if (origin := _SIMPLE_ORIGIN.match(location)) and is_plain_target(location, origin.end()):
+            return location
+        is_path = is_plain_target(location) and not (location.startswith("//") or "/." in location)
+        if is_path and (origin := _SIMPLE_ORIGIN.match(url)):
+            return origin[0] + location
+    try:
+        return urljoin(url, location)
+    except ValueError:
+        raise BadUrl("redirected to a URL with a malformed host") from None
 
 
 def locate(url: str) -> Place:

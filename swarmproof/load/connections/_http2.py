@@ -22,6 +22,7 @@ from swarmproof.load.recording.failures import (
     RequestFailure,
     ServerRefused,
 )
+from swarmproof.load.timing.departures import MOST_TOGETHER, departures_of_this_thread
 from swarmproof.locust_adapter._hidden_failures import was_closed_while_idle
 from swarmproof.protocols._http2.client import NOT_HTTP2, OPENING, ClientProtocol
 from swarmproof.protocols._http2.frames import REFUSED_STREAM, error_name
@@ -86,11 +87,19 @@ class Exchange(Http2Stream):
 
     def wait(self) -> None:
         """Return after a `notify`, which may be an earlier one."""
-        self.waiter = getcurrent()
+        self.waiter = greenlet = getcurrent()
+        woken = self.connection.woken
         try:
-            self.connection._wait()
-        finally:
+            if woken:
+                woken.popleft().switch()
+            else:
+                self.connection._wait()
+        except BaseException:
             self.waiter = None
+            if woken and greenlet in woken:  # killed after it had been notified
+                woken.remove(greenlet)
+            raise
+        self.waiter = None
 
     def notify(self) -> None:
         self.connection.notified.append(self)
@@ -111,17 +120,23 @@ class Exchange(Http2Stream):
 
 
 class Http2Connection(Connection):
-    """It is opened once, by `establish`. `on_room` is called when a stream may have become free, or it has ended."""
+    """It is opened once, by `establish`. `on_room` is called when a stream may have become free, or it has ended.
+
+    If it `hurries`, its tasks go on and its requests leave together with those of other connections (`Departures`).
+    """
 
     __slots__ = (
+        "_departures",
         "_due_ns",
         "_ended_by",
         "_is_established",
+        "_leaving",
         "_on_room",
         "heard_ns",
         "notified",
         "protocol",
         "was_closed_idle",
+        "woken",
     )
 
     def __init__(
@@ -132,6 +147,7 @@ class Http2Connection(Connection):
         timeout_s: float,
         on_stray: OnStray | None,
         kernel_times: bool,
+        hurries: bool = False,
     ) -> None:
         super().__init__(endpoint, Session, timeout_s=timeout_s, on_stray=on_stray, kernel_times=kernel_times)
         self.protocol = ClientProtocol()
@@ -140,6 +156,9 @@ class Http2Connection(Connection):
         self.notified: list[Exchange] = []
         #: Whether the server closed it before its requests had reached the server.
         self.was_closed_idle = False
+        self._departures = departures_of_this_thread() if hurries else None
+        self.woken = None if self._departures is None else self._departures.woken
+        self._leaving: list[Exchange] = []  # those that wait for the departures
         self._on_room = on_room
         self._due_ns = _NEVER
         self._ended_by = ""
@@ -181,7 +200,15 @@ class Http2Connection(Connection):
         exchange.deadline_ns = deadline_ns = timeout_ns and now_ns + timeout_ns
         if 0 < deadline_ns < self._due_ns:
             self._watch(deadline_ns)
-        self.flush()
+        departures = self._departures
+        if departures is None:
+            self.flush()
+            return
+        if not self._leaving:
+            departures.unflushed.append(self)
+            if not departures.is_due:
+                departures.soon()
+        self._leaving.append(exchange)
 
     def flush(self) -> None:
         """Send what the protocol has put out. While tasks are being woken, it leaves together afterwards."""
@@ -189,6 +216,11 @@ class Http2Connection(Connection):
         if output and not self._corked and self.is_open:
             data = output[0] if len(output) == 1 else b"".join(output)
             output.clear()
+            if self._leaving:
+                now_ns = monotonic_ns()
+                for exchange in self._leaving:
+                    exchange.sent_ns = now_ns
+                self._leaving.clear()
             self.send(data)
 
     def cancel(self, exchange: Exchange) -> None:
@@ -242,7 +274,18 @@ class Http2Connection(Connection):
     def _settle(self) -> None:
         """Let the notified greenlets go on, then send what they and the protocol have put out."""
         protocol, notified = self.protocol, self.notified
-        if notified:
+        departures = self._departures
+        if departures is not None:
+            for exchange in notified:
+                if exchange.waiter is not None:
+                    departures.woken.append(exchange.waiter)
+                    exchange.waiter = None  # it must be switched to only once
+            notified.clear()
+            if not departures.is_due:
+                departures.soon()
+            elif len(departures.woken) >= MOST_TOGETHER:
+                departures.go_on()
+        elif notified:
             self.notified = []
             self._corked = True
             try:
@@ -251,7 +294,8 @@ class Http2Connection(Connection):
                         exchange.waiter.switch()
             finally:
                 self._corked = False
-        self.flush()
+        if protocol.output:
+            self.flush()
         if protocol.is_retired and not protocol.streams and self.is_open:
             self.close()
         if self._is_established is not None and (protocol.is_ready or protocol.is_retired):

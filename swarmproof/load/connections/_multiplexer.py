@@ -32,6 +32,7 @@ class Multiplexer:
         timeout_s: float,
         on_stray: OnStray | None,
         kernel_times: bool = False,
+        hurries: bool = False,
     ) -> None:
         self._endpoint = endpoint
         self._dial = dial
@@ -39,6 +40,7 @@ class Multiplexer:
         self._timeout_s = timeout_s
         self._on_stray = on_stray
         self._kernel_times = kernel_times
+        self._hurries = hurries
         self._connections: list[Http2Connection] = []
         self._opener = Opener()
         self._waiting: deque[Event] = deque()
@@ -66,6 +68,7 @@ class Multiplexer:
             timeout_s=self._timeout_s,
             on_stray=self._on_stray,
             kernel_times=self._kernel_times,
+            hurries=self._hurries,
         )
         sock, tls = self._dial(timeout_s)
         connection.establish(sock, tls, max(give_up_s - monotonic(), MIN_TIMEOUT_S))

@@ -10,12 +10,13 @@ from swarmproof.load.recording.failures import RequestFailure
 class Call:
     """Used again for each request of one caller: it has at most one under way."""
 
-    __slots__ = ("call_ns", "error", "greenlet", "reply", "request_id", "return_ns")
+    __slots__ = ("call_ns", "error", "first_byte_ns", "greenlet", "reply", "request_id", "return_ns")
 
     def __init__(self) -> None:
         self.call_ns = 0  # just before the first byte
         # The reply was there: when it was read, or when it came if the kernel told (`kernel_times`).
         self.return_ns = 0
+        self.first_byte_ns = 0  # only HTTP sets it, and not for a response that arrives in one read
         self.request_id: Any = None
         self.reply: Any = None
         self.error: RequestFailure | None = None

@@ -98,7 +98,7 @@ class TlsFilter:
         return self._tls.selected_alpn_protocol()
 
     def handshake(self, sock: socket.socket) -> None:
-        """Shake hands over a blocking socket. Raises ssl.SSLError, OSError."""
+        """Shake hands over a blocking socket. Raises ConnectFailed, ssl.SSLError, OSError."""
         while True:
             try:
                 self._tls.do_handshake()
@@ -107,7 +107,7 @@ class TlsFilter:
                 self._flush(sock)
                 data = sock.recv(_RECORD_BYTES)
                 if not data:
-                    raise ssl.SSLError("closed during the TLS handshake") from None
+                    raise ConnectFailed("TLS handshake failed: closed") from None
                 self._incoming.write(data)
         self._flush(sock)
 
@@ -138,6 +138,21 @@ class TlsFilter:
             pass
         return b"".join(pieces)
 
+    def receive_into(self, data: bytes, space: memoryview) -> tuple[int, bytes]:
+        """As `receive`, but put the plain bytes into `space` while more than a record fits, which saves copying them.
+
+        Returns how many went there, and the others.
+        """
+        incoming, read = self._incoming, self._records.read
+        incoming.write(data)
+        filled, limit = 0, len(space) - _RECORD_BYTES
+        try:
+            while filled < limit and incoming.pending and (size := read(_RECORD_BYTES, space[filled:])):
+                filled += size
+        except (ssl.SSLWantReadError, ssl.SSLZeroReturnError):
+            pass
+        return filled, self.receive(b"") if incoming.pending else b""
+
 
 def dial(
     endpoint: Endpoint,
@@ -147,11 +162,12 @@ def dial(
     via: tuple[str, int] | None = None,
     tunnel: Callable[[socket.socket], None] | None = None,
     protocols: Sequence[str] = (),
+    on_connected: Callable[[], None] | None = None,
 ) -> tuple[socket.socket, TlsFilter | None]:
     """Connect a cooperative socket and shake TLS hands; blocks this greenlet only. Raises ConnectFailed.
 
     `context`: TLS other than by `ca_file`. `via`: a proxy to connect to instead; `tunnel` asks it the way, before TLS.
-    `protocols` are offered by ALPN.
+    `protocols` are offered by ALPN. `on_connected` is called when only the TLS handshake is left.
     """
     limit = Timeout(timeout_s, ConnectFailed("connecting timed out"))
     sock = None
@@ -161,6 +177,8 @@ def dial(
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             if tunnel is not None:
                 tunnel(sock)
+            if on_connected is not None:
+                on_connected()
             tls = None
             if endpoint.tls:
                 context = context or endpoint.context or client_context(endpoint.ca_file)

@@ -24,7 +24,7 @@ MOST_TOGETHER: Final = 32
 
 
 class Departures:
-    """Of one event loop. Whoever adds to `woken` or `waiting` calls `soon` unless it `is_due`."""
+    """Of one event loop. Whoever adds to `woken`, `waiting` or `unflushed` calls `soon` unless it `is_due`."""
 
     def __init__(self, loop: Any) -> None:
         self._run_callback = loop.run_callback
@@ -32,6 +32,8 @@ class Departures:
         self.woken: deque[Any] = deque()
         #: Requests: (connection, bytes, call).
         self.waiting: list[tuple[Any, bytes, Call]] = []
+        #: Connections that keep their requests in order themselves, and send them in `flush`.
+        self.unflushed: list[Any] = []
         self.is_due = False
 
     def soon(self) -> None:
@@ -51,6 +53,10 @@ class Departures:
             self._leave()
 
     def _leave(self) -> None:
+        if self.unflushed:
+            unflushed, self.unflushed = self.unflushed, []
+            for connection in unflushed:
+                connection.flush()
         leaving = self.waiting[:]
         self.waiting.clear()
         for connection, data, call in leaving:
