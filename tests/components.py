@@ -29,6 +29,7 @@ PACKAGES = {
     "prometheus": "prometheus",
     "docker-compose": "docker-compose",
     "nginx": "nginx",
+    "haproxy": "haproxy",
     "curl": "curl",
     "openssl": "openssl",
     "node": "nodejs",

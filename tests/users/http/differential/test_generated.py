@@ -1,4 +1,7 @@
-"""The same generated scripts on Locust's FastHttpUser and ours: requests, responses, events and counts agree."""
+"""The same generated scripts on Locust's FastHttpUser and ours: requests, responses, events and counts agree.
+
+Ours runs them over HTTP/1.1 and over HTTP/2.
+"""
 
 from collections.abc import Iterator
 from typing import Any
@@ -7,12 +10,14 @@ import locust
 import pytest
 
 from swarmproof.users.http import FastHttpUser
+from tests.users.http.differential.http2_server import Http2RecordingServer
 from tests.users.http.differential.running import run, script_names
 from tests.users.http.differential.scripts import generate
 from tests.users.http.differential.server import RecordingServer, Seen
 
 # Row "`response.error`".
 ERRORS = {"BadStatus": "LocustBadStatusCode", "TooManyRedirects": "RetriesExceeded"}
+FRAMING = ("connection", "transfer-encoding", "x-request-id")
 
 
 def comparable_request(seen: Seen) -> Seen:
@@ -31,6 +36,24 @@ def comparable_event(event: dict[str, Any], step: str) -> dict[str, Any]:
         "start_time": event["start_time"] > 1e9,
         "url": None if "params=" in step else event["url"],  # row "`response.url`"
     }
+
+
+class Http2User(FastHttpUser):
+    abstract = True
+    http2 = True
+
+
+def without_framing(value: Any, port: int) -> Any:
+    """Remove the server's port, and what HTTP/2 lacks: the case of header names and the headers of a connection."""
+    if isinstance(value, list | tuple):
+        if len(value) == 2 and str(value[0]).lower() in FRAMING:
+            return FRAMING
+        is_field = type(value) is tuple and len(value) == 2 and isinstance(value[0], str)
+        parts = [value[0].lower(), value[1]] if is_field else value
+        return [part for one in parts if (part := without_framing(one, port)) is not FRAMING]
+    if isinstance(value, dict):
+        return {repr(without_framing(key, port)): without_framing(one, port) for key, one in value.items() if key not in FRAMING}
+    return value.replace(f":{port}", ":PORT") if isinstance(value, str) else value
 
 
 def observe(base: type, server: RecordingServer, seed: int) -> Iterator[dict[str, Any]]:
@@ -60,11 +83,15 @@ def observe(base: type, server: RecordingServer, seed: int) -> Iterator[dict[str
 )
 def test_generated_scripts_behave_alike(seeds: range) -> None:
     requests = 0
-    with RecordingServer() as server:
+    with RecordingServer() as server, Http2RecordingServer() as http2_server:
         for seed in seeds:
             settings, steps = generate(seed)
             theirs, ours = (list(observe(base, server, seed)) for base in (locust.FastHttpUser, FastHttpUser))
-            for step, expected, found in zip(steps, theirs, ours, strict=True):
+            over_http2 = list(observe(Http2User, http2_server, seed))
+            for step, expected, found, second in zip(steps, theirs, ours, over_http2, strict=True):
                 assert found == expected, f"seed {seed}, {settings}:\n{step}"
+                assert without_framing(second, http2_server.server_port) == without_framing(
+                    expected, server.server_port
+                ), f"seed {seed}, {settings}:\n{step}"
                 requests += len(found["requests"])
     assert requests > 10 * len(seeds)

@@ -1,0 +1,1 @@
+"""`http2 = True` against real servers and against peers that misbehave."""

@@ -1,0 +1,154 @@
+"""A peer that breaks HTTP/2, stalls or leaves gives a named failure, and never a success."""
+
+from contextlib import contextmanager, suppress
+
+import gevent
+import pytest
+from gevent.server import StreamServer
+
+from swarmproof.load.connections._http2 import MAX_MOVES
+from swarmproof.protocols._http2 import frames
+from swarmproof.protocols._http2.frames import DATA, END_HEADERS, END_STREAM, HEADERS, frame, number_frame
+from swarmproof.records import violations
+from swarmproof.records.evidence import Evidence
+from swarmproof.records.recorder import recorder
+from tests.load.in_process import in_process
+from tests.users.http.http2.servers import Http2User
+
+CLOSE = None
+#: Enough for every limit, and bounded.
+REPEATS = 3_000
+
+
+class Impatient(Http2User):
+    abstract = True
+    network_timeout = 0.5
+    max_body_bytes = 1_000_000
+
+
+def head(stream_id, flags=0):
+    return frame(HEADERS, END_HEADERS | flags, stream_id, b"\x88")
+
+
+def goaway(last_id):
+    return frame(frames.GOAWAY, 0, 0, last_id.to_bytes(4) + bytes(4))
+
+
+def fine(stream_id):
+    return [head(stream_id, END_STREAM)]
+
+
+def slowly(data):
+    for _ in range(REPEATS):
+        gevent.sleep(0.01)
+        yield data
+
+
+@contextmanager
+def peer(*answers):
+    """Each request gets the next answer, and the last one is repeated. Yields a user and each request's connection."""
+    asked = []
+
+    def handle(sock, address):
+        with suppress(ConnectionError), sock.makefile("rb") as file:
+            file.read(len(frames.PREFACE))
+            sock.sendall(frame(frames.SETTINGS, 0, 0))
+            while start := file.read(9):
+                size_and_kind, _, stream_id = frames.FRAME_HEAD.unpack(start)
+                file.read(size_and_kind >> 8)
+                if size_and_kind & 255 == HEADERS:
+                    asked.append(address)
+                    for data in answers[min(len(asked), len(answers)) - 1](stream_id):
+                        if data is CLOSE:
+                            return
+                        sock.sendall(data)
+
+    server = StreamServer(("127.0.0.1", 0), handle, spawn=100)
+    server.start()
+    try:
+        with in_process(Impatient, f"http://127.0.0.1:{server.server_port}") as (user, _):
+            yield user, asked
+    finally:
+        server.stop(timeout=0)
+
+
+@pytest.fixture(autouse=True)
+def records(monkeypatch):
+    monkeypatch.setattr(recorder, "violations", violations.ViolationLog())
+    monkeypatch.setattr(recorder, "evidence", Evidence())
+
+
+CASES = {
+    "garbage": (lambda _: [b"HTTP/1.1 200 OK\r\n\r\n"], "Malformed"),
+    "endless headers": (
+        lambda n: [frame(HEADERS, 0, n, b"\x88"), *[frame(frames.CONTINUATION, 0, n, bytes(999))] * REPEATS],
+        "Malformed",
+    ),
+    "no status": (lambda n: [frame(HEADERS, END_HEADERS | END_STREAM, n)], "Malformed"),
+    "an endless body": (lambda n: [head(n), *[frame(DATA, 0, n, bytes(500))] * REPEATS], "TooLarge"),
+    "a short body": (lambda n: [frame(HEADERS, END_HEADERS | END_STREAM, n, b"\x88\x0f\x0d\x019")], "StreamReset"),
+    "a reset without an error": (lambda n: [head(n), number_frame(frames.RST_STREAM, n, 0)], "StreamReset"),
+    "a close in the body": (lambda n: [head(n), frame(DATA, 0, n, b"a"), CLOSE], "ConnectionLost"),
+    "a close after accepting it": (lambda n: [goaway(n), CLOSE], "ConnectionLost"),
+    "silence": (lambda _: [], "ReplyTimeout"),
+    "only pings": (lambda _: slowly(frame(frames.PING, 0, 0, bytes(8))), "ReplyTimeout"),
+}
+
+
+@pytest.mark.parametrize("name", CASES)
+def test_the_failure_is_named(name):
+    answer, expected = CASES[name]
+    with peer(answer) as (user, asked):
+        response = user.client.post("/")
+    assert (type(response.error).__name__, response.status_code, len(asked)) == (expected, 0, 1)
+    assert len(recorder.violations.examples) == (expected == "Malformed")
+
+
+def test_empty_frames_are_no_progress_but_a_slow_body_is():
+    def dripping(data, count):
+        def answer(n):
+            yield head(n)
+            yield from (one for one, _ in zip(slowly(frame(DATA, 0, n, data)), range(count), strict=False))
+            yield frame(DATA, END_STREAM, n)
+
+        return answer
+
+    with peer(dripping(b"a", 80), dripping(b"", REPEATS)) as (user, _):
+        assert user.client.get("/").content == b"a" * 80
+        assert type(user.client.post("/").error).__name__ == "ReplyTimeout"
+
+
+def test_a_silent_connection_is_replaced():
+    with peer(lambda _: [], fine) as (user, asked):
+        assert [user.client.get("/").status_code for _ in range(2)] == [0, 200]
+    assert len(set(asked)) == 2
+
+
+def test_a_request_that_was_not_processed_moves_a_bounded_number_of_times():
+    with peer(lambda _: [goaway(0)], fine, lambda n: [goaway(max(0, n - 2))]) as (user, asked):
+        assert (user.client.post("/").status_code, len(set(asked))) == (200, 2)
+        assert type(user.client.post("/").error).__name__ == "Unprocessed"
+    assert (len(asked), recorder.evidence.observed) == (3 + MAX_MOVES, {})
+
+
+@pytest.mark.parametrize(("method", "status", "resends"), [("GET", 200, ["request sent again"]), ("POST", 0, [])])
+def test_only_an_idempotent_request_is_sent_again_after_a_lost_connection(method, status, resends):
+    with peer(fine, lambda _: [CLOSE], fine) as (user, _):
+        assert [user.client.request(method, "/").status_code for _ in range(2)] == [200, status]
+    assert [kind for kind, _ in recorder.evidence.observed] == resends
+
+
+def test_a_cut_stream_raises_and_fails_its_request():
+    with peer(lambda n: [head(n), frame(DATA, 0, n, b"a"), number_frame(frames.RST_STREAM, n, 2)]) as (user, _):
+        response = user.client.get("/", stream=True)
+        with pytest.raises(Exception, match="INTERNAL_ERROR"):
+            response.read()
+        assert type(response.error).__name__ == "StreamReset"
+
+
+def test_a_stopped_greenlet_leaves_the_connection_to_the_others():
+    with peer(lambda _: [], lambda n: [*fine(n - 2), *fine(n)]) as (user, asked):
+        with gevent.Timeout(0.1, False):
+            user.client.get("/")
+        assert (user.client.get("/").status_code, len(set(asked))) == (200, 1)
+    assert not recorder.violations.examples

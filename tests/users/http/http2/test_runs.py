@@ -1,0 +1,68 @@
+"""Whole runs with a ledger over HTTP/2: the counts are those of the server's log, also under faults."""
+
+from collections import Counter
+
+import pytest
+
+from swarmproof import run_plan
+from tests.components import require
+from tests.users.http.http2.servers import NODE_SERVER, node_log
+
+USERS = 4
+SCRIPT = """
+import json
+from locust import constant, task
+from swarmproof import FastHttpUser, Ledger
+
+def stored(_):
+    return [ref for what, ref in map(json.loads, open({log!r})) if what == "stored"]
+
+orders = Ledger("orders", read=stored)
+
+class Customer(FastHttpUser):
+    http2 = True
+    wait_time = constant(0.03)
+
+    @task
+    def order(self):
+        for path in {paths!r}:
+            with orders.write() as ref:
+                self.client.post(f"{{path}}?ref={{ref}}", name=path)
+"""
+
+
+def run(folder, paths, seconds, **more):
+    log = folder / "node.log"
+    log.touch()
+    (folder / "locustfile.py").write_text(SCRIPT.format(log=str(log), paths=paths))
+    command = [require("node"), str(NODE_SERVER), "{port}", str(log)]
+    target = {"kind": "command", "name": "app", "command": command, "host": "http://127.0.0.1:{port}", "ready": "tcp"}
+    load = {"locustfile": str(folder / "locustfile.py"), "users": USERS, "run_time": seconds}
+    return run_plan({"target": [target], "load": load}, out=folder / "runs", timeout=120, **more)
+
+
+@pytest.mark.slow
+def test_a_refused_stream_is_not_applied_and_a_reset_one_is_indeterminate(tmp_path):
+    result = run(tmp_path, ["/store", "/store", "/refuse", "/reset"], 2)
+    ledger, log = result.ledgers["orders"], Counter(what for what, _ in node_log(tmp_path))
+    assert ledger.refused == result.requests["POST /refuse"].failed > USERS
+    assert 0 <= log["refused"] - ledger.refused <= USERS
+    assert 0 <= ledger.indeterminate - result.requests["POST /reset"].failed <= USERS
+    assert (ledger.verdict, ledger.found, ledger.lost) == ("valid", log["stored"], 0)
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    ("fault", "outage_s"),
+    [("kill app @3s restart 2s", 2), ("pause app @3s for 2s", 2), ("rolling-restart app @3s", 0)],
+)
+@pytest.mark.parametrize("workers", [None, 2])
+def test_the_counts_under_a_fault_equal_the_log(tmp_path, fault, outage_s, workers):
+    result = run(tmp_path, ["/store"], 10, faults=[fault], workers=workers)
+    ledger, stored, requests = result.ledgers["orders"], len(node_log(tmp_path)), result.requests["POST /store"]
+    assert result.verdict == "valid", result.reason
+    assert (ledger.found, ledger.acknowledged) == (stored, requests.count - requests.failed - requests.unknown)
+    assert ledger.acknowledged <= stored <= ledger.acknowledged + ledger.indeterminate
+    assert ledger.indeterminate <= USERS * (2 if "kill" in fault else 1), "GOAWAY leaves no write in doubt"
+    assert (requests.failed > 0) == ("pause" not in fault)
+    assert outage_s - 0.3 <= result.outages[0].outage_s < outage_s + 2.5
