@@ -39,7 +39,7 @@ class Http2RecordingServer(RecordingServer):
     def _respond(self, peer: Any, stream_id: int, request: Seen) -> None:
         self.seen.append(request)
         wanted = dict(re.findall(r"/(\w+)-(\w+)", urlsplit(request.target).path))
-        has_length = wanted.pop("framing", None) is None
+        has_length = wanted.pop("framing", None) in ((None, "chunked") if request.method == "HEAD" else (None,))
         file = io.BytesIO(self.response(request, wanted))
         status = file.readline().split()[1]
         fields = [(name.lower(), value) for name, value in parse_headers(file).items()]

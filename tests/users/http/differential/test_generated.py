@@ -52,7 +52,11 @@ def without_framing(value: Any, port: int) -> Any:
         parts = [value[0].lower(), value[1]] if is_field else value
         return [part for one in parts if (part := without_framing(one, port)) is not FRAMING]
     if isinstance(value, dict):
-        return {repr(without_framing(key, port)): without_framing(one, port) for key, one in value.items() if key not in FRAMING}
+        return {
+            repr(without_framing(key, port)): without_framing(one, port)
+            for key, one in value.items()
+            if key not in FRAMING
+        }
     return value.replace(f":{port}", ":PORT") if isinstance(value, str) else value
 
 
