@@ -1,7 +1,8 @@
 """Load testing with fault injection and correctness checks, built on Locust.
 
 Running plans
-    run_plan       runs a plan and returns a RunResult, with CheckResult, RequestStats, Percentiles and Outage
+    run_plan       runs a plan and returns a RunResult, with CheckResult, RequestStats, Percentiles, MetricStats
+                   and Outage
     PlanError, OverrideError, RunError, RunTimeout  its errors
 
 Custom protocols
@@ -19,6 +20,8 @@ Built-in protocols
 Load
     Feed           the rows of a CSV or JSON lines file, each given to one user across all workers (any Locust user)
     FeedUsedUp     raised when no row is left; it stops the user that asked
+    Metric         a series of numbers that a script measures, with percentiles and thresholds (any Locust user)
+    group          times a block of several requests
     RateShape      a load shape whose stages are request rates
 
 Applications
@@ -49,6 +52,7 @@ if TYPE_CHECKING:
     from swarmproof.api.result import (
         CheckResult,
         LedgerResult,
+        MetricStats,
         Outage,
         Percentiles,
         RequestStats,
@@ -57,6 +61,7 @@ if TYPE_CHECKING:
     )
     from swarmproof.api.runner import run_plan
     from swarmproof.judge import check_history
+    from swarmproof.load._metrics import Metric, group
     from swarmproof.load.feeds.errors import FeedUsedUp
     from swarmproof.load.feeds.feed import Feed
     from swarmproof.load.timing.rate_shape import RateShape
@@ -90,6 +95,8 @@ __all__ = [
     "FramedUser",
     "Ledger",
     "LedgerResult",
+    "Metric",
+    "MetricStats",
     "NotDone",
     "Operation",
     "Outage",
@@ -112,6 +119,7 @@ __all__ = [
     "WebSocketRpcUser",
     "WebSocketToolsUser",
     "check_history",
+    "group",
     "invariant",
     "read_jsonl",
     "run_plan",
@@ -121,6 +129,7 @@ _HOMES = {
     "run_plan": "api.runner",
     "CheckResult": "api.result",
     "LedgerResult": "api.result",
+    "MetricStats": "api.result",
     "Outage": "api.result",
     "ServiceStats": "api.result",
     "Percentiles": "api.result",
@@ -138,6 +147,8 @@ _HOMES = {
     "FixedRequest": "users.http",
     "FramedUser": "users.framed",
     "Ledger": "workloads.ledger.ledger",
+    "Metric": "load._metrics",
+    "group": "load._metrics",
     "Operation": "records.operations",
     "NotDone": "stores.store",
     "RaftKvUser": "users.kv.raft",

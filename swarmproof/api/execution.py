@@ -10,7 +10,16 @@ from typing import Any, Final
 
 from pydantic import TypeAdapter
 
-from swarmproof.api.result import CheckResult, LedgerResult, Outage, Percentiles, RequestStats, RunResult, ServiceStats
+from swarmproof.api.result import (
+    CheckResult,
+    LedgerResult,
+    MetricStats,
+    Outage,
+    Percentiles,
+    RequestStats,
+    RunResult,
+    ServiceStats,
+)
 from swarmproof.faults.schedule import FaultMistake
 from swarmproof.fleet._startup.launch import Launch
 from swarmproof.network.proxy.toxics import ToxicMistake
@@ -20,6 +29,7 @@ from swarmproof.plan.for_locustfile import text_for_locustfile
 from swarmproof.plan.overrides import Overrides, override
 from swarmproof.plan.schema import Plan, built_in_plans, load_plan, parse_plan
 from swarmproof.plan.toml import dump_toml
+from swarmproof.records._metric_store import MetricInfo
 from swarmproof.records.latency import Summary
 from swarmproof.records.run_directory import REPORT_HTML
 from swarmproof.redaction import redact
@@ -129,8 +139,21 @@ def _result(exit_code: int, contents: Contents) -> RunResult:
         ledgers=TypeAdapter(dict[str, LedgerResult]).validate_python(ledgers_of(contents.verdict)),
         observations=tuple(map(dict, result.observations)),
         unplanned_outages=tuple(map(dict, _unplanned_outages(contents))),
+        metrics={info.name: _metric_stats(info) for info in latency.metrics.all()},
         directory=directory,
         report=directory / REPORT_HTML if (directory / REPORT_HTML).is_file() else None,
+    )
+
+
+def _metric_stats(info: MetricInfo) -> MetricStats:
+    values, scale = info.values(), 1000 if info.is_time else 1
+    figures = (values.figure(which) for which in ("min", "mean", 1, 5, 10, 50, 90, 95, 99, "max"))
+    return MetricStats(
+        "ms" if info.is_time else info.unit,
+        values.complete.count,
+        values.failed,
+        values.unfinished,
+        *(math.nan if figure is None else figure * scale for figure in figures),
     )
 
 

@@ -52,6 +52,29 @@ class RequestStats:
 
 
 @dataclass(frozen=True)
+class MetricStats:
+    """The values of one metric or group. Times are in milliseconds, and then `unit` is "ms".
+
+    `count` and the figures cover a group's completed blocks only. Without any, the figures are NaN.
+    """
+
+    unit: str
+    count: int
+    failed: int
+    unfinished: int
+    min: float
+    mean: float
+    p1: float
+    p5: float
+    p10: float
+    p50: float
+    p90: float
+    p95: float
+    p99: float
+    max: float
+
+
+@dataclass(frozen=True)
 class Outage:
     """What one fault cost the clients: the main columns of outages.csv. None means not measured."""
 
@@ -141,6 +164,8 @@ class RunResult:
     observations: tuple[dict[str, Any], ...] = ()
     #: The outages that no fault caused, each with `name`, `symptom`, `from_s`, `to_s` and `has_ended`.
     unplanned_outages: tuple[dict[str, Any], ...] = ()
+    #: The script's metrics and groups, and the built-in ones, by name.
+    metrics: dict[str, MetricStats] = field(default_factory=dict)
 
     @property
     def ok(self) -> bool:

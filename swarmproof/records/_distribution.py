@@ -18,8 +18,9 @@ LARGEST: Final = 1e100
 _LEAST_EXPONENT: Final = -101
 _LEAST_DIGITS: Final = 1000
 _KEYS_PER_DECADE: Final = 9000
-#: Distributions that wait until they are merged: many at once cost less than each.
+#: Distributions wait until they are merged, since many at once cost less than each; but no merge should take long.
 _MERGE_AT: Final = 64
+_MERGE_AT_BYTES: Final = 65_536
 
 _Ints = NDArray[np.int64]
 #: Keys, counts, minimum, maximum and sum.
@@ -86,9 +87,29 @@ class Distribution:
         position = min(int(np.searchsorted(np.cumsum(self.counts), rank)), len(self.keys) - 1)
         return min(max(_value_of(int(self.keys[position])), self.minimum), self.maximum)
 
+    def figure(self, which: str | float) -> float:
+        """Return "mean", "min", "max" or a percentile. There must be a value."""
+        if isinstance(which, str):
+            return {"mean": self.mean, "min": self.minimum, "max": self.maximum}[which]
+        return self.percentile(which)
+
+    def above(self, limit: float) -> "Distribution":
+        """Return the values above `limit`. If that is only a part, its minimum and sum are those of rounded values."""
+        if self.minimum > limit:
+            return self
+        if self.maximum <= limit:
+            return Distribution()
+        first = min(int(np.searchsorted(self.keys, _keys_of(np.array([limit]))[0], "right")), len(self.keys) - 1)
+        keys, counts = self.keys[first:], self.counts[first:]
+        values = np.clip([_value_of(key) for key in keys.tolist()], limit, self.maximum)
+        return Distribution(keys, counts, float(values[0]), self.maximum, float(values @ counts))
+
     def pack(self) -> Packed:
         keys, counts = self.keys.astype("<i4").tobytes(), self.counts.astype("<u4").tobytes()
         return keys, counts, self.minimum, self.maximum, self.sum
+
+
+_EMPTY: Final = Distribution()
 
 
 def checked(packed: Sequence[object]) -> Packed:
@@ -106,17 +127,23 @@ def checked(packed: Sequence[object]) -> Packed:
 class DistributionSum:
     """Adds up any number of packed distributions."""
 
-    __slots__ = ("_merged", "_waiting")
+    __slots__ = ("_merged", "_waiting", "_waiting_bytes")
 
     def __init__(self) -> None:
-        self._merged = Distribution()
+        self._merged = _EMPTY
         self._waiting: list[Packed] = []
+        self._waiting_bytes = 0
 
     def add(self, packed: Packed) -> None:
         if packed[0]:
             self._waiting.append(packed)
-            if len(self._waiting) >= _MERGE_AT:
+            self._waiting_bytes += len(packed[0])
+            if len(self._waiting) >= _MERGE_AT or self._waiting_bytes >= _MERGE_AT_BYTES:
                 self.distribution()
+
+    def pack(self) -> Packed:
+        is_single = len(self._waiting) == 1 and self._merged is _EMPTY
+        return self._waiting[0] if is_single else self.distribution().pack()
 
     def distribution(self) -> Distribution:
         if self._waiting:
@@ -128,5 +155,5 @@ class DistributionSum:
             added = np.bincount(places, np.concatenate([old.counts, np.frombuffer(b"".join(counts), "<u4")]))
             extremes = min(old.minimum, *minima), max(old.maximum, *maxima)
             self._merged = Distribution(unique, added.astype(np.int64), *extremes, math.fsum((old.sum, *sums)))
-            self._waiting = []
+            self._waiting, self._waiting_bytes = [], 0
         return self._merged

@@ -11,6 +11,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple
 
+from swarmproof.records._lineage import note_failure
 from swarmproof.records._observations import Observation
 from swarmproof.records._stream_waits import StreamWaits
 from swarmproof.redaction import redact
@@ -70,6 +71,8 @@ def shortage_in(error: BaseException | None) -> str:
 def note_loss(greenlet: Any, at_ns: int | None) -> None:
     """The last request of this greenlet's user has failed, which was written down at this time; None: it has not."""
     greenlet.lost_request_ns = at_ns
+    if at_ns is not None:
+        note_failure(greenlet, at_ns)
 
 
 def loss_of(greenlet: Any) -> int | None:

@@ -20,6 +20,7 @@ from typing import Any
 import msgpack
 
 from swarmproof.records._load_info import LoadInfo
+from swarmproof.records._metric_store import MetricStore
 from swarmproof.records._run_info import read_run_info
 from swarmproof.records._salvage import files_in, salvaging
 from swarmproof.records.clock import Reading, read_clock, shift_ns
@@ -127,6 +128,8 @@ class LatencyStore:
         self._unanswered: dict[str, Total] = {}
         #: What the processes know of themselves.
         self.evidence = Evidence()
+        #: The series that are not requests. No other method counts them.
+        self.metrics = MetricStore()
 
     @classmethod
     def load(
@@ -170,6 +173,7 @@ class LatencyStore:
             first_ns, last_ns = span
             self._samples_ns = joined(self._samples_ns, (first_ns + exact_ns, last_ns + exact_ns))
         self.evidence.add(delta.get("evidence", {}), shift_s)
+        self.metrics.add(delta.get("metrics", {}), shift_s)
         if self._name_limit is None and "names" in delta:  # runs of earlier releases keep all their names
             limit, protected = delta["names"]
             self._name_limit = RequestNames(FLEET_FACTOR * int(limit), protected)

@@ -36,7 +36,8 @@ _NS_PER_US = 1_000
 #: "clock": a reading; "operations": operation -> second -> [[ok, failed, unknown, cancelled], packed response, packed
 #: service]; "span": [when the first was due, when the last ended] in ns, None when nothing ended; where there are any,
 #: "waits": operation -> second -> [packed response, packed service] of the cancelled ones, until their users were
-#: stopped; "evidence": see `swarmproof.records.evidence`; "names": [limit, protected] of `RequestNames`.
+#: stopped; "evidence": see `swarmproof.records.evidence`; "names": [limit, protected] of `RequestNames`;
+#: "metrics": see `MetricRecorder.take`.
 Delta = dict[str, Any]
 
 

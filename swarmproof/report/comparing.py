@@ -7,6 +7,7 @@ from typing import Any, Final
 from swarmproof.outages.recovery import WORDS
 from swarmproof.records.latency import LatencyStore
 from swarmproof.records.ledgers import LEDGER
+from swarmproof.report._compared_metrics import MetricPair, compared_metrics
 from swarmproof.report.contents import Contents
 from swarmproof.report.json_values import is_number
 from swarmproof.report.ledgers import compared_ledgers
@@ -71,9 +72,11 @@ class Comparison:
     notes: list[str]
     #: Rows of a count's name and its value in each run.
     ledgers: list[list[str]] = field(default_factory=list)
+    metrics: list[MetricPair] = field(default_factory=list)
 
     def to_json(self) -> dict[str, Any]:
-        return {name: value for name, value in asdict(self).items() if value or name != "ledgers"} | {"about": HONESTY}
+        optional = ("ledgers", "metrics")
+        return {key: value for key, value in asdict(self).items() if value or key not in optional} | {"about": HONESTY}
 
 
 def compare(a: Contents, b: Contents) -> Comparison:
@@ -86,6 +89,7 @@ def compare(a: Contents, b: Contents) -> Comparison:
     notes = [f"A: {note}" for note in a.notes] + [f"B: {note}" for note in b.notes]
     if not common:
         notes.append("the runs have no operation in common, so there are no percentiles to compare")
+    metrics, about_metrics = compared_metrics(a.latency, b.latency)
     return Comparison(
         identity(a),
         identity(b),
@@ -95,8 +99,9 @@ def compare(a: Contents, b: Contents) -> Comparison:
         [name for name in theirs if name not in ours],
         _recovery(a, b),
         _checks(a, b),
-        notes,
+        notes + about_metrics,
         compared_ledgers(a.verdict, b.verdict),
+        metrics,
     )
 
 

@@ -7,6 +7,7 @@ from rich.text import Text
 
 from swarmproof.records.faults import FaultRecord
 from swarmproof.records.run_directory import REPORT_HTML, RunDirectory
+from swarmproof.report._metrics import metric_lines
 from swarmproof.report.breakers import breaker_lines
 from swarmproof.report.contents import Contents, read_contents
 from swarmproof.report.ledgers import ledger_lines
@@ -59,12 +60,14 @@ def _writable(text: str, encoding: str) -> str:
         return text
 
 
-def report_lines(contents: Contents, *, with_races: bool = True) -> list[Line]:
+def report_lines(contents: Contents, *, with_races: bool = True, with_metrics: bool = True) -> list[Line]:
     summaries = [contents.latency.summary(name) for name in names_with_total(contents.latency)]
     lines: list[Line] = [("", text) for text in table_lines(summaries)]
     if lines:
         lines[0] = "bold", lines[0][1]
         lines.append(("", ""))
+    if with_metrics and (metrics := metric_lines(contents.latency.metrics)):
+        lines += [("bold", metrics[0]), *(("", text) for text in metrics[1:]), ("", "")]
     lines += failed_lines(contents.failures)
     lines += [_fault(contents, fault) for fault in contents.faults]
     lines += outage_lines({name: spread.to_json() for name, spread in contents.info.recovery.items()})

@@ -166,6 +166,7 @@ def read_contents(run: RunDirectory) -> Contents:
     _leave_out_warm_up(contents)
     if not contents.latency.operations():
         contents.notes.append("no response times were recorded, so there are no percentiles")
+    contents.notes += contents.latency.metrics.notes()
     nothing: tuple[Counter[tuple[str, str]], list[Violation]] = (Counter(), [])
     counts, contents.examples = _read(contents, "violations", lambda: read_violations(run), nothing)
     contents.violations = dict(counts)

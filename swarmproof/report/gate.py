@@ -17,14 +17,25 @@ from typing import Any, Final
 
 from swarmproof.exit_codes import EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.judge._rules import FAILED_REQUESTS, NOTED
-from swarmproof.judge.checks.limits import PERCENTILES, RECOVERY, SUBJECT, Stretch, _timed_names, find_operation
+from swarmproof.judge.checks._limit_names import find_metric, why_unusable
+from swarmproof.judge.checks.limits import (
+    PERCENTILES,
+    RECOVERY,
+    SUBJECT,
+    Stretch,
+    _metric_figure,
+    _timed_names,
+    find_operation,
+)
 from swarmproof.outages.recovery import SECONDS
 from swarmproof.records.histogram import Histogram, merge
 from swarmproof.records.latency import RESPONSE, LatencyStore
+from swarmproof.report import variation
+from swarmproof.report._compared_metrics import are_alike, metric_stretches
+from swarmproof.report._metrics import shown
 from swarmproof.report.contents import NS_PER_S, Contents
-from swarmproof.report.numbers import count, in_words
+from swarmproof.report.numbers import count, in_words, some
 from swarmproof.report.variation import (
-    LEAST_BEYOND,
     LEAST_STRETCH_S,
     LEAST_STRETCHES,
     MOST_STRETCHES,
@@ -65,7 +76,7 @@ class Change:
     by: float
 
     def limit(self, base: float) -> float:
-        return base + self.by if self.metric in _SHARES else base * (1 + self.by)
+        return base + self.by if self.metric in _SHARES else base * (1 + (self.by if base >= 0 else -self.by))
 
     def exceeded(self, base: float, measured: float) -> bool:
         return measured > self.limit(base) if self.above else measured < self.limit(base)
@@ -147,10 +158,12 @@ def _why_flattered(change: Change, base: Contents, run: Contents, *, is_limited:
     if change.metric in (*_SHARES, RECOVERY):
         return ""
     shares, sizes = [], []
+    # Which requests a metric depends on is not known, so all of them count.
+    operation = None if find_metric(run.latency, change.operation) else change.operation
     for store in (base.latency, run.latency):
-        names = [find_operation(store.operations(), change.operation)] if change.operation else _timed_names(store)
+        names = [find_operation(store.operations(), operation)] if operation else _timed_names(store)
         sizes.append(max(1, sum(sum(store.outcomes(name)[:3]) for name in names)))
-        failed = sum(store.outcomes(name)[1] for name in (names if change.operation else [None]))
+        failed = sum(store.outcomes(name)[1] for name in (names if operation else [None]))
         shares.append(min(1.0, failed / sizes[-1]))
     before, after = shares
     result = run.result
@@ -174,10 +187,13 @@ def _judge(change: Change, base: Contents, run: Contents) -> Outcome:
         needed = f"this requires {LEAST_STRETCHES} faults with a measured recovery in each run"
         return _decide(change, whole, [before, after], needed, blur)
     stores, operation = (base.latency, run.latency), change.operation
+    if operation is not None and any(find_metric(store, operation) for store in stores):
+        return _judge_metric(change, operation, stores)
     names = [None if operation is None else find_operation(store.operations(), operation) for store in stores]
     if change.operation is not None and None in names:
         if names == [None, None]:
-            known = ", ".join(sorted({*base.latency.operations(), *run.latency.operations()})) or "none"
+            metrics = {info.name for store in stores for info in store.metrics.all()}
+            known = ", ".join(sorted({*base.latency.operations(), *run.latency.operations(), *metrics})) or "none"
             raise GateError(f"{change.text!r}: neither run has that operation; choose from {known}")
         lacking = "base" if names[0] is None else "run"
         return Outcome(change.text, UNKNOWN, f"{change.text}: the {lacking} has no such operation")
@@ -198,6 +214,32 @@ def _judge(change: Change, base: Contents, run: Contents) -> Outcome:
     return _decide(change, whole, parts, needed, sizes=sizes)
 
 
+def _judge_metric(change: Change, wanted: str, stores: Sequence[LatencyStore]) -> Outcome:
+    """Judge a limit on a metric or group, whose figures are those of a threshold."""
+    infos, whole, parts, sizes = [], [], [], []
+    for which, store in zip(("base", "run"), stores, strict=True):
+        if (info := find_metric(store, wanted)) is None:
+            return Outcome(change.text, UNKNOWN, f"{change.text}: the {which} has no such metric")
+        if why := why_unusable(store, wanted, info, change.metric):
+            raise GateError(f"{change.text!r}: {why}")
+        if store.metrics.has_dropped(info):
+            return Outcome(change.text, UNKNOWN, f"{change.text}: the {which} had too many metrics, and dropped values")
+        values, span = info.values(), store.span()
+        infos.append(info)
+        whole.append(_metric_figure(values, change.metric, span.end_s - span.begin_s, is_upper_limit=change.above))
+        parts.append(metric_stretches(store, info.name, change.metric, is_upper_limit=change.above))
+        sizes.append(values.complete.count + values.failed)
+    if not are_alike(*infos):
+        return Outcome(change.text, UNKNOWN, f"{change.text}: the runs have different units or kinds for it")
+    least = math.ceil(round(_least_samples(change.metric), 6))
+    if change.metric in PERCENTILES and sizes[1] < least:
+        whole[1] = None
+    needed = (
+        f"each run needs {LEAST_STRETCHES} intervals of {LEAST_STRETCH_S} s or more, with {some(least, 'value')} each"
+    )
+    return _decide(change, whole, parts, needed, sizes=sizes, is_time=infos[0].is_time)
+
+
 def _decide(
     change: Change,
     whole: Sequence[float | None],
@@ -206,12 +248,13 @@ def _decide(
     blur: float = 0.0,
     *,
     sizes: Sequence[int] = (),
+    is_time: bool = True,
 ) -> Outcome:
     base, measured = whole
     inconclusive = Outcome(change.text, UNKNOWN, f"{change.text}: too little data; {needed}", base, measured)
     if base is None or measured is None or len(parts[0]) < LEAST_STRETCHES:
         return inconclusive
-    text = f"{change.text}: {_shown(change, measured)}, {_compared(change, base, measured)}"
+    text = f"{change.text}: {_shown(change, measured, is_time=is_time)}, {_compared(change, base, measured, is_time=is_time)}"
     exceeded = change.exceeded(base, measured)
     if exceeded and abs(measured - change.limit(base)) > SURE_Z * _noise(change, base, parts[0], sizes) + blur:
         return Outcome(change.text, FAILED, text, base, measured)
@@ -295,7 +338,7 @@ def _times(store: LatencyStore, name: str | None, start: int | None = None, end:
 
 
 def _least_samples(metric: str) -> float:
-    return LEAST_BEYOND / (1 - PERCENTILES[metric] / 100) if metric in PERCENTILES else 1
+    return variation._least_samples(PERCENTILES.get(metric))
 
 
 def _figure(metric: str, histogram: Histogram, outcomes: Sequence[int], length_s: float) -> float | None:
@@ -322,14 +365,16 @@ def _recoveries(*runs: Contents) -> list[list[float]]:
     return [[] for _ in runs]
 
 
-def _shown(change: Change, value: float) -> str:
+def _shown(change: Change, value: float, *, is_time: bool) -> str:
     if change.metric in _SHARES:
         return f"{value:.2%}"
-    return f"{value:.4g}/s" if change.metric == "rate" else in_words(value)
+    if change.metric == "rate":
+        return f"{value:.4g}/s"
+    return in_words(value) if is_time and value >= 0 else shown(value, is_time=is_time)
 
 
-def _compared(change: Change, base: float, measured: float) -> str:
-    was = f"baseline {_shown(change, base)}"
+def _compared(change: Change, base: float, measured: float, *, is_time: bool) -> str:
+    was = f"baseline {_shown(change, base, is_time=is_time)}"
     if change.metric in _SHARES or not base:
         return was
-    return f"{was} ({measured / base - 1:+.1%})"
+    return f"{was} ({(measured - base) / abs(base):+.1%})"

@@ -15,6 +15,7 @@ from swarmproof.records._resource_notes import RACE_KINDS, UNTRIED_RACE
 from swarmproof.records._run_info import Machine
 from swarmproof.records.ledgers import LEDGER
 from swarmproof.records.run_directory import REPORT_HTML, RunDirectory, write_atomically
+from swarmproof.report._metrics import metric_series, metric_table
 from swarmproof.report._races import RACE_COLUMNS, race_of, races_of
 from swarmproof.report.comparing import start_time
 from swarmproof.report.contents import Contents, read_contents
@@ -33,6 +34,7 @@ from swarmproof.report.series import (
     percentile_curves,
     slow_operations,
     time_series,
+    zero_of,
 )
 from swarmproof.report.services import service_series, services_section
 from swarmproof.report.table import COLUMNS, latency_tables
@@ -63,6 +65,9 @@ def render_html(contents: Contents) -> str:
     }
     if any(usage.points for usage in contents.services.values()):
         data["services"] = service_series(contents.services)
+    if metrics := metric_series(contents.latency.metrics, zero_of(contents)):
+        data["metrics"] = metrics
+    metric_columns, metric_rows = metric_table(contents.latency.metrics.all())
     return render(
         "run.html",
         contents=contents,
@@ -80,6 +85,8 @@ def render_html(contents: Contents) -> str:
         services_section=services_section(contents),
         columns=COLUMNS,
         latencies=latency_tables(contents.latency),
+        metric_columns=metric_columns,
+        metric_rows=metric_rows,
         failures=[(count(number), operation, text) for number, operation, text in failure_rows(contents.failures)],
         violations=[(*key, count(number)) for key, number in sorted(contents.violations.items())],
         health_sections=[breaker_section(contents), targets_section(contents), generator_section(contents)],

@@ -6,6 +6,7 @@ from swarmproof.records._run_info import read_run_info
 from swarmproof.records.faults import read_faults
 from swarmproof.records.latency import LatencyStore
 from swarmproof.records.run_directory import VERDICT_JSON, RunDirectory
+from swarmproof.report._metrics import metric_table
 from swarmproof.report.contents import BROKEN, Contents
 from swarmproof.report.json_values import mapping
 from swarmproof.report.page import render
@@ -16,11 +17,18 @@ from swarmproof.report.wording import fault_line
 
 def locust_sections(store: LatencyStore, run: RunDirectory | None, theme: str) -> str:
     """HTML for the end of Locust's report; "" when nothing was recorded."""
-    if not store.operations():
+    metrics = store.metrics.all()
+    if not store.operations() and not metrics:
         return ""
     faults, verdict = ([], "") if run is None else (_faults(run), _verdict(run))
     return render(
-        "locust.html", theme=theme, columns=COLUMNS, latencies=latency_tables(store), faults=faults, verdict=verdict
+        "locust.html",
+        theme=theme,
+        columns=COLUMNS,
+        latencies=latency_tables(store),
+        metrics=metric_table(metrics),
+        faults=faults,
+        verdict=verdict,
     )
 
 

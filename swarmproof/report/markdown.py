@@ -8,6 +8,8 @@ import re
 from collections.abc import Iterable, Sequence
 from typing import Final
 
+from swarmproof.report._compared_metrics import metric_rows
+from swarmproof.report._metrics import left_out, metric_table, selected
 from swarmproof.report._races import RACE_COLUMNS, Race, finding_lines, races_of
 from swarmproof.report.comparing import HONESTY, Comparison
 from swarmproof.report.console import report_lines
@@ -30,13 +32,16 @@ def run_markdown(contents: Contents) -> str:
     rows = [cells(one) for one in summaries[:MOST_OPERATIONS]]
     if len(summaries) > 1:
         rows.append(cells(contents.latency.summary()))
-    texts = [text for _, text in report_lines(contents, with_races=False)]
+    texts = [text for _, text in report_lines(contents, with_races=False, with_metrics=False)]
+    metrics = selected(contents.latency.metrics)
     # Their table stands above already, up to the first empty line.
     below = texts[texts.index("") + 1 :] if summaries and "" in texts else texts
     parts = [
         f"### {inline(contents.title)}: {inline(contents.result.headline)}",
         table(COLUMNS, rows),
         _left_out(len(summaries)),
+        table(*metric_table(metrics)),
+        left_out(contents.latency.metrics, metrics),
         table(LEDGER_COLUMNS, ledger_rows(contents.verdict)),
         table(_EDIT_COLUMNS, _edit_rows(contents.verdict)),
         fenced(below),
@@ -63,6 +68,8 @@ def comparison_markdown(found: Comparison, outcomes: Sequence[Outcome]) -> str:
     rows = []
     for pair in pairs[:MOST_OPERATIONS]:
         rows += [[pair.operation, *row[1:]] for row in pair_rows(pair)]
+    brief = [pair for pair in found.metrics if pair.is_brief][:MOST_OPERATIONS]
+    metrics = [[pair.label, *row[1:]] for pair in brief for row in metric_rows([pair])]
     parts = [
         f"### {inline(found.b['title'])}{asked}",
         table(
@@ -72,6 +79,7 @@ def comparison_markdown(found: Comparison, outcomes: Sequence[Outcome]) -> str:
         "  \n".join(runs),
         table(("operation", "metric", "A", "B", "B / A", "B is"), rows),
         _left_out(len(pairs)),
+        table(("metric", "figure", "A", "B", "B / A", "B is"), metrics),
         table(("ledger", "A", "B"), found.ledgers),
         fenced(found.notes),
         HONESTY if rows else "",

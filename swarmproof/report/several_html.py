@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from swarmproof.records.latency import RESPONSE
+from swarmproof.report._compared_metrics import metric_rows
 from swarmproof.report.comparing import HONESTY, Comparison
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import duration
@@ -29,6 +30,7 @@ def comparison_page(found: Comparison, a: Contents, b: Contents) -> str:
         found=found,
         curves=_curves(found, a, b),
         operations=[row for pair in found.operations for row in pair_rows(pair)],
+        metrics=list(metric_rows(found.metrics)),
         caveat=HONESTY,
         recovery=[[row["words"], *(spread_of(row[run], row["figure"]) for run in "ab")] for row in found.recovery],
         checks=[[row["check"], _verdict(row, "a"), _verdict(row, "b")] for row in found.checks],

@@ -1,6 +1,7 @@
 """Comparisons and trends as plain lines for a terminal or a log."""
 
 from swarmproof.outages.recovery import bound_over_faults
+from swarmproof.report._compared_metrics import metric_rows
 from swarmproof.report.comparing import HONESTY, Comparison, OperationPair, Percentile
 from swarmproof.report.numbers import count, duration, rate
 from swarmproof.report.trend_of_runs import RunRow, Trend
@@ -15,6 +16,8 @@ def comparison_lines(found: Comparison) -> list[str]:
         left=(0, 1, 5),
     )
     lines += ["", *operations] if operations else []
+    if metrics := list(metric_rows([pair for pair in found.metrics if pair.is_brief])):
+        lines += ["", *_table(["metric", "figure", "A", "B", "B / A", "B is"], metrics, left=(0, 1, 5))]
     if found.recovery:
         rows = [[entry["words"], *(spread_of(entry[run], entry["figure"]) for run in "ab")] for entry in found.recovery]
         lines += ["", *_table(["recovery (min / median / max)", "A", "B"], rows, left=(0,))]

@@ -34,9 +34,12 @@ def latency_tables(store: LatencyStore) -> dict[str, list[list[str]]]:
 
 def table_lines(summaries: Sequence[Summary]) -> list[str]:
     """Head and rows as aligned text; [] without rows."""
-    if not summaries:
-        return []
-    rows = [list(COLUMNS), *map(cells, summaries)]
+    return _aligned([COLUMNS, *map(cells, summaries)]) if summaries else []
+
+
+def _aligned(rows: Sequence[Sequence[str]]) -> list[str]:
+    """Names at the left and figures at the right of their columns. The first row has the titles."""
+    widths = [max(_CELL - 1, len(title)) for title in rows[0][1:]]
     width = max(len(row[0]) for row in rows)
     # A number that fills its cell still keeps a space before it.
-    return [row[0].ljust(width) + "".join(f" {cell:>{_CELL - 1}}" for cell in row[1:]) for row in rows]
+    return [row[0].ljust(width) + "".join(map(" {:>{}}".format, row[1:], widths)) for row in rows]

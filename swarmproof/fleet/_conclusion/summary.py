@@ -8,6 +8,7 @@ from swarmproof.records.breakers import read_breakers
 from swarmproof.records.latency import LatencyStore
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.violations import read_violations
+from swarmproof.report._metrics import metric_lines
 from swarmproof.report.breakers import breaker_lines
 from swarmproof.report.failures import failures_of
 from swarmproof.report.lines import failed_lines, labelled, load_lines, reply_lines
@@ -25,6 +26,9 @@ def print_summary(run: RunDirectory, store: LatencyStore, stream: TextIO) -> Non
     table = table_lines([store.summary(name) for name in store.operations()])
     load = read_run_info(run).load
     lines = ["", *table, ""] if table else []
+    if metrics := metric_lines(store.metrics):
+        lines += [*metrics, ""]
+    lines += [labelled("note", text) for text in store.metrics.notes()]
     lines += [text for _, text in failed_lines(failures_of(load.to_json()))]
     lines += [labelled("breaker", text) for text in breaker_lines(read_breakers(run), load.start_ns)]
     lines += [text for _, text in load_lines(load.to_json()) + reply_lines(read_violations(run)[0])]

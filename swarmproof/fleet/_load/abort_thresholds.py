@@ -31,7 +31,7 @@ class Watch:
             start_s = first_s if limit.window_s is None else end_s - window_s
             measured = measure(store, limit, [(start_s, end_s)])
             if measured is not None and not limit.holds(measured):
-                return limit.show(measured)
+                return limit.show(measured, store)
         return ""
 
 

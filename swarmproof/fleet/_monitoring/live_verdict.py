@@ -6,10 +6,10 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from swarmproof.fleet._monitoring.live_run import Live
-from swarmproof.judge.checks.limits import RECOVERY, Limit, ThresholdError, _stored_limits, measure
+from swarmproof.judge.checks.limits import RECOVERY, Limit, ThresholdError, _stored_limits, _why_inapplicable, measure
 from swarmproof.judge.checks.thresholds import limits_of
 from swarmproof.judge.claims import LINEARIZABLE, claim_in
-from swarmproof.judge.verdict import INVALID, MISSED, VALID, grouped
+from swarmproof.judge.verdict import INVALID, MISSED, UNKNOWN, VALID, grouped
 from swarmproof.records.violations import INFORMATIONAL
 from swarmproof.report.json_values import mapping, objects
 from swarmproof.report.result import result_of
@@ -122,10 +122,12 @@ def _thresholds(live: Live) -> Iterator[tuple[str, str, str]]:
             yield "threshold", MISSED, str(limit)
             continue
         measured = _measured(live, limit)
-        if measured is None:
+        if why := _why_inapplicable(live.store, limit):
+            yield "threshold", UNKNOWN, f"{limit}: {why}"
+        elif measured is None:
             yield "threshold", LATER, str(limit)
         else:
-            yield "threshold", SO_FAR if limit.holds(measured) else MISSED, limit.show(measured)
+            yield "threshold", SO_FAR if limit.holds(measured) else MISSED, limit.show(measured, live.store)
 
 
 def _measured(live: Live, limit: Limit) -> float | None:
@@ -133,7 +135,7 @@ def _measured(live: Live, limit: Limit) -> float | None:
     if limit.metric == RECOVERY:
         return None
     store = live.store.measured()
-    seconds = store.seconds()
+    seconds = store.seconds() or range(*store.metrics.extent or (0, 0))
     if limit.phase is not None or len(seconds) < 2:
         return None
     end_s, span = seconds[-1], store.span()

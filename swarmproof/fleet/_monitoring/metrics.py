@@ -22,6 +22,7 @@ from swarmproof._web_guard.origins import guarded, metrics_problem
 from swarmproof.fleet._monitoring.run_files import RunFiles
 from swarmproof.fleet._recording.generator_health import Health
 from swarmproof.own_options import own_option
+from swarmproof.records._metrics import GROUP
 from swarmproof.records.breakers import BREAKER_FILES, read_breakers
 from swarmproof.records.faults import read_faults
 from swarmproof.records.histogram import Histogram, highest_equivalent_us
@@ -46,6 +47,9 @@ BUCKETS_S: Final = (
     *(0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0),
 )
 QUANTILES: Final = (0.5, 0.9, 0.95, 0.99, 0.999, 0.9999)
+#: Of a script's metric, a small value may be the bad one.
+_METRIC_QUANTILES: Final = (0.01, 0.05, 0.1, 0.5, 0.9, 0.95, 0.99)
+_BLOCK_OUTCOMES: Final = ("completed", "failed", "unfinished")  # in the order of swarmproof.records._metrics
 OUTCOME_NAMES: Final = ("ok", "failed", "unknown", "cancelled")  # in the order of swarmproof.records.latency.OUTCOMES
 VERDICTS: Final = ("pending", "valid", "invalid", "unknown")
 #: Each state of a circuit breaker, and the name of the counter of transitions to it.
@@ -56,7 +60,7 @@ WORKER_STATES: Final = ("ready", "spawning", "running", "missing")
 MAX_ERRORS: Final = 100
 
 #: Labels with free text. The others hold fixed words, numbers, or the names of targets and nodes.
-_TEXT_LABELS: Final = frozenset({"operation", "error", "address"})
+_TEXT_LABELS: Final = frozenset({"operation", "error", "address", "metric", "group", "unit"})
 
 #: Concurrent connections to the metrics port; further ones wait.
 SCRAPERS: Final = 8
@@ -97,6 +101,7 @@ class RunCollector(Collector):
 
     def _families(self) -> Iterator[Metric]:
         yield from self._requests()
+        yield from self._metrics()
         yield from self._load()
         if self._of.run is not None:
             yield from self._judgement(self._of.run)
@@ -143,6 +148,28 @@ class RunCollector(Collector):
             by_labels[error.name, str(error.error)] += error.occurrences
         yield from (requests, *families.values(), quantiles)
         yield _counters("swarmproof_errors", "Locust's failures by message.", by_labels, "operation", "error")
+
+    def _metrics(self) -> Iterator[Metric]:
+        metrics = self._of.store.metrics
+        summary = Metric("swarmproof_metric", "Metrics and groups over the whole run; times in seconds.", "summary")
+        blocks: dict[tuple[str, str], int] = {}
+        for info in metrics.all():
+            values = info.values()
+            labels = {"metric": info.name, "unit": "seconds" if info.is_time else info.unit}
+            for quantile in _METRIC_QUANTILES if values.complete.count else ():
+                value = values.complete.percentile(quantile * 100)
+                summary.add_sample(summary.name, labels | {"quantile": f"{quantile:g}"}, value)
+            summary.add_sample(f"{summary.name}_sum", labels, values.complete.sum)
+            summary.add_sample(f"{summary.name}_count", labels, values.complete.count)
+            if info.kind == GROUP:
+                blocks |= {(info.name, name): count for name, count in zip(_BLOCK_OUTCOMES, info.counts, strict=True)}
+        dropped = {(kind,): count for kind, count in metrics.dropped.items()}
+        families = (
+            summary,
+            _counters("swarmproof_group_blocks", "Blocks of groups, by outcome.", blocks, "group", "outcome"),
+            _counters("swarmproof_metric_dropped_values", "Values of names beyond the limit.", dropped, "kind"),
+        )
+        yield from (family for family in families if family.samples)
 
     def _load(self) -> Iterator[Metric]:
         of, runner = self._of, self._of.environment.runner

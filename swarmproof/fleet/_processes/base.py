@@ -143,6 +143,7 @@ class RunExtension:
         if self.loading:
             self.loading.busy_poll.stop()
             cancel_remaining()
+            recorder.metrics.end_blocks()
             self._blocked.finish()
         at_once(self._tick())  # no replies are left to read, and a shutdown must not interrupt this
         if self.loading:

@@ -18,22 +18,12 @@ from swarmproof.fleet._recording.script_exceptions import is_ours, is_users
 from swarmproof.locust_adapter.frames import calls_tasks
 from swarmproof.locust_adapter.in_flight import last_request_ns, waiting_greenlets
 from swarmproof.locust_adapter.users import WAITING, state_of
+from swarmproof.records._lineage import lineage
 from swarmproof.records.evidence import _USERS_ASLEEP, _USERS_ENDED, _USERS_QUIET, _USERS_STARTED, BLOCKED_AFTER_S
 from swarmproof.records.recorder import recorder
 
 #: A task that sleeps for this long is thinking. Shorter sleeps without any request are a loop that polls for a result.
 THINKING_FROM_S: Final = 1.0
-#: How far the chain of spawning greenlets is followed from a request to its user.
-_ANCESTORS: Final = 4
-
-
-def lineage(greenlet: Any) -> Iterator[Any]:
-    """Yield a greenlet, the one that spawned it, and so on, up to `_ANCESTORS` greenlets."""
-    for _ in range(_ANCESTORS):
-        yield greenlet
-        spawner = getattr(greenlet, "spawning_greenlet", None)
-        if spawner is None or (greenlet := spawner()) is None:
-            return
 
 
 def note_activity(now_ns: int) -> None:

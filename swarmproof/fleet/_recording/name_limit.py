@@ -8,6 +8,7 @@ from locust.runners import MasterRunner, WorkerRunner
 from locust.stats import StatsError
 
 from swarmproof.fleet._load.abort_thresholds import valid_limits
+from swarmproof.judge.checks._limit_names import bare_name
 from swarmproof.locust_adapter.listeners import prepend_listener
 from swarmproof.own_options import own_option
 from swarmproof.records._run_info import read_run_info
@@ -51,7 +52,7 @@ class NameLimit:
         if not isinstance(runner, WorkerRunner):  # workers get it with the other options
             run = self._environment.swarmproof.run
             limits = valid_limits(read_run_info(run).to_json()) if run else ()
-            options.run_protected_names = [one.operation for one in limits if one.operation]
+            options.run_protected_names = [bare_name(one.operation) for one in limits if one.operation]
         limit, protected = int(own_option(options, "max_names", MAX_NAMES)), getattr(options, "run_protected_names", ())
         if isinstance(runner, MasterRunner):
             self._of_fleet = RequestNames(FLEET_FACTOR * limit, protected, _warn)

@@ -18,6 +18,7 @@ from swarmproof.locust_adapter._hidden_failures import waiting_since_ns
 from swarmproof.locust_adapter.frames import STATISTICS_LISTENER, caught_by_locust
 from swarmproof.locust_adapter.in_flight import mark_reported, record_request, track_stock_clients
 from swarmproof.locust_adapter.statistics import intercept_logging
+from swarmproof.records._lineage import note_failure
 from swarmproof.records.evidence import note_loss, shortage_in
 from swarmproof.records.latency import FAILED, OK
 from swarmproof.records.recorder import Recorded, recorder
@@ -106,6 +107,7 @@ class LoggedRequests:
         if _is_direct(sys._getframe(1)):
             self._schedule()
             self._errors[f"{method} {row_name}"] += 1
+            note_failure(getcurrent(), time.monotonic_ns())
 
     def parts(self) -> Iterator[None]:
         """Record the pending calls now. The recorder calls this before it flushes."""

@@ -302,6 +302,9 @@ function tiles() {
 }
 
 function tables() {
+  $("measured").hidden = !data.metrics.rows.length;
+  table("metrics", data.metrics.columns.map((title) => /^p\d/.test(title) ? title : title[0].toUpperCase() + title.slice(1)), data.metrics.rows, "");
+  setText($("metrics-note"), data.metrics.note);
   table("nodes", ["Name", "Kind", "Role", "Term", "State", "PID", "Address"], data.nodes.map((row) =>
     [row.name, row.kind, row.role || "–", row.term ?? "–", row.state, row.pid ?? "–", row.address]), data.supervisor.reason || "no targets");
   table("faults", ["At", "Fault", "Target", "Observed", "Detected after", "New leader after", "First write after", "Back to baseline after", "Healed after"],

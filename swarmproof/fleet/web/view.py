@@ -6,9 +6,11 @@ from swarmproof.fleet._monitoring.live_run import Live
 from swarmproof.fleet._monitoring.live_verdict import standing, verdict_class
 from swarmproof.fleet.web.tabs import bounds_of, figures_of
 from swarmproof.outages._charts import PERIODS, outage_bands
+from swarmproof.records._metrics import BUILT_IN
 from swarmproof.records.faults import FaultRecord
 from swarmproof.records.run_directory import REPORT_HTML
 from swarmproof.records.violations import INFORMATIONAL
+from swarmproof.report._metrics import left_out, metric_table, selected
 from swarmproof.report.failures import failure_rows
 from swarmproof.report.services import service_series
 
@@ -58,6 +60,7 @@ def view(live: Live, now_ns: int) -> dict[str, Any]:
                 if example.kind not in INFORMATIONAL
             ][:MAX_MARKS],
         },
+        "metrics": _metrics(live),
         "services": service_series(live.services()),
         "nodes": status.nodes,
         "leader": _leader(status.leader()),
@@ -81,6 +84,15 @@ def view(live: Live, now_ns: int) -> dict[str, Any]:
 
 def _leader(found: tuple[str, int] | None) -> dict[str, Any] | None:
     return {"name": found[0], "term": found[1]} if found else None
+
+
+def _metrics(live: Live) -> dict[str, Any]:
+    """Return the short table of the metrics so far, without the warm-up, and a note about what it lacks."""
+    metrics = live.store.measured().metrics
+    infos = selected(metrics, BUILT_IN)
+    columns, rows = metric_table(infos)
+    note = "; ".join(filter(None, [left_out(metrics, infos, BUILT_IN), *metrics.notes()]))
+    return {"columns": columns, "rows": rows, "note": note}
 
 
 def _total(live: Live) -> dict[str, float | None]:

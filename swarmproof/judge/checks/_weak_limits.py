@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
+from swarmproof.judge.checks._limit_names import find_metric
 from swarmproof.judge.checks.limits import (
     _NOT_TIMES,
     _RATIOS,
@@ -18,6 +19,7 @@ from swarmproof.judge.checks.limits import (
     measure,
 )
 from swarmproof.judge.verdict import _name_some
+from swarmproof.records._metrics import METRIC
 from swarmproof.records.latency import LatencyStore
 
 _CERTAIN: Final = "could not have been missed"
@@ -34,6 +36,9 @@ def why_weak(limit: Limit, whole: LatencyStore, store: LatencyStore, stretches: 
     if limit.metric == RECOVERY:  # any such limit demands a recovery, so only a doubtful unit is pointed out
         is_doubtful = limit.unit in _UNIT_HINTS and limit.holds(0) and limit.value > _length_s(whole) + 1
         return f"only requires a recovery at some time: {_beyond_the_run(limit, whole)}" if is_doubtful else ""
+    info = find_metric(store, limit.operation)
+    if info is not None and info.kind == METRIC and limit.metric not in _NOT_TIMES:
+        return ""  # a script may add any value
     if limit.holds(0) and limit.holds(1 if limit.metric in _RATIOS else math.inf):
         return f"{_CERTAIN}: every possible value passes"
     if limit.metric in _RATIOS:
@@ -52,8 +57,9 @@ def allows_any_share(limit: Limit) -> bool:
 
 def _why_weak_time(limit: Limit, whole: LatencyStore) -> str:
     name = find_operation(whole.operations(), limit.operation) if limit.operation else None
-    longest_s = whole.histogram(name).max_us / 1e6
-    if not longest_s:
+    info = find_metric(whole, limit.operation)
+    longest_s = info.values().complete.maximum if info else whole.histogram(name).max_us / 1e6
+    if not longest_s and not info:
         return f"{_CERTAIN}: all response times were reported as 0"
     # A script may report times that are longer than the run, and the last requests end after it.
     is_beyond = longest_s <= _length_s(whole) + 1 < limit.value

@@ -3,9 +3,13 @@
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, Protocol
 
+from swarmproof.judge.checks._limit_names import find_metric
 from swarmproof.judge.checks.limits import BEFORE, PERCENTILES, Limit, Stretch, _timed_names, _times, find_operation
 from swarmproof.judge.verdict import plural
+from swarmproof.records._distribution import Distribution
 from swarmproof.records._load_info import LoadInfo
+from swarmproof.records._metric_store import MetricInfo
+from swarmproof.records._metrics import BUILT_IN, GROUP, METRIC, UNFINISHED
 from swarmproof.records.evidence import BLOCKED_AFTER_S, Evidence
 from swarmproof.records.latency import LatencyStore
 
@@ -39,6 +43,13 @@ def why_undecided(case: Measured, limit: Limit) -> str:
     if store is None or not is_upper_limit or limit.phase == BEFORE:
         return ""
     wanted = limit.operation and find_operation(store.operations(), limit.operation)
+    if info := find_metric(store, limit.operation):
+        if info.kind == GROUP:
+            return _why_group_is_undecided(case, store, limit, info)
+        if not info.is_time:
+            return ""
+        # A request that hangs adds no value at all. Which requests a script's metric depends on is not known.
+        wanted = info.name.removeprefix(info.kind).strip() if info.kind in BUILT_IN else None
     # The request that such a user waits for has no name yet; it is not one of our own clients'.
     if store.evidence.blocked and (not wanted or wanted in store.evidence.heard):
         # The waits are lower bounds, but one that is far below the limit is an ordinary slow request.
@@ -53,7 +64,7 @@ def why_undecided(case: Measured, limit: Limit) -> str:
         if (not wanted or name == wanted) and longest_us / 1e6 > max(limit.value, BLOCKED_AFTER_S)
     ]
     span = store.measured().span()
-    tolerated_s = _tolerated_s(case, limit, span.end_s - span.begin_s)
+    tolerated_s = 0.0 if info and limit.metric == "max" else _tolerated_s(case, limit, span.end_s - span.begin_s)
     if not waits or sum(count * waited_s for count, waited_s in waits) <= tolerated_s:
         return ""
     return (
@@ -62,16 +73,38 @@ def why_undecided(case: Measured, limit: Limit) -> str:
     )
 
 
+def _why_group_is_undecided(case: Measured, store: LatencyStore, limit: Limit, info: MetricInfo) -> str:
+    """As for requests: a block that hangs is one sample, so it is weighed by its share of the users' time."""
+    waits = info.totals[UNFINISHED].distribution().above(max(limit.value, BLOCKED_AFTER_S))
+    span = store.measured().span()
+    if waits.sum <= _tolerated_s(case, limit, span.end_s - span.begin_s):
+        return ""
+    return (
+        f"{plural(waits.count, 'block')} had not ended after up to {waits.maximum:.1f} s, "
+        "and the waiting users began no further ones"
+    )
+
+
 def hidden_wait(case: "Case", limit: Limit, store: LatencyStore, stretches: Sequence[Stretch]) -> str:
     """For `not_checked`: long waits that ended, but left too few samples to miss this kept limit; "" without any."""
     is_open_load = case.info.load.is_open  # each request that was due is a sample
     if is_open_load or limit.metric not in (*PERCENTILES, "mean") or limit.sign not in ("<", "<="):
         return ""
-    name = find_operation(store.operations(), limit.operation) if limit.operation else None
-    samples = _times(store, [name] if name else _timed_names(store), stretches)
-    waits = samples.above(max(limit.value, BLOCKED_AFTER_S) * 1e6)
+    long_s = max(limit.value, BLOCKED_AFTER_S)
+    if info := find_metric(store, limit.operation):
+        if info.kind == METRIC:  # its values need not be times that a user waited
+            return ""
+        values = store.metrics.values(info.name, stretches)
+        every = Distribution.merged([values.complete.pack(), values.incomplete.pack()])
+        slow = every.above(long_s)
+        total, count, sum_s, longest_s = every.count, slow.count, slow.sum, slow.maximum
+    else:
+        name = find_operation(store.operations(), limit.operation) if limit.operation else None
+        samples = _times(store, [name] if name else _timed_names(store), stretches)
+        waits = samples.above(long_s * 1e6)
+        total, count, sum_s, longest_s = samples.total, waits.total, waits.sum_us / 1e6, waits.max_us / 1e6
     period_s = sum(store.span().overlap_s(start, end) for start, end in stretches)
-    if waits.sum_us / 1e6 <= _tolerated_s(case, limit, min(period_s, limit.window_s or period_s)):
+    if sum_s <= _tolerated_s(case, limit, min(period_s, limit.window_s or period_s)):
         return ""
     operation = f"{{{limit.operation}}}" if limit.operation else ""
     remedies = [f"'max{operation}'"]
@@ -80,8 +113,8 @@ def hidden_wait(case: "Case", limit: Limit, store: LatencyStore, stretches: Sequ
         if limit.phase is None:
             remedies.append(f"'p99{operation} during faults'")
     return (
-        f"threshold {limit.left} does not reflect waits of up to {waits.max_us / 1e6:.1f} s: waiting users send "
-        f"nothing, so these are only {waits.total} of {plural(samples.total, 'sample')}; "
+        f"threshold {limit.left} does not reflect waits of up to {longest_s:.1f} s: waiting users send "
+        f"nothing, so these are only {count} of {plural(total, 'sample')}; "
         f"set a threshold on {' or '.join(remedies)}, or use --rate"
     )
 

@@ -4,6 +4,7 @@
     p99{kv append} during faults < 500ms         before | during | after faults: a phase of the run
     fail_ratio over 10s < 1%                     every sliding window of ten seconds; the worst one counts
     fail_ratio over 10s < 5% abort               and end the run as soon as it is missed
+    mean{tokens per second} > 20                 a metric or group, in place of a request name
     recovery < 3s · rate > 1000
 
 Left of the sign stands what is measured, right of it the limit. `Plan.thresholds` and run.json store the list of limits
@@ -16,6 +17,9 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
 
+from swarmproof.judge.checks._limit_names import find_metric, why_unusable
+from swarmproof.judge.checks._limit_names import find_operation as find_operation  # noqa: PLC0414  (a released name)
+from swarmproof.records._metric_store import Values
 from swarmproof.records.durations import UNITS_S, parse_duration_s
 from swarmproof.records.histogram import Histogram, merge
 from swarmproof.records.latency import RESPONSE, LatencyStore
@@ -41,6 +45,10 @@ PERCENTILES: Final = {
     "p999": 99.9,
     "p99.99": 99.99,
     "p9999": 99.99,
+    # For figures of which a small value is bad.
+    "p1": 1.0,
+    "p5": 5.0,
+    "p10": 10.0,
 }
 RECOVERY: Final = "recovery"
 METRICS: Final = (*PERCENTILES, "mean", "max", "min", "rate", "fail_ratio", "unknown_ratio", RECOVERY)
@@ -53,11 +61,11 @@ SUBJECT: Final = (
     rf"(?:\{{(?P<operation>(?s:(?!\}}[^{{}}]*[\s,;](?:{'|'.join(METRICS)})\s*\{{).)*)\}})?"
 )
 _LEFT = re.compile(rf"{SUBJECT}(?:\s+(?P<phase>before|during|after)\s+faults)?(?:\s+over\s+(?P<window>[^{{}}]+))?\s*")
-_RIGHT = re.compile(r"\s*(?P<sign>[<>]=?)\s*(?P<amount>[+0-9.].*?)(?P<abort>\s+abort)?\s*")
-_AMOUNT = re.compile(r"(?P<number>[0-9.]+)\s*(?P<unit>us|ms|s|min|%|/s)?")
+_RIGHT = re.compile(r"\s*(?P<sign>[<>]=?)\s*(?P<amount>[-+0-9.].*?)(?P<abort>\s+abort)?\s*")
+_AMOUNT = re.compile(r"(?P<number>-?[0-9.]+(?:e[-+]?[0-9]{1,2})?)\s*(?P<unit>us|ms|s|min|%|/s)?")
 _WHOLE = re.compile(r"\s*(\S.*?)\s*([<>]=?)\s*([^<>\s][^<>]*?)\s*", re.DOTALL)
 # After this, a semicolon is no longer part of a request name.
-_AFTER_NAME = re.compile(r"\}[^{}<>]*[<>]=?\s*[+0-9.][^{}<>]*$")
+_AFTER_NAME = re.compile(r"\}[^{}<>]*[<>]=?\s*[-+0-9.][^{}<>]*$")
 _UNITS: Final[dict[str | None, float]] = {None: 1.0, "%": 0.01, "/s": 1.0}
 _UNITS.update(UNITS_S.items())
 
@@ -85,6 +93,10 @@ class Limit:
     def needs_a_fault(self) -> bool:
         return self.metric == RECOVERY or self.phase is not None
 
+    @property
+    def _is_upper(self) -> bool:
+        return self.sign in ("<", "<=")
+
     def holds(self, measured: float) -> bool:
         return {
             "<": measured < self.value,
@@ -95,11 +107,13 @@ class Limit:
 
     def worst(self, measured: Sequence[float]) -> float:
         """The one of several that is nearest to missing the limit, or furthest beyond it."""
-        return max(measured) if self.sign in ("<", "<=") else min(measured)
+        return max(measured) if self._is_upper else min(measured)
 
-    def show(self, measured: float) -> str:
+    def show(self, measured: float, store: LatencyStore | None = None) -> str:
+        """Describe the measured value beside the limit. `store` tells whether it is that of a metric."""
         value = f"{measured / _UNITS[self.unit]:.4g}{self.unit or ''}"
-        seconds = " (in seconds)" if self.unit is None and self.metric not in _NOT_TIMES else ""
+        is_time = self.metric not in _NOT_TIMES and not (store and find_metric(store, self.operation))
+        seconds = " (in seconds)" if self.unit is None and is_time else ""
         return f"{self.left} is {value}, the limit is {self.right}{seconds}"
 
     def __str__(self) -> str:
@@ -128,7 +142,24 @@ def _misfit(limit: Limit) -> str:
             other = "'fail_ratio < 5%' limits a share" if limit.unit == "%" else "'p99 < 100ms' limits a time"
             return f"rate is in requests per second; write it as {number:g}/s ({other})"
     elif limit.unit in ("%", "/s"):
-        return f"{limit.metric} is a time; write it as {number:g}ms or {number:g}s"
+        of_metric = f", or as {number:g} for a metric that is not a time" if limit.operation else ""
+        return f"{limit.metric} is a time; write it as {number:g}ms or {number:g}s{of_metric}"
+    return ""
+
+
+def _why_inapplicable(store: LatencyStore, limit: Limit) -> str:
+    """Return why a limit does not fit what its name turned out to be in this run, with a remedy; "" if it fits."""
+    if limit.operation is None:
+        return ""
+    if (info := find_metric(store, limit.operation)) is None:
+        is_request = find_operation(store.operations(), limit.operation) is not None
+        return "a response time is never negative" if is_request and limit.value < 0 else ""
+    if (why := why_unusable(store, limit.operation, info, limit.metric)) or limit.metric in _NOT_TIMES:
+        return why
+    if info.is_time and limit.unit not in UNITS_S:
+        return f"{info.name} is a time; give the limit a unit, such as {limit.value:g}ms or {limit.value:g}s"
+    if not info.is_time and limit.unit is not None:
+        return f'{info.name} is not a time; write the limit without a unit, or give the Metric one, such as unit="ms"'
     return ""
 
 
@@ -147,6 +178,8 @@ def _parse(left: str, right: str) -> Limit:
     if metric not in METRICS:
         raise ThresholdError(f"there is no metric {metric}; there are {', '.join(METRICS)}")
     value, unit = _amount(bound["amount"], left, is_time=metric not in _NOT_TIMES)
+    if value < 0 and (metric in _NOT_TIMES or not subject["operation"]):
+        raise ThresholdError(f'cannot read the limit "{right}" of {left}: only that of a metric can be negative')
     window_s = _window_s(subject["window"], left) if subject["window"] else None
     if metric == RECOVERY and (subject["operation"] or subject["phase"] or window_s or bound["abort"]):
         raise ThresholdError(
@@ -273,16 +306,45 @@ def measure(store: LatencyStore, limit: Limit, stretches: Sequence[Stretch], loa
     With `load`, of seconds that the load did not fill only its part counts for a rate; without, all are filled. Events
     without a response time do not lower a time or a ratio of all requests.
     """
-    name = None
-    if limit.operation is not None:
-        name = find_operation(store.operations(), limit.operation)
-        if name is None:
-            return None
-    timed = _timed_names(store) if name is None else [name]
+    if _why_inapplicable(store, limit):
+        return None
     windows = [stretches] if limit.window_s is None else [[one] for one in _windows(stretches, limit, load)]
-    values = (_measure(store, limit.metric, name, timed=timed, stretches=window, load=load) for window in windows)
+    if info := find_metric(store, limit.operation):
+        values = (
+            _measure_metric(store.metrics.values(info.name, window), limit, _length_s(window, load))
+            for window in windows
+        )
+    else:
+        name = None if limit.operation is None else find_operation(store.operations(), limit.operation)
+        if name is None and limit.operation is not None:
+            return None
+        timed = _timed_names(store) if name is None else [name]
+        values = (_measure(store, limit.metric, name, timed=timed, stretches=window, load=load) for window in windows)
     found = [value for value in values if value is not None]
     return limit.worst(found) if found else None
+
+
+def _length_s(stretches: Sequence[Stretch], load: Span | None) -> float:
+    return sum((end - start) if load is None else load.overlap_s(start, end) for start, end in stretches)
+
+
+def _metric_figure(values: Values, figure: str, length_s: float, *, is_upper_limit: bool) -> float | None:
+    """Return a figure of a metric or group that was measured for `length_s`; None without values."""
+    count = values.complete.count
+    if figure == "rate":
+        return count / length_s if length_s > 0 else None
+    if figure in _RATIOS:
+        return values.failed / (count + values.failed) if count or values.failed else None
+    return values.figure(PERCENTILES.get(figure, figure), is_upper_limit=is_upper_limit)
+
+
+def _measure_metric(values: Values, limit: Limit, length_s: float) -> float | None:
+    found = _metric_figure(values, limit.metric, length_s, is_upper_limit=limit._is_upper)
+    if found is None and limit._is_upper and limit.metric not in _NOT_TIMES:
+        # Without a complete block, the others can still miss a limit, but they cannot meet it.
+        slow = values.incomplete.above(limit.value)
+        return slow.figure(PERCENTILES.get(limit.metric, limit.metric)) if slow.count else None
+    return found
 
 
 def _windows(stretches: Sequence[Stretch], limit: Limit, load: Span | None) -> Iterator[Stretch]:
@@ -322,7 +384,7 @@ def _measure(
 
     ok, failed, unknown = counts([name])
     if metric == "rate":
-        length_s = sum((end - start) if load is None else load.overlap_s(start, end) for start, end in stretches)
+        length_s = _length_s(stretches, load)
         return (ok + failed + unknown) / length_s if length_s else None
     if not ok + failed + unknown:
         return None
@@ -339,11 +401,3 @@ def _measure(
     if metric in PERCENTILES:
         return histogram.percentile_us(PERCENTILES[metric]) / 1e6
     return (histogram.max_us if metric == "max" else histogram.min_us) / 1e6
-
-
-def find_operation(operations: list[str], wanted: str) -> str | None:
-    """By its name, or by the last word of it when that names one operation only."""
-    if wanted in operations:
-        return wanted
-    ending = [name for name in operations if name.split()[-1:] == [wanted]]
-    return ending[0] if len(ending) == 1 else None

@@ -12,10 +12,12 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 from swarmproof.judge._rules import WEAK_THRESHOLD
+from swarmproof.judge.checks._limit_names import find_metric
 from swarmproof.judge.checks._weak_limits import allows_any_share, why_weak
 from swarmproof.judge.checks.hidden_waits import hidden_wait, why_undecided
 from swarmproof.judge.checks.limits import (
     _NOT_TIMES,
+    _RATIOS,
     AFTER,
     BEFORE,
     DURING,
@@ -26,6 +28,7 @@ from swarmproof.judge.checks.limits import (
     _stored_limits,
     _timed_names,
     _untimed_names,
+    _why_inapplicable,
     find_operation,
     measure,
 )
@@ -64,11 +67,11 @@ def check(case: "Case") -> Check:
     for written, limit in limits.items():
         measured, holds, text = _evaluate(case, limit) if isinstance(limit, Limit) else (None, False, str(limit))
         results.append({"limit": written, "measured": measured, "holds": holds, "text": text})
-        if not holds or not isinstance(limit, Limit):
-            missed.append(text)
-        elif why := _why_recovery_is_unknown(case, limit) if limit.metric == RECOVERY else why_undecided(case, limit):
+        if isinstance(limit, Limit) and (why := _why_unknown(case, limit, holds=holds)):
             undecided.append(f"{limit.left} is unknown: {why}")
             results[-1] |= {"holds": None, "text": undecided[-1]}
+        elif not holds or not isinstance(limit, Limit):
+            missed.append(text)
         elif case.latency and (samples := _samples(case, limit)):
             if why := why_weak(limit, case.latency, *samples):
                 weak.append(Observation(WEAK_THRESHOLD, limit.operation or "", f"the threshold {limit} {why}"))
@@ -89,6 +92,14 @@ def check(case: "Case") -> Check:
         verdict, reason = UNKNOWN, "; ".join(undecided)
     examined = Examined(sum(case.latency.measured().outcomes()[:3]) if case.latency else 0, "requests")
     return Check(NAME, verdict, reason, evidence, examined=examined, not_checked=skipped, observations=tuple(weak))
+
+
+def _why_unknown(case: "Case", limit: Limit, *, holds: bool) -> str:
+    """Return why a limit is neither passed nor missed, whatever its measured value says; "" if it is decided."""
+    if holds:
+        return _why_recovery_is_unknown(case, limit) if limit.metric == RECOVERY else why_undecided(case, limit)
+    samples = _samples(case, limit)
+    return _why_inapplicable(samples[0], limit) if samples else ""
 
 
 def limited_failures(case: "Case") -> set[str | None]:
@@ -120,8 +131,21 @@ def _evaluate(case: "Case", limit: Limit) -> tuple[float | None, bool, str]:
         return _recovery(case, limit)
     measured = _measure(case, limit)
     if measured is None:
-        return None, False, f"{limit.left} was not measured"
-    return measured, limit.holds(measured), limit.show(measured) + _left_out(case, limit)
+        return None, False, f"{limit.left} was not measured{_incomplete(case, limit)}"
+    remark = _left_out(case, limit) + _incomplete(case, limit)
+    return measured, limit.holds(measured), limit.show(measured, case.latency) + remark
+
+
+def _incomplete(case: "Case", limit: Limit) -> str:
+    """Say how many blocks of a group failed, and whether unfinished ones have missed the limit."""
+    info = find_metric(case.latency, limit.operation) if case.latency and limit.metric not in _RATIOS else None
+    if info is None or (samples := _samples(case, limit)) is None:
+        return ""
+    values = samples[0].metrics.values(info.name, samples[1])
+    is_late = limit._is_upper and limit.metric != "rate" and values.incomplete.maximum > limit.value
+    if not values.failed and not (values.unfinished and (is_late or not values.complete.count)):
+        return ""
+    return f" ({values.complete.count} blocks completed, {values.failed} failed, {values.unfinished} unfinished)"
 
 
 def _left_out(case: "Case", limit: Limit) -> str:
@@ -172,12 +196,16 @@ def _samples(case: "Case", limit: Limit) -> tuple[LatencyStore, list[Stretch]] |
         return None
     # A fault may fall into the warm-up of --reset-stats; a limit on its effect must still see it.
     store = case.latency.measured() if limit.phase in (None, BEFORE) else case.latency
-    return (store, stretches_of(case.faults, limit.phase, _whole(store))) if store.seconds() else None
+    has_samples = store.seconds() or find_metric(store, limit.operation)
+    return (store, stretches_of(case.faults, limit.phase, _whole(store))) if has_samples else None
 
 
 def _whole(store: LatencyStore) -> Stretch:
     seconds, load = store.seconds(), store.span()
-    return min(seconds[0], math.floor(load.begin_s)), max(seconds[-1] + 1, math.ceil(load.end_s))
+    extents = [(math.floor(load.begin_s), math.ceil(load.end_s))]
+    extents += [(seconds[0], seconds[-1] + 1)] if seconds else []
+    extents += [store.metrics.extent] if store.metrics.extent else []
+    return min(first for first, _ in extents), max(end for _, end in extents)
 
 
 def stretches_of(faults: Sequence[FaultRecord], phase: str | None, whole: Stretch) -> list[Stretch]:

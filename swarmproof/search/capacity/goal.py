@@ -8,6 +8,7 @@ from typing import Final, NamedTuple
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.schedule import FaultSpec, parse_fault
 from swarmproof.judge._rules import parse_tolerance
+from swarmproof.judge.checks._limit_names import METRIC_PREFIX
 from swarmproof.judge.checks.limits import Limit, read_limit
 from swarmproof.plan.errors import PlanError
 from swarmproof.plan.overrides import Overrides, _typed_limits, override, parsed
@@ -53,7 +54,7 @@ class Goal:
 
     @property
     def latency_limits(self) -> list[Limit]:
-        return [one for one in self.limits if not one.metric.endswith("_ratio")]
+        return [one for one in self.limits if not one.metric.endswith("_ratio") and not _is_on_a_number(one)]
 
     @property
     def latency_limit(self) -> Limit | None:
@@ -103,15 +104,24 @@ def read_goal(base: BasePlan, wishes: Wishes) -> Goal:
     return replace(goal, by_rate=by_rate)
 
 
+def _is_on_a_number(limit: Limit) -> bool:
+    """Whether the limit can only be meant for a metric that is not a time, such as `mean{tokens per second} > 20`."""
+    if limit.operation is None or limit.unit is not None or limit.metric.endswith(("rate", "_ratio")):
+        return False
+    return not limit._is_upper or limit.operation.startswith(METRIC_PREFIX)
+
+
 def _limits(of_plan: Sequence[Limit], given: Sequence[str]) -> tuple[tuple[Limit, ...], list[str]]:
     typed = [read_limit(left, right) for left, right in _typed_limits(given)]
     limits, notes = [], []
     for limit in dict.fromkeys([*of_plan, *typed]):
-        if limit.unit is None and limit.value >= 1 and not limit.metric.endswith(("rate", "_ratio")):
+        is_number = _is_on_a_number(limit)
+        if limit.unit is None and limit.value >= 1 and not (is_number or limit.metric.endswith(("rate", "_ratio"))):
+            hint = f"; for a metric, write {{{METRIC_PREFIX}{limit.operation}}}" if limit.operation else ""
             if limit in typed:
-                raise PlanError(f"--threshold '{limit}' needs a unit: {limit.value:g}ms or {limit.value:g}s")
-            notes.append(f"the plan's threshold '{limit}' has no unit, so it allows {limit.value:g} seconds")
-        if not limit.needs_a_fault and limit.metric != "rate" and limit.sign in ("<", "<="):
+                raise PlanError(f"--threshold '{limit}' needs a unit: {limit.value:g}ms or {limit.value:g}s{hint}")
+            notes.append(f"the plan's threshold '{limit}' has no unit, so it allows {limit.value:g} seconds{hint}")
+        if not limit.needs_a_fault and limit.metric != "rate" and (limit._is_upper or is_number):
             limits.append(limit)
         elif limit in typed:
             raise PlanError(

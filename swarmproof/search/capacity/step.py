@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from swarmproof.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_UNKNOWN
 from swarmproof.judge.checks.hidden_waits import why_undecided
+from swarmproof.judge.checks.limits import _why_inapplicable
 from swarmproof.records._run_info import Machine
 from swarmproof.records.latency import RESPONSE
 from swarmproof.records.run_directory import RunDirectory
@@ -118,6 +119,8 @@ def read_step(step: Step, goal: Goal, skipped_s: float, earlier: Sequence[Step])
     for limit in goal.limits if not step.breaches else ():
         if why := why_undecided(contents, limit):
             step.breaches.append(Breach(name_of(limit), why))
+    unfit = (f"{limit}: {why}" for limit in goal.limits if (why := _why_inapplicable(contents.latency, limit)))
+    step.doubt = next(unfit, step.doubt)
     step.queued_s = step.service_s - min((one.service_s for one in (*earlier, step) if one.service_s), default=0.0)
     expected = {*goal.tolerated, *(one.operation for one in goal.limits if one.metric == "fail_ratio")}
     failures = sorted(contents.failures, key=lambda one: one.operation in expected)

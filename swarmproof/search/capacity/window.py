@@ -88,9 +88,12 @@ class Window:
         """The thresholds first, then the signs of overload that they may not show yet."""
         for limit in goal.limits:
             if (value := self.measure(limit)) is None:
-                yield Breach(name_of(limit), f"{limit.left} was not measured: no such request ended")
+                yield Breach(
+                    name_of(limit),
+                    f"{limit.left} was not measured: no such request ended, and no such metric has a value",
+                )
             elif not limit.holds(value):
-                yield Breach(name_of(limit), limit.show(value))
+                yield Breach(name_of(limit), limit.show(value, self.store))
         own: dict[str, list[Limit]] = {}
         for limit in goal.limits:
             if limit.operation and limit.metric.endswith("_ratio"):

@@ -1,0 +1,128 @@
+"""`Metric` and `group`: the figures that a script measures itself. They are not requests.
+
+Importing this module gives a test under plain `locust` a run directory, since it may create its metrics at any time.
+"""
+
+import contextlib
+import numbers
+import re
+from decimal import Decimal
+from functools import partial
+from time import monotonic_ns
+from types import TracebackType
+from typing import Any, Final
+
+from gevent import Timeout, getcurrent
+
+from swarmproof.fleet import extension  # noqa: F401  (attaches itself, and records every test)
+from swarmproof.load.recording.requests import ends_a_user
+from swarmproof.records._distribution import LARGEST
+from swarmproof.records._lineage import last_failure_ns
+from swarmproof.records._metrics import BUILT_IN, COMPLETE, FAILED, GROUP, METRIC, TIME, UNFINISHED
+from swarmproof.records.recorder import recorder
+
+_NS_PER_UNIT: Final = {"ns": 1.0, "us": 1e3, "ms": 1e6, "s": 1e9, "min": 60e9, "h": 3600e9}
+#: Names and units are cells of tables and labels of Prometheus.
+_MAX_NAME_CHARS: Final = 200
+_MAX_UNIT_CHARS: Final = 20
+_RESERVED: Final = re.compile(rf"connect|tls|(?:metric|request):.*|(?:{'|'.join(BUILT_IN)}) [A-Z]+ .*")
+
+
+class Metric:
+    """A series of numbers that the script measures, with percentiles and thresholds of its own.
+
+        Metric("tokens per second").add(tokens / seconds)
+        Metric("queue wait", unit="ms").add(reply["waited_ms"])
+
+    All objects with one name are the same series, in all workers. A `unit` of "ns", "us", "ms", "s", "min" or "h" makes
+    it a time; any other is a label. Errors: TypeError or ValueError for an unusable name or unit.
+    """
+
+    __slots__ = ("_scale", "_stored_unit", "name", "unit")
+
+    def __init__(self, name: str, unit: str = "") -> None:
+        self.name, self.unit = _checked_name(name), unit
+        if not isinstance(unit, str):
+            raise TypeError(f"the unit of the metric {name!r} must be text such as 'ms'; give values to add()")
+        if unit == TIME or len(unit) > _MAX_UNIT_CHARS or not unit.isprintable():
+            raise ValueError(f"the unit of the metric {name!r} must be a time unit such as 'ms', or a short label")
+        self._scale = _NS_PER_UNIT.get(unit, 1.0)
+        self._stored_unit = TIME if unit in _NS_PER_UNIT else unit
+        recorder.metrics.of_script(name, self._stored_unit, METRIC)
+
+    def add(self, value: float) -> None:
+        """Count one value. Errors: TypeError unless it is a number, ValueError unless it is finite."""
+        if type(value) is not float:
+            value = self._as_float(value)
+        if not -LARGEST <= value <= LARGEST:
+            raise ValueError(f"the metric {self.name!r} takes finite numbers within ±{LARGEST:g}, not {value}")
+        # Looked up each time: a name beyond the limit is kept once a test's threshold names it.
+        recorder.metrics.of_script(self.name, self._stored_unit, METRIC)[COMPLETE].add(value * self._scale)
+
+    def _as_float(self, value: object) -> float:
+        if isinstance(value, bool) or not isinstance(value, int | Decimal | numbers.Real):
+            raise TypeError(f"the metric {self.name!r} takes numbers, not {type(value).__name__}")
+        try:
+            return float(value)
+        except OverflowError:
+            return float("inf")
+
+    def __repr__(self) -> str:
+        return f"Metric({self.name!r}, unit={self.unit!r})"
+
+
+class group(contextlib.ContextDecorator):  # noqa: N801  (used like a function, as `contextlib.suppress` is)
+    """Times a block of several requests, including any sleep in it. It can be nested, and can decorate a function.
+
+        with group("checkout"):
+            self.client.post("/cart")
+            self.client.post("/pay")
+
+    The block has failed if it raises, or if a request of its user fails meanwhile. It is unfinished if its user or task
+    is stopped. Neither shortens the group's times. Errors: TypeError or ValueError for an unusable name.
+    """
+
+    def __init__(self, name: str) -> None:
+        self.name = _checked_name(name)
+        recorder.metrics.of_script(name, TIME, GROUP)
+        #: By greenlet, when its open blocks began: users may share one object.
+        self._begun: dict[Any, list[int]] = {}
+
+    def __enter__(self) -> None:
+        greenlet, now_ns = getcurrent(), monotonic_ns()
+        begun = self._begun.setdefault(greenlet, [])
+        recorder.metrics.open_blocks[self, greenlet, len(begun)] = partial(self._record, greenlet, now_ns, UNFINISHED)
+        begun.append(now_ns)
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
+    ) -> None:
+        greenlet = getcurrent()
+        if (begun := self._begun.get(greenlet)) is None:
+            return  # an abandoned generator, closed by another greenlet; the end of the test records it
+        begin_ns = begun.pop()
+        if not begun:
+            del self._begun[greenlet]
+        if recorder.metrics.open_blocks.pop((self, greenlet, len(begun)), None):
+            is_stopped = error is not None and ends_a_user(error) and not isinstance(error, Timeout)
+            self._record(greenlet, begin_ns, COMPLETE if error is None else UNFINISHED if is_stopped else FAILED)
+
+    def _record(self, greenlet: Any, begin_ns: int, outcome: int) -> None:
+        end_ns = monotonic_ns()
+        if outcome == UNFINISHED:  # how long it takes to stop the users is not the server's time
+            end_ns = min(end_ns, recorder.latency.stopped_ns or end_ns)
+        if last_failure_ns(greenlet) > begin_ns:
+            outcome = FAILED
+        recorder.metrics.of_script(self.name, TIME, GROUP)[outcome].add(end_ns - begin_ns)
+
+
+def _checked_name(name: object) -> str:
+    if not isinstance(name, str):
+        raise TypeError(f"the name of a metric or group must be text, not {type(name).__name__}")
+    if not 0 < len(name) <= _MAX_NAME_CHARS or name != name.strip() or not name.isprintable():
+        raise ValueError(
+            f"the name of a metric or group must be 1 to {_MAX_NAME_CHARS} printable characters, without outer spaces"
+        )
+    if _RESERVED.fullmatch(name):
+        raise ValueError(f"the name {name!r} is reserved for swarmproof's metrics; choose another")
+    return name

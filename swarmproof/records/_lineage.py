@@ -1,0 +1,27 @@
+"""Relates a greenlet that a task has spawned to the task's user."""
+
+from collections.abc import Iterator
+from typing import Any, Final
+
+#: How far the chain of spawning greenlets is followed from a request to its user.
+_ANCESTORS: Final = 4
+
+
+def lineage(greenlet: Any) -> Iterator[Any]:
+    """Yield a greenlet, the one that spawned it, and so on, up to `_ANCESTORS` greenlets."""
+    for _ in range(_ANCESTORS):
+        yield greenlet
+        spawner = getattr(greenlet, "spawning_greenlet", None)
+        if spawner is None or (greenlet := spawner()) is None:
+            return
+
+
+def note_failure(greenlet: Any, at_ns: int) -> None:
+    """Note a failed request of this greenlet, for the groups that it or its spawners have open."""
+    for one in lineage(greenlet):
+        one.last_failure_ns = at_ns
+
+
+def last_failure_ns(greenlet: Any) -> int:
+    """Return when a request of this greenlet, or of one that it spawned, last failed; 0 if none has."""
+    return getattr(greenlet, "last_failure_ns", 0)
