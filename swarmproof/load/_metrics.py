@@ -71,7 +71,7 @@ class Metric:
         return f"Metric({self.name!r}, unit={self.unit!r})"
 
 
-class group(contextlib.ContextDecorator):  # noqa: N801  (used like a function, as `contextlib.suppress` is)
+class group(contextlib.ContextDecorator):
     """Times a block of several requests, including any sleep in it. It can be nested, and can decorate a function.
 
         with group("checkout"):

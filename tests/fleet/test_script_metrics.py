@@ -40,7 +40,9 @@ def host() -> Iterator[str]:
 
 def locust(folder: Path, *arguments: str, script: Path = SCENARIO, **env: str) -> tuple[int, str]:
     command = [*LOCUST, "-f", str(script), "--headless", *arguments]
-    done = subprocess.run(command, cwd=folder, env=os.environ | env, capture_output=True, text=True, timeout=120)
+    done = subprocess.run(
+        command, cwd=folder, env=os.environ | env, capture_output=True, text=True, timeout=120, check=False
+    )
     return done.returncode, done.stdout + done.stderr
 
 
@@ -132,7 +134,8 @@ def test_reset_stats_leaves_out_the_warm_up_of_a_test_without_thresholds(tmp_pat
     _, output = locust(tmp_path, "-H", host, "-u", "6", "-r", "2", "-t", "5s", "--reset-stats")
     store = read_contents(latest(tmp_path)).latency
     info = store.metrics.get("balance")
-    assert info is not None and store.start_ns
+    assert info is not None
+    assert store.start_ns
     count = info.values().complete.count
     assert count == len(truth(tmp_path, store.start_ns)["balance"]) < len(truth(tmp_path)["balance"])
     assert ["balance", "(EUR)", str(count)] in [line.split()[:3] for line in output.splitlines()]
@@ -207,7 +210,8 @@ def test_the_live_page_prometheus_and_the_report_show_metrics(tmp_path: Path, ho
             expect(page.locator("#checks")).to_contain_text("p95{checkout} is")
             wait_until(lambda: latest(tmp_path).file("verdict.json").exists(), "the verdict", 60)
             keep(page, "metrics-live")
-            assert not page.locator("#markup").count() and not too_faint(page)
+            assert not page.locator("#markup").count()
+            assert not too_faint(page)
             families = text_string_to_metric_families(fetch(f"{address}/metrics"))
             samples = {(one.name, *sorted(one.labels.values())): one.value for all_ in families for one in all_.samples}
 
@@ -217,7 +221,8 @@ def test_the_live_page_prometheus_and_the_report_show_metrics(tmp_path: Path, ho
                 page.select_option("#metric", label=name)
                 expect(page.locator("#metric-chart .scatterlayer .trace")).to_have_count(3)
                 keep(page, f"metrics-report-{name.split()[0]}")
-            assert not page.locator("#markup").count() and not nameless(page)
+            assert not page.locator("#markup").count()
+            assert not nameless(page)
             assert browser.complaints == []
     finally:
         process.send_signal(signal.SIGTERM)

@@ -1,0 +1,175 @@
+"""Limits on metrics and groups: in thresholds, in `compare --fail-if` and in the goal of `capacity`."""
+
+import random
+from collections.abc import Iterable, Sequence
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from swarmproof.judge.checks.hidden_waits import why_undecided
+from swarmproof.judge.checks.limits import Limit, ThresholdError, _why_inapplicable, measure, read_limit, split_limit
+from swarmproof.plan.errors import PlanError
+from swarmproof.records._distribution import Distribution
+from swarmproof.records._metrics import COMPLETE, FAILED, GROUP, METRIC, TIME, UNFINISHED
+from swarmproof.records.latency import LatencyRecorder, LatencyStore
+from swarmproof.records.run_directory import RunDirectory
+from swarmproof.report import gate
+from swarmproof.report._metrics import metric_lines
+from swarmproof.report.comparing import compare
+from swarmproof.report.contents import Contents
+from swarmproof.report.markdown import comparison_markdown
+from swarmproof.report.several_html import comparison_page
+from swarmproof.report.several_text import comparison_lines
+from swarmproof.search.capacity.goal import Goal, _limits
+from swarmproof.search.capacity.window import Window
+
+S = 10**9
+SECONDS = range(1000, 1020)
+
+
+def run(*requests: str) -> LatencyStore:
+    """Twenty seconds in which these requests take 1 ms."""
+    recorder, store = LatencyRecorder(), LatencyStore(None, SECONDS.start * S, SECONDS.stop * S)
+    for second in SECONDS:
+        for name in requests or ["GET /"]:
+            recorder.record(name, second * S, second * S, second * S + 10**6)
+    store.add(recorder.take())
+    return store
+
+
+def add(
+    store: LatencyStore,
+    name: str,
+    values: Sequence[float],
+    kind: tuple[str, str, int] = ("", METRIC, COMPLETE),
+    *,
+    at: Iterable[int] = SECONDS,
+) -> LatencyStore:
+    packed = Distribution.of(np.array(values, dtype=float)).pack()
+    store.metrics.add({"series": [[name, *kind, [(second, packed) for second in at]]]})
+    return store
+
+
+def limit(text: str) -> Limit:
+    return read_limit(*split_limit(text))
+
+
+def measured(store: LatencyStore, text: str) -> float | None:
+    return measure(store, limit(text), [(SECONDS.start, SECONDS.stop)], store.span())
+
+
+def contents(store: LatencyStore) -> Contents:
+    return Contents(RunDirectory(Path("run")), latency=store)
+
+
+def test_figures_and_windows_of_a_metric_leave_the_requests_alone() -> None:
+    store = add(add(run(), "x", range(1, 101), at=SECONDS[:-2]), "x", [-5], at=SECONDS[-2:])
+    wanted = {"min{x}>-1": -5, "max{x}<1": 100, "p5{x}>1": 5, "p50{x} over 2s>1": -5, "rate{x}>1": 90.1}
+    assert {text: measured(store, text) for text in wanted} == pytest.approx(wanted)
+    assert (measured(store, "rate > 1"), measured(store, "max < 1s")) == pytest.approx((1, 0.001))
+    assert measured(store, "p50{y} > 1") is None
+
+
+@pytest.mark.parametrize("text", ["p95{number} < 2s", "p95{wait} < 200", "fail_ratio{number} < 1%", "min{/} > -1"])
+def test_a_limit_that_does_not_fit_is_not_evaluated(text: str) -> None:
+    store = add(add(run(), "number", [1]), "wait", [1], (TIME, METRIC, COMPLETE))
+    assert _why_inapplicable(store, limit(text))
+    assert measured(store, text) is None
+
+
+@pytest.mark.parametrize("text", ["p95{x} < 5%", "mean{x} > 20/s", "p95 > -1", "rate{x} > -1", "max{x} < 1e999"])
+def test_a_limit_that_fits_nothing_is_refused(text: str) -> None:
+    with pytest.raises(ThresholdError):
+        limit(text)
+
+
+def test_a_name_of_both_a_request_and_a_group_needs_a_prefix() -> None:
+    store = add(run("POST checkout", "ws connect"), "checkout", [3], (TIME, GROUP, COMPLETE))
+    add(store, "connect", [5], (TIME, "connect", COMPLETE))
+    assert _why_inapplicable(store, limit("max{checkout} < 1s"))
+    wanted = {"checkout": None, "metric:checkout": 3, "request:checkout": 0.001, "POST checkout": 0.001}
+    wanted |= {"connect": 0.001, "metric:connect": 5}
+    assert {name: measured(store, f"max{{{name}}} < 1s") for name in wanted} == wanted
+
+
+def test_quick_failures_hide_neither_slow_blocks_nor_timeouts() -> None:
+    store = add(add(run(), "g", [1] * 10, (TIME, GROUP, COMPLETE)), "g", [0.001] * 1000, (TIME, GROUP, FAILED))
+    assert [measured(store, f"{figure}{{g}} < 1s") for figure in ("p95", "mean")] == [1, 1]
+    add(store, "g", [30] * 10, (TIME, GROUP, FAILED))
+    assert [measured(store, f"{figure}{{g}} < 1s") for figure in ("p95", "mean")] == [30, 15.5]
+    assert measured(store, "p95{g} > 2s") == 1
+    assert measured(store, "fail_ratio{g} < 1%") == 1010 / 1020
+
+
+def test_blocks_that_never_complete_can_only_miss_a_limit() -> None:
+    store = add(run(), "g", [2], (TIME, GROUP, UNFINISHED))
+    assert [measured(store, f"p95{{g}} {bound}") for bound in ("< 1s", "< 5s", "> 1s")] == [2, None, None]
+
+
+def test_a_request_that_was_never_answered_leaves_its_first_byte_unknown() -> None:
+    store, recorder = run("GET /", "GET /other"), LatencyRecorder()
+    for name in ("first byte GET /", "first byte GET /other"):
+        add(store, name, [0.001], (TIME, "first byte", COMPLETE))
+    recorder.cancelled("GET /", 1010 * S, 1010 * S, 1019 * S)
+    store.add(recorder.take())
+    assert why_undecided(contents(store), limit("max{first byte GET /} < 1s"))
+    assert not why_undecided(contents(store), limit("max{first byte GET /other} < 1s"))
+
+
+def noisy(mean: float, seed: int, unit: str = "") -> Contents:
+    store, rng = run(), random.Random(seed)
+    for second in SECONDS:
+        add(store, "<x>", [rng.gauss(mean, 2) for _ in range(50)], (unit, METRIC, COMPLETE), at=[second])
+    return contents(store)
+
+
+@pytest.mark.parametrize(
+    ("text", "base", "other", "wanted"),
+    [
+        ("mean{<x>} < -10%", noisy(40, 1), noisy(40, 2), gate.KEPT),
+        ("mean{<x>} < -10%", noisy(40, 1), noisy(30, 2), gate.FAILED),
+        ("p5{<x>} < -10%", noisy(40, 1), noisy(30, 2), gate.FAILED),
+        ("p95{<x>} > +10%", noisy(40, 1), noisy(50, 2), gate.FAILED),
+        ("mean{<x>} > +10%", noisy(-40, 1), noisy(-40, 2), gate.KEPT),
+        ("mean{<x>} > +10%", noisy(-40, 1), noisy(-30, 2), gate.FAILED),
+        ("mean{<x>} > +10%", noisy(40, 1), noisy(40, 2, TIME), gate.UNKNOWN),
+        ("mean{<x>} > +10%", noisy(40, 1), contents(run()), gate.UNKNOWN),
+        ("mean{<x>} > +10%", noisy(40, 1), contents(add(run(), "<x>", [40], at=SECONDS[:5])), gate.UNKNOWN),
+    ],
+)
+def test_fail_if_judges_a_metric(text: str, base: Contents, other: Contents, wanted: str) -> None:
+    assert [one.outcome for one in gate.judge_changes([gate.read_change(text)], base, other)] == [wanted]
+
+
+def test_a_comparison_shows_metrics_only_if_there_are_any() -> None:
+    a, b = noisy(40, 1), noisy(20, 2)
+    found = compare(a, b)
+    mean = found.to_json()["metrics"][0]["figures"][0]
+    assert (mean["ratio"], mean["says"]) == (pytest.approx(0.5, abs=0.02), "lower")
+    assert any(line.startswith("<x>") for line in comparison_lines(found))
+    assert "&lt;x&gt;" in comparison_page(found, a, b)
+    assert "&#60;x&#62;" in comparison_markdown(found, [])
+    assert "metrics" not in compare(contents(run()), contents(run())).to_json()
+
+
+def test_built_in_metrics_do_not_flood_the_console() -> None:
+    store = run()
+    for number in range(40):
+        add(store, f"first byte GET /{number}", [1], (TIME, "first byte", COMPLETE), at=[1000])
+    assert metric_lines(store.metrics) == []
+    for number in range(40):
+        add(store, f"stream GET /{number}", [1], (TIME, "stream", COMPLETE), at=[1000])
+    assert len(metric_lines(store.metrics)) == 1 + 5 + 1
+
+
+def test_capacity_takes_limits_on_numbers() -> None:
+    goal = Goal(_limits([], ["mean{x} > 20", "max{metric:x} < 100"])[0])
+    assert goal.latency_limit is None
+    broken = [
+        [one.limit for one in Window(add(run(), "x", [value]), 1000, 1020, 1020).breaches(goal, None)]
+        for value in (30, 10, 200)
+    ]
+    assert broken == [[], ["mean{x} > 20"], ["max{metric:x} < 100"]]
+    with pytest.raises(PlanError, match="metric:x"):
+        _limits([], ["max{x} < 100"])
