@@ -25,7 +25,7 @@ def shown(value: float | None, *, is_time: bool) -> str:
         return "–"
     if is_time:
         return ("-" if value < 0 else "") + duration(abs(value) * 1e6)
-    return count(round(value)) if 1000 <= abs(value) < 1e9 else f"{value:.4g}"
+    return count(round(value)) if 1000 <= abs(value) < 1e6 else f"{value:.4g}"
 
 
 def label(info: MetricInfo) -> str:
@@ -62,7 +62,7 @@ def metric_lines(metrics: MetricStore) -> list[str]:
     """Return the short table as aligned text; [] if it is empty."""
     infos = selected(metrics)
     columns, rows = metric_table(infos)
-    return [*_aligned([columns, *rows]), *filter(None, [left_out(metrics, infos)])] if rows else []
+    return [*_aligned([columns, *rows], fits_cells=True), *filter(None, [left_out(metrics, infos)])] if rows else []
 
 
 def metric_series(metrics: MetricStore, zero_s: float) -> list[dict[str, Any]]:

@@ -234,9 +234,7 @@ def _judge_metric(change: Change, wanted: str, stores: Sequence[LatencyStore]) -
     least = math.ceil(round(_least_samples(change.metric), 6))
     if change.metric in PERCENTILES and sizes[1] < least:
         whole[1] = None
-    needed = (
-        f"each run needs {LEAST_STRETCHES} intervals of {LEAST_STRETCH_S} s or more, with {some(least, 'value')} each"
-    )
+    needed = f"each run needs {LEAST_STRETCHES} intervals of {LEAST_STRETCH_S} s with {some(least, 'value')} each"
     return _decide(change, whole, parts, needed, sizes=sizes, is_time=infos[0].is_time)
 
 

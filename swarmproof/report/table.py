@@ -37,9 +37,9 @@ def table_lines(summaries: Sequence[Summary]) -> list[str]:
     return _aligned([COLUMNS, *map(cells, summaries)]) if summaries else []
 
 
-def _aligned(rows: Sequence[Sequence[str]]) -> list[str]:
-    """Names at the left and figures at the right of their columns. The first row has the titles."""
-    widths = [max(_CELL - 1, len(title)) for title in rows[0][1:]]
+def _aligned(rows: Sequence[Sequence[str]], *, fits_cells: bool = False) -> list[str]:
+    """Names at the left and figures at the right of their columns, which `fits_cells` widens as needed."""
+    widths = [max(_CELL - 1, *map(len, column)) if fits_cells else _CELL - 1 for column in zip(*rows, strict=True)][1:]
     width = max(len(row[0]) for row in rows)
     # A number that fills its cell still keeps a space before it.
     return [row[0].ljust(width) + "".join(map(" {:>{}}".format, row[1:], widths)) for row in rows]
