@@ -252,7 +252,8 @@ def _decide(
     inconclusive = Outcome(change.text, UNKNOWN, f"{change.text}: too little data; {needed}", base, measured)
     if base is None or measured is None or len(parts[0]) < LEAST_STRETCHES:
         return inconclusive
-    text = f"{change.text}: {_shown(change, measured, is_time=is_time)}, {_compared(change, base, measured, is_time=is_time)}"
+    compared = _compared(change, base, measured, is_time=is_time)
+    text = f"{change.text}: {_shown(change, measured, is_time=is_time)}, {compared}"
     exceeded = change.exceeded(base, measured)
     if exceeded and abs(measured - change.limit(base)) > SURE_Z * _noise(change, base, parts[0], sizes) + blur:
         return Outcome(change.text, FAILED, text, base, measured)

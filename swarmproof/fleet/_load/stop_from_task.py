@@ -12,8 +12,8 @@ import gevent
 from gevent.lock import Semaphore
 from locust.runners import STATE_CLEANUP
 
-from swarmproof.fleet._recording.blocked_users import lineage
 from swarmproof.locust_adapter.runners import wrap_shutdown
+from swarmproof.records._lineage import lineage
 
 _POLL_S: Final = 0.01
 
