@@ -6,8 +6,7 @@ from urllib.parse import urljoin, urlsplit
 
 _WORD: Final = re.compile(
     r"/(?:(?:wp-)?log[-_]?[io]n|sign[-_]?in|sso|o?auth2?|authori[sz]e|authenticate|sessions?/new"
-    r"|(?:under[-_]?)?maintenance|unavailable|error|(?:access[-_]?)?denied|forbidden|unauthori[sz]ed|40[134]|50[03])",
-    re.IGNORECASE,
+    r"|(?:under[-_]?)?maintenance|unavailable|error|(?:access[-_]?)?denied|forbidden|unauthori[sz]ed|40[134]|50[03])"
 )
 #: A whole segment of the path, or the first label of the host.
 _BARRIER: Final = re.compile(_WORD.pattern + r"(?:\.\w+)?(?=[/;])", re.IGNORECASE)
@@ -17,7 +16,7 @@ _ACCOUNT: Final = re.compile(r"regist(?:er|ration)|sign[-_]?(?:up|out)|log[-_]?o
 
 def is_diverted(asked: str, reached: str) -> bool:
     """Return whether a request for the URL `asked` was turned away, if redirects led it to `reached`."""
-    if not _WORD.search(f"/{reached}"):  # parsing the URLs is slow
+    if not _WORD.search(f"/{reached.lower()}"):  # parsing the URLs is slow
         return False
     try:
         first, last = urlsplit(asked), urlsplit(urljoin(asked, reached))

@@ -94,7 +94,8 @@ class Lane:
 
     @property
     def is_open(self) -> bool:
-        return self._connection is not None and self._connection.has_room
+        connection = self._connection  # `has_room`, without a second call for each request
+        return connection is not None and len(connection.protocol.streams) < connection.protocol.max_streams
 
     @property
     def was_used(self) -> bool:

@@ -31,13 +31,17 @@ def _start_of_block(method: bytes, is_tls: bool) -> bytes:
     return encode_field(b":method", method) + encode_field(b":scheme", scheme) + encode_name(b":path")
 
 
+def _encode_line(line: bytes) -> bytes:
+    name, _, value = line.partition(b":")
+    start = _start_of_field(name)
+    if len(name) == 2 and name.lower() == b"te" and value.strip().lower() != b"trailers":
+        start = b""
+    return start and start + encode_value(value.strip(b" \t"))
+
+
 class _EncodedLines(dict[bytes, bytes]):
     def __missing__(self, line: bytes) -> bytes:
-        name, _, value = line.partition(b":")
-        start = _start_of_field(name)
-        if len(name) == 2 and name.lower() == b"te" and value.strip().lower() != b"trailers":
-            start = b""
-        encoded = start and start + encode_value(value.strip(b" \t"))
+        encoded = _encode_line(line)
         if len(line) <= _MAX_LINE_BYTES:
             if len(self) >= _MAX_LINES:
                 self.clear()
@@ -54,11 +58,13 @@ def translate_request(data: bytes, is_tls: bool) -> tuple[bytes, bytes, bool]:
     The encoder writes Host first, so `:authority` precedes the regular fields.
     """
     head, _, body = data.partition(b"\r\n\r\n")
-    first, *lines = head.split(b"\r\n")
-    method, target, _ = first.split(b" ")
-    fields = list(map(_encoded_line, lines))
+    lines = head.split(b"\r\n")
+    method, target, _ = lines.pop(0).split(b" ")
+    fields = list(map(_encoded_line, lines[:-1]))
+    if lines:
+        fields.append(_encode_line(lines[-1]))  # usually the request's id, which would only fill the cache
     closes = False
-    if b"" in fields:
+    if not all(fields):
         dropped = [line.lower() for line, field in zip(lines, fields, strict=True) if not field]
         closes = any(line.startswith(b"connection:") and b"close" in line for line in dropped)
         if any(line.startswith(b"transfer-encoding:") and b"chunked" in line for line in dropped):

@@ -3,7 +3,7 @@
 import ssl
 import sys
 from time import monotonic_ns
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from gevent import getcurrent
 
@@ -25,6 +25,9 @@ from swarmproof.users.http.streams import Stream
 
 if TYPE_CHECKING:
     import _socket
+
+# Reads of one large body before the other connections have their turn: a megabyte, or about a millisecond.
+_MAX_READS: Final = 16
 
 
 class NotTaken(ConnectionLost):
@@ -168,15 +171,22 @@ class HttpConnection(Connection):
             departures.go_on()
 
     def _decrypt_body(self, data: bytes) -> bytes:
-        """Decrypt straight into the large body that is being read. Returns the plain bytes around its end."""
+        """Decrypt straight into the large body that is being read. Returns the plain bytes around its end.
+
+        It reads on while there is more: bodies that are filled in turns do not stay in the processor's cache.
+        """
         tls, body = self._tls, self.session.large_body
         assert tls is not None
         assert body is not None
-        size_bytes, rest = tls.receive_into(data, body.getbuffer()[body.tell() :])
-        if size_bytes:
-            self.session.skip(size_bytes)
-            self._heard_ns = monotonic_ns()
-        return rest
+        reads = 1
+        while True:
+            size_bytes, rest = tls.receive_into(data, body.getbuffer()[body.tell() :])
+            if size_bytes:
+                self.session.skip(size_bytes)
+                self._heard_ns = monotonic_ns()
+            if rest or len(data) < RECV_BYTES or reads == _MAX_READS:
+                return rest
+            data, reads = self._recv(RECV_BYTES), reads + 1
 
     def _take(self, data: bytes) -> None:
         """Whatever has come."""
@@ -197,6 +207,8 @@ class HttpConnection(Connection):
             self._break(NotTaken())
         if calls:
             self._wake(calls)
+        elif was_between and reader.large_body is not None and self.is_open:
+            self._on_readable()  # while its buffer is in the processor's cache
 
     def hold(self, stream: Stream) -> None:
         """This body is read as fast as its task wants it."""

@@ -203,6 +203,8 @@ class ClientProtocol:
                 self._continue_block(kind, flags, stream_id, data[start:end])
             elif kind == DATA:
                 self._on_data(flags, stream_id, data[start:end])
+            elif kind == HEADERS and flags == END_HEADERS:
+                self._on_block(flags, stream_id, data[start:end])
             elif kind == HEADERS:
                 self._on_headers(flags, stream_id, data[start:end])
             elif handler := self._HANDLERS.get(kind):  # unknown types are ignored

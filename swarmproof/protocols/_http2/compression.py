@@ -10,6 +10,7 @@ from typing import Final
 from hpack.huffman_constants import REQUEST_CODES, REQUEST_CODES_LENGTH
 from hpack.table import HeaderTable
 
+from swarmproof.protocols._http2.inflating import inflate
 from swarmproof.protocols.errors import RemoteProtocolError
 
 Field = tuple[bytes, bytes]
@@ -31,9 +32,18 @@ _END_OF_STRING: Final = 256
 _SYMBOLS: Final = {
     (1 << bits) | code: at for at, (code, bits) in enumerate(zip(REQUEST_CODES, REQUEST_CODES_LENGTH, strict=True))
 }
-#: Longer strings are not cached: they seldom repeat, and would make the cache large.
+#: Longer fields are not cached: they seldom repeat, and would make the cache large. A full cache is emptied.
 _MAX_CACHED_BYTES: Final = 256
+_MAX_LITERALS: Final = 2_048
+#: From this length on, zlib decodes a string faster.
+_LONG_STRING_BYTES: Final = 16
+#: By the first byte of a literal field: the usual length of its index, and those that a name follows.
+_INDEX_BYTES: Final = [2 if first in {15, 31, 127} else 1 for first in range(128)]
+_WITH_NAME: Final = frozenset({0, 16, 64})
 _BYTES: Final = [bytes((number,)) for number in range(256)]
+
+#: Literal fields that do not depend on a connection's table, with their sizes, by their encoding.
+_literals: dict[bytes, tuple[Field, int]] = {}
 
 
 def _integer(number: int, prefix_max: int, flags: int = 0) -> bytes:
@@ -128,7 +138,8 @@ def _string(block: bytes, at: int) -> tuple[bytes, int]:
         raise _invalid("a string is cut short")
     if first < 128:
         return block[at:end], end
-    return (_decode_short_huffman if size <= _MAX_CACHED_BYTES else _decode_huffman)(block[at:end]), end
+    data = block[at:end]
+    return _decode_short_huffman(data) if size < _LONG_STRING_BYTES else inflate(data) or _decode_huffman(data), end
 
 
 class Decoder:
@@ -154,32 +165,59 @@ class Decoder:
         at, end, total_bytes = 0, len(block), 0
         while at < end:
             first = block[at]
-            prefix_max = 127 if first >= 128 else 63 if first >= 64 else 31 if first >= 32 else 15
-            index, at = first & prefix_max, at + 1
-            if index == prefix_max:
-                index, at = _continued(block, at, index)
-            if prefix_max == 31:
-                self._resize(index, is_allowed=not fields)
+            if 128 < first < 255:
+                field = _STATIC[first - 129] if first < 128 + _FIRST_DYNAMIC else table[first - 128 - _FIRST_DYNAMIC]
+                size_bytes = len(field[0]) + len(field[1]) + _ENTRY_OVERHEAD_BYTES
+                at += 1
+            elif 32 <= first < 64:
+                limit_bytes, at = _continued(block, at + 1, 31) if first == 63 else (first - 32, at + 1)
+                self._resize(limit_bytes, is_allowed=not fields)
                 continue
-            if index:
-                name, value = _STATIC[index - 1] if index < _FIRST_DYNAMIC else table[index - _FIRST_DYNAMIC]
-            elif first >= 128:
-                raise _invalid("a field has the index 0")
             else:
-                name, at = _string(block, at)
-            if first < 128:
-                value, at = _string(block, at)
-            fields.append(field := (name, value))
-            size_bytes = len(name) + len(value) + _ENTRY_OVERHEAD_BYTES
+                known = None
+                if first < 128:
+                    # Where it ends if its strings are short. A wrong guess finds nothing: no field begins with another.
+                    stop = at + _INDEX_BYTES[first]
+                    if first in _WITH_NAME:
+                        stop += (block[stop] & 127) + 1
+                    stop += (block[stop] & 127) + 1
+                    known = _literals.get(block[at:stop])
+                if known is None:
+                    known, stop = self._read_field(block, at)
+                field, size_bytes = known
+                at = stop
+                if 64 <= first < 128:
+                    table.appendleft(field)
+                    self._size_bytes += size_bytes
+                    if self._size_bytes > self._limit_bytes:
+                        self._evict()
+            fields.append(field)
             total_bytes += size_bytes
             if total_bytes > MAX_FIELDS_BYTES:
                 raise RemoteProtocolError(TOO_LONG)
-            if prefix_max == 63:
-                table.appendleft(field)
-                self._size_bytes += size_bytes
-                if self._size_bytes > self._limit_bytes:
-                    self._evict()
         return fields
+
+    def _read_field(self, block: bytes, start: int) -> tuple[tuple[Field, int], int]:
+        """Return the field at `start` with its size in the table, and the next position."""
+        first = block[start]
+        prefix_max = 127 if first >= 128 else 63 if first >= 64 else 15
+        index, at = first & prefix_max, start + 1
+        if index == prefix_max:
+            index, at = _continued(block, at, index)
+        if index:
+            name, value = _STATIC[index - 1] if index < _FIRST_DYNAMIC else self._table[index - _FIRST_DYNAMIC]
+        elif first >= 128:
+            raise _invalid("a field has the index 0")
+        else:
+            name, at = _string(block, at)
+        if first < 128:
+            value, at = _string(block, at)
+        known = (name, value), len(name) + len(value) + _ENTRY_OVERHEAD_BYTES
+        if index < _FIRST_DYNAMIC and at - start <= _MAX_CACHED_BYTES:
+            if len(_literals) >= _MAX_LITERALS:
+                _literals.clear()
+            _literals[block[start:at]] = known
+        return known, at
 
     def _resize(self, limit_bytes: int, *, is_allowed: bool) -> None:
         if limit_bytes > TABLE_BYTES or not is_allowed:

@@ -12,7 +12,6 @@ CONNECTION_FIELDS: Final = frozenset(
 )
 
 _IS_NAME: Final = re.compile(rb"[!#$%&'*+.^_`|~0-9a-z-]+").fullmatch
-_HAS_CONTROL: Final = re.compile(rb"[\0\r\n]").search
 _STATUSES: Final = {(b":status", b"%d" % status): status for status in range(100, 1000) if status != 101}
 _MAX_KNOWN_NAMES: Final = 1_024
 _MAX_KNOWN_NAME_BYTES: Final = 100
@@ -42,7 +41,7 @@ def checked_values(fields: list[Field]) -> dict[bytes, bytes]:
         text, values = b"".join([value for _, value in fields]), dict(reversed(fields))
         if len({value for name, value in fields if name == b"content-length"}) > 1:
             raise malformed("it has several lengths")
-    if _HAS_CONTROL(text):
+    if 0 in text or 10 in text or 13 in text:
         raise malformed("a header's value contains NUL, CR or LF")
     return values
 
