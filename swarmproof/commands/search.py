@@ -51,7 +51,11 @@ def capacity(
         typer.Option("--fault", metavar="FAULT", help='Active during every step, such as "kill follower"; repeatable.'),
     ] = None,
     by: Annotated[
-        str | None, typer.Option(metavar="WHAT", help="Search by rate or users; default rate, if the users follow one.")
+        str | None,
+        typer.Option(
+            metavar="WHAT",
+            help="Search by rate or users; default users for stock Locust users, whose rate counts tasks.",
+        ),
     ] = None,
     warm_up: Annotated[str, typer.Option(metavar="TIME", help="The unmeasured start of each step.")] = "1s",
     hold: Annotated[

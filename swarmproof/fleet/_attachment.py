@@ -7,6 +7,7 @@ Locust's reports. `_conclusion.claims` decides which tests are recorded.
 
 import logging
 import os
+from importlib import import_module
 from typing import Any
 
 import gevent
@@ -36,6 +37,8 @@ logger = logging.getLogger("swarmproof.fleet")
 
 
 def _add_options(parser: Any) -> None:
+    # `--rate` serves every user class. By name, because the package `load` is built on this one.
+    import_module("swarmproof.load.timing.sharing")
     parser.add_argument(
         "--run-dir",
         default="",

@@ -121,8 +121,14 @@ OPTIONS |= {
     "rate": {
         "type": _rate,
         "default": "",
-        "help": "open-loop load: total requests per second, however slow the server is: 5000, '0..5000 in 30s' "
-        "or '1000 for 10s then 2000'; by default each user waits for its reply",
+        "help": "open-loop load: total requests or tasks per second, however slow the server is: 5000, "
+        "'0..5000 in 30s' or '1000 for 10s then 2000'; by default each user waits for its reply",
+    },
+    "rate_counts": {
+        "choices": ["auto", "requests", "tasks"],
+        "default": "auto",
+        "help": "open-loop load: what --rate counts; auto is the requests of swarmproof's user classes, or tasks if "
+        "there is no such class",
     },
     "arrivals": {
         "choices": ["constant", "poisson"],
@@ -272,7 +278,10 @@ _offered: dict[str, dict[str, Any]] = {}
 _offered_by: dict[str, set[str]] = {}
 
 #: Options that have an effect only together with another one.
-_NEEDS: Final = {"arrivals": "rate", "arrivals_seed": "rate", "max_lateness": "rate", "breaker_reset": "breaker"}
+_NEEDS: Final = {
+    **dict.fromkeys(("rate_counts", "arrivals", "arrivals_seed", "max_lateness"), "rate"),
+    "breaker_reset": "breaker",
+}
 #: Options that only the default workload of a store reads.
 _OF_KEYS_WORKLOAD: Final = ("mix", "stale_reads")
 #: Options that the base classes of all users read, whichever module has offered them.

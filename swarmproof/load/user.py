@@ -59,8 +59,10 @@ class ProtocolUser(User):
     wait_time = constant(0)
 
     client_class: ClassVar[type[BaseClient]]
-    #: `swarmproof capacity` reads this: stock users ignore --rate.
+    #: False keeps the class off a schedule of tasks. `swarmproof capacity` searches by rate if all classes have True.
     follows_rate: ClassVar[bool] = True
+    #: Whether `--rate` can count this class's requests; see `swarmproof.fleet._load.rate_scope`.
+    _schedules_requests: ClassVar[bool] = True
     #: Whether plain `locust` gives a verdict on these users; see `swarmproof.fleet._conclusion.claims`.
     _checks_replies: ClassVar[bool] = True
     #: The URL schemes that `host` may have.
@@ -94,9 +96,6 @@ class ProtocolUser(User):
 
         Raise `OptionMistake` for an invalid value: the user then runs no tasks and reports it as a failed "connect".
         """
-
-    #: For the extension, which may not import this package.
-    _options_without_effect = staticmethod(options._without_effect)
 
     @classmethod
     def _host_text(cls, environment: Any) -> str:

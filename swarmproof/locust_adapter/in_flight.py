@@ -29,6 +29,7 @@ from swarmproof.locust_adapter._hidden_failures import (
     was_closed_while_idle,
     watch_body,
 )
+from swarmproof.locust_adapter._task_starts import take_lateness_ns
 from swarmproof.records._stream_life import leave_all
 from swarmproof.records.evidence import note_loss
 from swarmproof.records.latency import CANCELLED, FAILED, OK
@@ -126,7 +127,8 @@ def _cancel(greenlet: Any) -> None:
     if request := _in_flight.pop(greenlet, None):
         operation = request.operation()
         recorder.evidence.heard.add(operation)
-        recorder.latency.cancelled(operation, request.call_ns, request.call_ns, time.monotonic_ns())
+        due_ns = request.call_ns - take_lateness_ns(greenlet)
+        recorder.latency.cancelled(operation, due_ns, request.call_ns, time.monotonic_ns())
 
 
 def _tracking_request(request: Callable[..., Any]) -> Callable[..., Any]:
@@ -241,14 +243,15 @@ def _record(response: Any, outcome: int) -> None:
     record_request(operation, int((event["response_time"] or 0) * 1e6), time.monotonic_ns(), outcome)
 
 
-def record_request(operation: str, took_ns: int | None, return_ns: int, outcome: int) -> None:
-    """Record a request of a client that does not record its own."""
+def record_request(operation: str, took_ns: int | None, return_ns: int, outcome: int, late_ns: int = 0) -> None:
+    """Record a request of a client that does not record its own. `late_ns`: of its task, if that was taken earlier."""
+    late_ns += take_lateness_ns(getcurrent(), is_timed=bool(took_ns))
     recorder.evidence.heard.add(operation)
     getcurrent().last_success = (operation, return_ns) if outcome == OK else None
     if took_ns is None:
         recorder.latency.record_untimed(operation, return_ns, outcome)
     else:
-        recorder.latency.record(operation, return_ns - took_ns, return_ns - took_ns, return_ns, outcome)
+        recorder.latency.record(operation, return_ns - took_ns - late_ns, return_ns - took_ns, return_ns, outcome)
         recorder.latency.newest = None
 
 

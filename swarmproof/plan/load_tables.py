@@ -19,7 +19,7 @@ class StageTable(BaseModel):
     model_config = STRICT
 
     rate: str | int | float
-    """Requests per second, or a ramp such as `"0..5000"`."""
+    """Requests or tasks per second, or a ramp such as `"0..5000"`."""
     duration: Duration | None = Field(None, gt=0)
     """How long the stage lasts. Optional for the last stage."""
 
@@ -39,7 +39,9 @@ class LoadTable(BaseModel):
     spawn_rate: float | None = Field(None, gt=0)
     """Users started per second; all at once by default."""
     rate: Rate | None = None
-    """Open-loop load: total requests per second, whether or not the server keeps up."""
+    """Open-loop load: total requests or tasks per second, whether or not the server keeps up."""
+    rate_counts: Literal["auto", "requests", "tasks"] = "auto"
+    """What the rate counts; `auto` is the requests of swarmproof's user classes, or tasks if there is no such class."""
     stage: list[StageTable] = []
     """Open-loop load in stages, as `[[load.stage]]` tables, instead of `rate`."""
     arrivals: Literal["constant", "poisson"] = "constant"
@@ -92,4 +94,5 @@ class LoadTable(BaseModel):
     @property
     def locust_options(self) -> dict[str, Option]:
         """`options`, and those that the other keys stand for."""
-        return {**self.options, **({"engine": True} if self.engine else {})}
+        counts: dict[str, Option] = {} if self.rate_counts == "auto" else {"rate_counts": self.rate_counts}
+        return {**counts, **self.options, **({"engine": True} if self.engine else {})}

@@ -108,6 +108,10 @@ class LoadInfo(JsonRecord):
     clock: tuple[int, int] | None = None
     #: `--rate`; "" in a closed load.
     rate: str = ""
+    #: What `rate` and the counts of arrivals count: "requests" or "tasks". Earlier releases had only requests.
+    rate_counts: str = "requests"
+    #: The user classes that kept their own pace in an open load.
+    unscheduled_classes: Sequence[str] = ()
     versions: Mapping[str, str] = EMPTY
     arguments: Sequence[str] = ()
     run_time_s: float | None = NULL
@@ -143,6 +147,8 @@ class LoadInfo(JsonRecord):
     dropped: int | None = None
     unissued: int | None = None
     lost_arrivals_about: int | None = None
+    #: Started tasks that reported no request, if the rate counts tasks.
+    tasks_without_request: int | None = None
 
     # The generator's health. `hub_lag`: how late its event loop woke up. `unread`: how long replies waited for it.
     hub_lag_p99_s: float | None = None

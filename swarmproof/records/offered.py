@@ -7,9 +7,13 @@ run was stopped, and its turn had not come. All are zero in a closed load, where
 """
 
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, Final
 
 from swarmproof.records._load_info import LoadInfo
+
+#: What a rate counts.
+REQUESTS: Final = "requests"
+TASKS: Final = "tasks"
 
 
 @dataclass(slots=True)
@@ -21,6 +25,7 @@ class Offered:
     dropped: int = 0
     unissued: int = 0
     _taken: tuple[int, int, int] = field(default=(0, 0, 0), repr=False)
+    counts: str = REQUESTS
 
     def set(self, issued: int, dropped: int, unissued: int) -> None:
         """The counts since the run began."""
@@ -44,7 +49,8 @@ class Offered:
         """For run.json and progress; {} in a closed load."""
         if not self.rate:
             return {}
-        return LoadInfo(issued=self.issued, dropped=self.dropped, unissued=self.unissued).to_json()
+        counted = LoadInfo(issued=self.issued, dropped=self.dropped, unissued=self.unissued, rate_counts=self.counts)
+        return counted.to_json()
 
     def lost_about(self, due: int) -> int:
         """How many of the `due` arrivals of the schedule are in no count: whoever had them is lost."""
@@ -57,5 +63,6 @@ class Offered:
         offered = self.issued + self.dropped + self.unissued
         return (
             f"{self.dropped} of {offered} arrivals were DROPPED: no user was free in time to issue them, so the load "
-            f"was less than --rate {self.rate} asked for; use more users (-u, --depth) or workers, or a lower --rate"
+            f"was less than --rate {self.rate} ({self.counts} per second) asked for; use more users (-u, --depth) or "
+            "workers, or a lower --rate"
         )

@@ -3,6 +3,7 @@
 from typing import Any
 
 from swarmproof.records._load_info import CrossCheck, LoadInfo, Unanswered
+from swarmproof.records.offered import TASKS
 from swarmproof.report.json_values import mapping
 from swarmproof.report.numbers import count, in_words, some
 
@@ -64,7 +65,7 @@ def _busy_seconds(load: LoadInfo) -> str:
 
 
 def arrivals_text(load: dict[str, Any]) -> str:
-    """Say what became of the requests that were due in an open load; "" in a closed one."""
+    """Say what became of the requests or tasks that were due in an open load; "" in a closed one."""
     info = LoadInfo.from_json(load)
     if not info.rate:
         return ""
@@ -72,9 +73,14 @@ def arrivals_text(load: dict[str, Any]) -> str:
     parts = [f"{count(issued)} issued"] if issued is not None else []
     parts += [f"{count(dropped)} dropped" if dropped else "none dropped"] if dropped is not None else []
     parts += [f"{count(unissued)} due when the run ended"] if unissued else []
-    text = f"arrivals at {info.rate} per second: {', '.join(parts) or 'no counts were recorded'}"
+    parts += [f"{count(empty)} reported no request"] if (empty := info.tasks_without_request) else []
+    text = f"arrivals at {info.rate} {info.rate_counts} per second: {', '.join(parts) or 'no counts were recorded'}"
     if dropped:
         text += " (no user was free in time: use more users (-u, --depth) or workers, or a lower rate)"
+    if info.rate_counts == TASKS:
+        text += "; all other rates count requests"
+    if info.unscheduled_classes:
+        text += f"; the rate does not apply to {', '.join(info.unscheduled_classes)}"
     return text
 
 

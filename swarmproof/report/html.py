@@ -57,6 +57,7 @@ def render_html(contents: Contents) -> str:
         "series": time_series(contents),
         "slow": slow_operations(contents),
         "arrivals": arrivals(contents),
+        "rate_counts": contents.info.load.rate_counts,
         "curves": percentile_curves(contents),
         "faults": fault_bands(contents),
         "unplanned": joined((row["from_s"], row["to_s"]) for row in _unplanned_outages(contents)),

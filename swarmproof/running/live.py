@@ -99,14 +99,15 @@ class LiveProgress:
 
     def _counts(self) -> list[str]:
         line = self._last
+        counts_tasks = line.get("rate_counts") == "tasks"
         parts = [
             some(line.get("users", 0), "user"),
-            f"{count(round(float(line.get('rate', 0.0))))}/s",
+            f"{count(round(float(line.get('rate', 0.0))))}{' requests' if counts_tasks else ''}/s",
             f"{line.get('failed', 0)} failed",
             f"{line.get('unknown', 0)} unknown",
         ]
         if line.get("dropped"):
-            parts.append(f"{line['dropped']} DROPPED")
+            parts.append(f"{line['dropped']}{' tasks' if counts_tasks else ''} DROPPED")
         if line.get("lost_workers"):
             parts.append(f"{some(line['lost_workers'], 'worker')} LOST")
         return parts

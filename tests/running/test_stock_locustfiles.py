@@ -281,7 +281,7 @@ def test_a_fault_without_a_server_leads_to_a_plan(project: Path) -> None:
 @pytest.mark.parametrize(
     ("message", "says"),
     [
-        ("unrecognized arguments: --rate 100 --arrivals constant", "--rate is for swarmproof's own users"),
+        ("unrecognized arguments: --depth 100 --timeout 1", "--depth is for swarmproof's own users"),
         ("unrecognized arguments: --colour=red", "this locustfile has no option --colour"),
         ("argument -u: invalid int value", None),
     ],

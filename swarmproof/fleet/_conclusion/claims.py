@@ -4,15 +4,18 @@ the test has                                             records  verdict
 a ledger, an invariant, a store's users, or a threshold  yes      yes
 users that check every reply; --junit-xml, --tolerate    yes      yes; a nonzero exit code of Locust's is kept
 another option of the extension, or its import           yes      no
+a rate that counts tasks                                 yes      no
 none of these: a plain load test                         no       no
 """
 
 from typing import Any, Final
 
 from swarmproof.fleet._final_reads import declared_reads
+from swarmproof.fleet._load.rate_scope import rate_scope
 from swarmproof.outages.affected import is_connection_attempt
 from swarmproof.own_options import own_option
 from swarmproof.records.latency import LatencyStore
+from swarmproof.records.offered import TASKS
 from swarmproof.records.request_names import MAX_NAMES
 
 #: The options that need records, with their defaults.
@@ -45,4 +48,4 @@ def needs_records(environment: Any) -> bool:
     """Whether the test gets a run directory."""
     options = environment.parsed_options
     has_option = any(own_option(options, name, default) != default for name, default in _RECORDING_OPTIONS.items())
-    return _records_every_test or has_option or needs_verdict(environment)
+    return _records_every_test or has_option or needs_verdict(environment) or rate_scope(environment).counts == TASKS

@@ -25,6 +25,7 @@ from swarmproof.fleet._distributed.master_watch import this_process
 from swarmproof.fleet._distributed.record_transfer import HELLO, REPORT_KEY, RESEND, Receiver
 from swarmproof.fleet._final_reads import FinalReadPhase, begin_final_reads
 from swarmproof.fleet._load.abort_thresholds import Watch
+from swarmproof.fleet._load.rate_scope import rate_scope
 from swarmproof.fleet._monitoring.metrics import MetricsServer
 from swarmproof.fleet._monitoring.metrics import serve as serve_metrics
 from swarmproof.fleet._monitoring.progress import progress_line
@@ -159,7 +160,8 @@ class Commander(RunExtension):
         options.run_warming_up = bool(self.environment.reset_stats)
         self._clock = read_clock()
         self.health = Health()
-        self.offered = Offered(own_option(options, "rate"))
+        scope = rate_scope(self.environment)
+        self.offered = Offered(own_option(options, "rate"), counts=scope.counts)
         self._workers.start()
         self._unreported.start()
         self.start_ns, self.end_ns = time.monotonic_ns(), 0
@@ -170,6 +172,7 @@ class Commander(RunExtension):
         self._watch, self._aborted = Watch(read_run_info(self.run).to_json()), ""
         role = "master" if self.is_master else "standalone"
         described = describe_load(self.environment, role, self.start_ns, self._clock, self.offered.rate)
+        described |= LoadInfo(rate_counts=scope.counts, unscheduled_classes=scope.unscheduled).without_empty().to_json()
         update_run_info(self.run, RunInfo(load=LoadInfo.from_json(described), lists_records=True))
         self._progress = ProgressWriter(self.run)
         if self.loading:

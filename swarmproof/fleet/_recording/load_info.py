@@ -9,7 +9,7 @@ from swarmproof.fleet._recording.generator_health import Health
 from swarmproof.own_options import own_option
 from swarmproof.records._load_info import LoadInfo, Unanswered, UserError, Waiting
 from swarmproof.records._versions import versions
-from swarmproof.records.evidence import Evidence
+from swarmproof.records.evidence import _TASKS_STARTED, _TASKS_WITH_REQUEST, Evidence
 from swarmproof.records.latency import LatencyStore
 from swarmproof.redaction import redact_data
 
@@ -48,7 +48,9 @@ def kernel_times(options: Any, health: Health) -> dict[str, Any]:
 def evidence_of(store: LatencyStore) -> dict[str, Any]:
     """Return the entries on the locustfile's exceptions, idle users, exhausted resources and unanswered requests."""
     waits = {name: Waiting(count=count, longest_s=us / 1e6) for name, (count, us) in store.unanswered().items()}
+    started, with_request = (store.evidence.activity[key].total() for key in (_TASKS_STARTED, _TASKS_WITH_REQUEST))
     return LoadInfo(
+        tasks_without_request=started - with_request if started else None,
         user_errors=[UserError.from_json(one) for one in user_errors(store.evidence)],
         idle_users=store.evidence.idle,
         refused_by_this_machine=store.evidence.refused,

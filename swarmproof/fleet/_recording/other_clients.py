@@ -15,6 +15,7 @@ from swarmproof.fleet._recording.blocked_users import note_activity
 from swarmproof.fleet._recording.name_limit import renamed_error
 from swarmproof.locust_adapter._diversions import was_diverted
 from swarmproof.locust_adapter._hidden_failures import waiting_since_ns
+from swarmproof.locust_adapter._task_starts import lateness_ns, take_lateness_ns
 from swarmproof.locust_adapter.frames import STATISTICS_LISTENER, caught_by_locust
 from swarmproof.locust_adapter.in_flight import mark_reported, record_request, track_stock_clients
 from swarmproof.locust_adapter.statistics import intercept_logging
@@ -71,7 +72,7 @@ class OthersRequests:
         if is_stopped and not in_on_stop and took_ns is not None and response is None:
             # Fired from a `finally`, as `events.request.measure` does: it looks like a success, but had no response.
             since_ns = waiting_since_ns(now_ns - took_ns, now_ns)
-            recorder.latency.cancelled(operation, since_ns, since_ns, now_ns)
+            recorder.latency.cancelled(operation, since_ns - take_lateness_ns(getcurrent()), since_ns, now_ns)
             recorder.latency.newest = None
             return
         note_loss(getcurrent(), now_ns if exception else None)
@@ -89,22 +90,28 @@ class LoggedRequests:
     """
 
     def __init__(self, stats: Any) -> None:
-        self._requests: list[tuple[str, int | None, int]] = []
+        self._requests: list[tuple[str, int | None, int, int]] = []
         self._errors: Counter[str] = Counter()
         self._log_request, self._log_error = intercept_logging(stats, self.log_request, self.log_error)
         recorder.gatherers.add(self)
 
     def log_request(self, method: Any, name: Any, response_time: Any, content_length: Any) -> None:
         method, name = recorder.names.row(method, name)
-        self._log_request(method, name, response_time, content_length)
-        if _is_direct(sys._getframe(1)):
+        caller = _recording_caller(sys._getframe(1))
+        shown_ms = response_time
+        if caller in ("", STATISTICS_LISTENER) and (late_ns := lateness_ns()) and _ns(response_time, _NS_PER_MS):
+            shown_ms = float(response_time) + late_ns / _NS_PER_MS  # scripts and the web UI read Locust's table
+        self._log_request(method, name, shown_ms, content_length)
+        if not caller:
             self._schedule()
-            self._requests.append((f"{method} {name}", _ns(response_time, _NS_PER_MS), time.monotonic_ns()))
+            took_ns = _ns(response_time, _NS_PER_MS)
+            late_ns = take_lateness_ns(getcurrent(), is_timed=bool(took_ns))
+            self._requests.append((f"{method} {name}", took_ns, time.monotonic_ns(), late_ns))
 
     def log_error(self, method: Any, name: Any, error: Any) -> None:
         method, row_name = recorder.names.row(method, name)
         self._log_error(method, row_name, renamed_error(error, name, row_name))
-        if _is_direct(sys._getframe(1)):
+        if not _recording_caller(sys._getframe(1)):
             self._schedule()
             self._errors[f"{method} {row_name}"] += 1
             note_failure(getcurrent(), time.monotonic_ns())
@@ -121,22 +128,22 @@ class LoggedRequests:
 
     def _record(self) -> None:
         requests, errors, self._requests, self._errors = self._requests, self._errors, [], Counter()
-        unpaired = errors - Counter(operation for operation, _, _ in requests)
-        requests += [(operation, None, time.monotonic_ns()) for operation in unpaired.elements()]
-        for operation, took_ns, return_ns in requests:
-            record_request(operation, took_ns, return_ns, FAILED if errors[operation] > 0 else OK)
+        unpaired = errors - Counter(operation for operation, *_ in requests)
+        requests += [(operation, None, time.monotonic_ns(), 0) for operation in unpaired.elements()]
+        for operation, took_ns, return_ns, late_ns in requests:
+            record_request(operation, took_ns, return_ns, FAILED if errors[operation] > 0 else OK, late_ns)
             errors[operation] -= 1
 
 
-def _is_direct(caller: FrameType | None) -> bool:
-    """Whether a call of Locust's statistics comes from a script, and not from code that records it anyway."""
+def _recording_caller(caller: FrameType | None) -> str:
+    """Return the function that records this call of Locust's statistics anyway; "" if it comes from a script."""
     for _ in range(_CALLERS_SEARCHED):
         if caller is None:
             break
         if caller.f_code.co_qualname in _RECORDING_CALLERS:
-            return False
+            return caller.f_code.co_qualname
         caller = caller.f_back
-    return True
+    return ""
 
 
 def _was_recorded(operation: str, took_ns: int | None) -> bool:

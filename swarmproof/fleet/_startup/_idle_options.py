@@ -35,9 +35,8 @@ def idle_options(environment: Any) -> Iterator[str]:
             yield f"{flag}: no task has the tag {tag!r}; {hint}the tags are: {', '.join(known) or 'none'}"
     if own_option(parsed, "metrics_host", "127.0.0.1") != "127.0.0.1" and own_option(parsed, "metrics_port") == "":
         yield "--metrics-host has no effect without --metrics-port"
-    ours = [one for one in environment.user_classes if hasattr(one, "_options_without_effect")]
-    if ours and parsed.headless:  # the start form can still change the host and the options
-        yield from ours[0]._options_without_effect(environment)
+    if parsed.headless and hasattr(environment, "options_without_effect"):  # the start form can still change them
+        yield from environment.options_without_effect(environment)
 
 
 def _tags(classes: Iterable[Any]) -> set[str]:

@@ -100,7 +100,7 @@ class LocustfileInfo:
     shapes: Sequence[str] = ()
     #: The long command line options of Locust, swarmproof and the script, such as "--users".
     options: Sequence[str] = ()
-    #: Whether all user classes follow `--rate`.
+    #: Whether `--rate` can count the requests of all user classes.
     follows_rate: bool = False
     #: The names of what the final reads will read, under "ledgers", "invariants" and "stores".
     final_reads: Mapping[str, Sequence[str]] = field(default_factory=dict)
@@ -123,7 +123,7 @@ class Answer:
     warnings: list[str] = field(default_factory=list)
     #: The values of options with `is_secret=True`.
     secrets: list[str] = field(default_factory=list)
-    #: Whether all user classes follow `--rate`.
+    #: Whether `--rate` can count the requests of all user classes.
     follows_rate: bool = False
     #: The names of its load shapes.
     shapes: list[str] = field(default_factory=list)
@@ -177,10 +177,8 @@ class _Sorter:
         self._split(words[:cut], self._run_flags())
         self._split(words[cut + 1 :], {flag: flag for flag in SHARED if flag in self._question.run_options})
         options = self._read_options()
-        # Not passed on: this shows whether the locustfile can make an open load.
-        rate = [f"{PREFIX}rate", "1"] if "--rate" in dict(self._for_run) else []
         self._parser.set_defaults(**dict.fromkeys(TRANSLATED.values()))
-        arguments = [*self._positional, *pack(options), *self._passed, *self._translated, *rate]
+        arguments = [*self._positional, *pack(options), *self._passed, *self._translated]
         parsed = self._parser.parse_args(fit(arguments, self._parser))
         _check(parsed, user_classes)
         answer = self._answer

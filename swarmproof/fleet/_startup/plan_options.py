@@ -15,9 +15,7 @@ from swarmproof.own_options import PREFIX, is_own
 _MARK: Final = "--plan-options="
 _BOOLEANS: Final = {"true": True, "false": False}
 #: Options that exist only if the locustfile has one of swarmproof's user classes.
-OF_OUR_USERS: Final = (
-    *("rate", "arrivals", "arrivals-seed", "max-lateness", "engine", "depth", "receive-times", "breaker", "timeout"),
-)
+OF_OUR_USERS: Final = ("engine", "depth", "receive-times", "breaker", "timeout")
 UNRECOGNIZED: Final = "unrecognized arguments: "
 
 

@@ -292,8 +292,9 @@ function table(id, titles, cells, empty) {
 function tiles() {
   const t = data.total;
   const shown = [["State", data.state], ["Time", `${Math.max(0, data.now).toFixed(0)} s`], ["Users", grouped(data.users)],
-    ["Rate", `${grouped(data.rate)}/s`], ["p50", ms(t.count ? t.p50 : null)], ["p99", ms(t.count ? t.p99 : null)],
+    [data.offered ? "Request rate" : "Rate", `${grouped(data.rate)}/s`], ["p50", ms(t.count ? t.p50 : null)], ["p99", ms(t.count ? t.p99 : null)],
     ["Failed", grouped(t.failed)], ["Unknown", grouped(t.unknown)], ["Dropped", grouped(t.dropped)],
+    ...(data.offered ? [["Offered", data.offered]] : []),
     ["Leader", data.clusters.map(({ leader }) => leader ? `${leader.name}, term ${leader.term}` : "none").join("; ") || "–"]];
   const box = $("tiles");
   if (box.children.length !== shown.length)

@@ -33,6 +33,7 @@ def view(live: Live, now_ns: int) -> dict[str, Any]:
         "users": live.users,
         "total": _total(live),
         "rate": round(live.rate(now_ns), 1),
+        "offered": f"{load.rate} {load.rate_counts}/s" if (load := live.info().load).rate else "",
         "failures": failure_rows(live.failures()),
         "series": _series(live, until_s),
         "faults": _faults(live, until_s),

@@ -10,6 +10,8 @@ from swarmproof.judge.checks.hidden_waits import blocked_text
 from swarmproof.judge.verdict import VALID, Check, Examined, grouped
 from swarmproof.records._load_info import LoadInfo
 from swarmproof.records._observations import Observation
+from swarmproof.records.evidence import _LATE_UNMEASURED
+from swarmproof.records.offered import TASKS
 
 if TYPE_CHECKING:  # a load that has thresholds needs no histories
     from swarmproof.judge.case import Case
@@ -18,6 +20,9 @@ NAME = "generator"
 
 #: An event loop that wakes users later than this (p99) is the bottleneck: latencies are then its own, not the server's.
 MAX_HUB_LAG_S = 0.25
+
+#: Tasks that never started are in no percentile. At the end, those of this many seconds may still be waiting, or two.
+_MAX_BACKLOG_S = 0.5
 
 _REASONS_NAMED = 3
 
@@ -35,13 +40,17 @@ def check(case: "Case") -> Check | None:
     troubles = _shortages(case, evidence)
     if dropped > 0:
         troubles.append(f"the generator dropped {dropped} arrivals that it could not issue in time")
+    if load.rate_counts == TASKS:
+        troubles += _of_tasks(case)
     if lag_s is not None and lag_s > MAX_HUB_LAG_S:
         troubles.append(f"the generator itself was the bottleneck: its event loop woke up to {lag_s:.2f} s late")
     found = [*_of_workers(load), *observations_of_load(case)]
     not_checked = []
     if surplus := _surplus(load):
         evidence["surplus_arrivals"] = surplus
-        counts = f"the workers issued {grouped(load.issued or 0)} requests where {grouped(load.due or 0)} were due"
+        counts = (
+            f"the workers issued {grouped(load.issued or 0)} {load.rate_counts} where {grouped(load.due or 0)} were due"
+        )
         if surplus < 0:
             troubles.append(counts)
         else:
@@ -57,6 +66,19 @@ def check(case: "Case") -> Check | None:
     observations = (*(Observation(GENERATOR_TROUBLE, "", text) for text in troubles), *found)
     result = Check(NAME, VALID, reason, evidence, examined=_examined(case), not_checked=tuple(not_checked))
     return Accounting(case).apply(replace(result, observations=observations))
+
+
+def _of_tasks(case: "Case") -> Iterator[str]:
+    """Yield a sentence for each way in which the lateness of tasks is missing from the response times."""
+    load = case.info.load
+    issued, unissued = load.issued or 0, load.unissued or 0
+    length_s = ((load.end_ns or 0) - (load.start_ns or 0)) / 1e9
+    if length_s > 0 and unissued > max(2, (issued + (load.dropped or 0) + unissued) / length_s * _MAX_BACKLOG_S):
+        yield f"{grouped(unissued)} tasks were due and had no free user when the load ended"
+    if (load.tasks_without_request or 0) >= issued:
+        yield f"none of the {grouped(issued)} scheduled tasks reported a request" if issued else "no task was started"
+    elif case.latency is not None and (late := case.latency.evidence.activity[_LATE_UNMEASURED].total()):
+        yield f"{grouped(late)} tasks started late in a user class that reported no request"
 
 
 def _of_workers(load: LoadInfo) -> Iterator[Observation]:

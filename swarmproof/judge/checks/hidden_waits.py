@@ -12,6 +12,7 @@ from swarmproof.records._metric_store import MetricInfo
 from swarmproof.records._metrics import BUILT_IN, GROUP, METRIC, UNFINISHED
 from swarmproof.records.evidence import BLOCKED_AFTER_S, Evidence
 from swarmproof.records.latency import LatencyStore
+from swarmproof.records.offered import TASKS
 
 if TYPE_CHECKING:
     from swarmproof.judge.case import Case
@@ -87,8 +88,10 @@ def _why_group_is_undecided(case: Measured, store: LatencyStore, limit: Limit, i
 
 def hidden_wait(case: "Case", limit: Limit, store: LatencyStore, stretches: Sequence[Stretch]) -> str:
     """For `not_checked`: long waits that ended, but left too few samples to miss this kept limit; "" without any."""
-    is_open_load = case.info.load.is_open  # each request that was due is a sample
-    if is_open_load or limit.metric not in (*PERCENTILES, "mean") or limit.sign not in ("<", "<="):
+    load = case.info.load
+    # Each request that was due is a sample. A late task delays only its first one, which may have another name.
+    counts_waits = load.is_open and not load.unscheduled_classes and not (load.rate_counts == TASKS and limit.operation)
+    if counts_waits or limit.metric not in (*PERCENTILES, "mean") or limit.sign not in ("<", "<="):
         return ""
     long_s = max(limit.value, BLOCKED_AFTER_S)
     if info := find_metric(store, limit.operation):
@@ -115,7 +118,7 @@ def hidden_wait(case: "Case", limit: Limit, store: LatencyStore, stretches: Sequ
     return (
         f"threshold {limit.left} does not reflect waits of up to {longest_s:.1f} s: waiting users send "
         f"nothing, so these are only {count} of {plural(total, 'sample')}; "
-        f"set a threshold on {' or '.join(remedies)}, or use --rate"
+        f"set a threshold on {' or '.join(remedies)}{'' if load.is_open else ', or use --rate'}"
     )
 
 

@@ -148,7 +148,7 @@ class Arrivals:
         self.dropped = 0
         self.unissued = 0  # due, but the run was stopped before they were late enough to be dropped
         self._schedule = schedule
-        self._max_lateness_ns = max_lateness_ns
+        self.max_lateness_ns = max_lateness_ns
         self._origin_ns = 0
         self._shares: list[Share] = []
         self._slot = 0
@@ -194,7 +194,7 @@ class Arrivals:
         if (
             limit > 0
             and place + 1 < len(dues)
-            and now_ns - self._max_lateness_ns <= dues[place] <= now_ns < dues[place + 1]
+            and now_ns - self.max_lateness_ns <= dues[place] <= now_ns < dues[place + 1]
         ):
             self._place = place + 1  # a generator that keeps up finds exactly one
             self.issued += 1
@@ -214,7 +214,7 @@ class Arrivals:
 
     def expire(self, now_ns: int) -> None:
         """Drop what is too late by now."""
-        self.dropped += self._pass(now_ns - self._max_lateness_ns)
+        self.dropped += self._pass(now_ns - self.max_lateness_ns)
 
     def close(self, now_ns: int) -> None:
         """The run is being stopped: nothing more is handed out; what was due by now is counted."""

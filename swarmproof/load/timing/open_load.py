@@ -2,7 +2,7 @@
 
 `--rate` makes a load open. Every lane then waits for its next arrival instead of its think time, and a request is
 meant to be sent when its arrival is due: if all users are busy then, the time until one is free counts, as it would
-for whoever had come at that moment. `wait_time` has no say.
+for whoever had come at that moment. `wait_time` has no say. `_task_load` has the variant that starts tasks.
 
 Those who wait stand in a line, first come first served. One timer is armed for the next arrival; when it goes off,
 everything that is due is handed out in one turn of the event loop.
@@ -10,7 +10,7 @@ everything that is due is handed out in one turn of the event loop.
 
 import logging
 from collections import OrderedDict
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from time import monotonic_ns
 from typing import Any, Final
 
@@ -39,7 +39,8 @@ START_LEAD_NS: Final = 500_000_000
 
 _NS_PER_S: Final = 1_000_000_000
 
-options.offer("rate", "arrivals", "max_lateness", "arrivals_seed")
+_OPTIONS: Final = ("rate", "rate_counts", "arrivals", "max_lateness", "arrivals_seed")
+options.offer(*_OPTIONS)
 
 #: What one who waits is called with: the time that its request is due.
 Go = Callable[[int], None]
@@ -57,8 +58,11 @@ class Turn:
 class OpenLoad:
     """One process's open load. `needed` is called when somebody waits for the first time."""
 
-    def __init__(self, arrivals: Arrivals, needed: Callable[[], None] | None = None) -> None:
+    def __init__(
+        self, arrivals: Arrivals, needed: Callable[[], None] | None = None, unscheduled: Collection[str] = ()
+    ) -> None:
         self._arrivals = arrivals
+        self._unscheduled = unscheduled
         self._line: OrderedDict[Turn, None] = OrderedDict()
         self._needed = needed
         self._timer = DueTimer(self._on_due)
@@ -78,6 +82,14 @@ class OpenLoad:
         self._arm()
 
     # -- those who issue requests --------------------------------------------------------------------------------
+
+    def schedules(self, user: Any) -> bool:
+        """Whether this user follows the schedule."""
+        return type(user).__name__ not in self._unscheduled
+
+    def new_pace(self, user: Any) -> Pace:
+        """The clock for a lane of one of swarmproof's users."""
+        return OpenPace(self, user)
 
     def take(self, limit: int = 1) -> list[int]:
         """The due times of arrivals that are due by now, oldest first, at most `limit`; [] while others wait."""
@@ -129,17 +141,20 @@ class OpenLoad:
     def _on_due(self) -> None:
         self._armed_ns = 0
         if self._line and not self._is_closed:
-            line = self._line
-            for due_ns in self._arrivals.take(monotonic_ns(), min(len(line), MAX_PER_TURN)):
-                if not line:  # one that was just served made another stop waiting
-                    self._arrivals.give_back()
-                    continue
-                turn, _ = line.popitem(last=False)
-                try:
-                    turn.go(due_ns)
-                except Exception:
-                    logger.exception("an arrival could not be issued")
+            self._hand_out()
         self._arm()
+
+    def _hand_out(self) -> None:
+        line = self._line
+        for due_ns in self._arrivals.take(monotonic_ns(), min(len(line), MAX_PER_TURN)):
+            if not line:  # one that was just served made another stop waiting
+                self._arrivals.give_back()
+                continue
+            turn, _ = line.popitem(last=False)
+            try:
+                turn.go(due_ns)
+            except Exception:
+                logger.exception("an arrival could not be issued")
 
     def _expire_forever(self) -> None:
         while True:
@@ -214,7 +229,7 @@ class OpenPace(Pace):
 def new_pace(user: Any) -> Pace:
     """The clock for a lane of this user: of the open load, or of closed load if there is none."""
     load = of(user.environment)
-    return Pace() if load is None else OpenPace(load, user)
+    return Pace() if load is None or not load.schedules(user) else load.new_pace(user)
 
 
 def of(environment: Any) -> OpenLoad | None:
@@ -225,7 +240,7 @@ def of(environment: Any) -> OpenLoad | None:
 
 def check_options(parsed_options: Any) -> None:
     """Raises OptionMistake for a schedule that cannot be: a number typed into the web form is not checked there."""
-    for name in ("rate", "arrivals", "max_lateness", "arrivals_seed"):
+    for name in _OPTIONS:
         options.value(parsed_options, name)
 
 
@@ -238,10 +253,15 @@ def schedule_of(parsed_options: Any) -> Schedule | None:
     return Schedule(parse_stages(rate), kind, options.value(parsed_options, "arrivals_seed"))
 
 
-def from_options(parsed_options: Any, needed: Callable[[], None] | None = None) -> OpenLoad | None:
+def from_options(
+    parsed_options: Any,
+    needed: Callable[[], None] | None = None,
+    kind: type[OpenLoad] = OpenLoad,
+    unscheduled: Collection[str] = (),
+) -> OpenLoad | None:
     """The open load that the options ask for; None when they ask for none. Raises OptionMistake."""
     schedule = schedule_of(parsed_options)
     if schedule is None:
         return None
     max_lateness_ns = int(options.value(parsed_options, "max_lateness") * _NS_PER_S)
-    return OpenLoad(Arrivals(schedule, max_lateness_ns), needed)
+    return kind(Arrivals(schedule, max_lateness_ns), needed, unscheduled)

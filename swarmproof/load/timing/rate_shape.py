@@ -15,6 +15,7 @@ from typing import Any, ClassVar, Final
 
 from locust import LoadTestShape
 
+from swarmproof.fleet import _attachment  # noqa: F401  (records the lateness and the drops of stock users)
 from swarmproof.load.timing import sharing  # noqa: F401  (offers --rate, and shares it between workers)
 from swarmproof.load.timing.arrivals import CONSTANT, KINDS
 from swarmproof.own_options import own_name
@@ -30,14 +31,14 @@ _THEN_NOTHING: Final = " then 0"
 
 
 class RateShape(LoadTestShape):
-    """An abstract load shape that sets the request rate over time, like `--rate` on the command line.
+    """An abstract load shape that sets the rate over time, like `--rate` on the command line.
 
         class Rush(RateShape):
             stages = "0..5000 in 30s, 5000 for 1m, 5000..0 in 10s"
             users = 20
 
-    Rates are requests per second for all users together. The run ends after the last stage or at `--run-time`. Invalid
-    `stages` or `arrivals` end it with exit code 3.
+    Rates are per second for all users together, and count requests or tasks as `--rate` does. The run ends after the
+    last stage or at `--run-time`. Invalid `stages` or `arrivals` end it with exit code 3.
     """
 
     abstract = True

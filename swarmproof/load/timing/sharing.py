@@ -18,11 +18,18 @@ import gevent
 from locust import events
 from locust.runners import MasterRunner, WorkerRunner
 
-from swarmproof.load.options import OptionMistake
+from swarmproof.exit_codes import EXIT_HARNESS
+from swarmproof.fleet._load.rate_scope import RateScope, rate_scope, schedules_requests
+from swarmproof.load.options import OptionMistake, _without_effect
 from swarmproof.load.timing import open_load
+from swarmproof.load.timing._task_load import TaskLoad
 from swarmproof.load.timing.arrivals import Schedule, Share
-from swarmproof.load.timing.open_load import START_LEAD_NS
+from swarmproof.load.timing.open_load import START_LEAD_NS, OpenLoad
+from swarmproof.locust_adapter._task_starts import schedule_tasks
+from swarmproof.own_options import own_option
 from swarmproof.records.clock import check_wall_clock, clock_name, read_clock, shift_ns
+from swarmproof.records.offered import TASKS
+from swarmproof.records.recorder import recorder
 
 logger = logging.getLogger(__name__)
 
@@ -50,10 +57,12 @@ class Master:
         self._first_ns = 0
         self._changes: list[tuple[int, bool]] = []  # from which offset on, and whether any worker has users
         self._schedule: Schedule | None = None
+        self._counts_tasks = False
         self._greenlet: Any = None
 
-    def start(self, schedule: Schedule) -> None:
+    def start(self, schedule: Schedule, *, counts_tasks: bool = False) -> None:
         self.stop()
+        self._counts_tasks = counts_tasks
         self._wanting = set()
         self._members = []
         self._told = set()
@@ -107,7 +116,8 @@ class Master:
 
     def _share(self, members: list[str], from_ns: int, *, is_end: bool = False) -> None:
         # While all workers are missing the arrivals are still due; not so when their users have ended.
-        self._changes.append((from_ns, bool(self._wanting)))
+        # Tasks remain due even then, as in a single process.
+        self._changes.append((from_ns, bool(self._wanting) or self._counts_tasks))
         # Who stays keeps its place in the order.
         self._members = [worker for worker in self._members if worker in members]
         self._members += [worker for worker in members if worker not in self._members]
@@ -155,7 +165,9 @@ class Worker:
         """Users come and go when Locust balances them between workers."""
         while True:
             gevent.sleep(LOOK_EVERY_S)
-            self._say(self._environment.runner.user_count > 0)
+            load = open_load.of(self._environment)
+            users = (greenlet.args[0] for greenlet in self._environment.runner.user_greenlets if greenlet.args)
+            self._say(load is not None and any(map(load.schedules, users)))
 
     def on_share(self, msg: Any, **_: Any) -> None:
         load = open_load.of(self._environment)
@@ -178,8 +190,57 @@ class Worker:
         load.share(Share(from_ns, data["index"], data["count"]))
 
 
+def _checked_scope(environment: Any) -> RateScope:
+    """Return what the rate counts; a worker has that from its master. Raises OptionMistake."""
+    parsed = environment.parsed_options
+    open_load.check_options(parsed)
+    if isinstance(environment.runner, WorkerRunner):
+        return RateScope(*getattr(parsed, "run_rate_scope", ()))
+    scope = rate_scope(environment)
+    if scope.counts == TASKS and own_option(parsed, "engine", False):
+        raise OptionMistake("--engine runs no tasks, so --rate cannot count them; leave out --engine or --rate-counts")
+    if scope.unscheduled and len(scope.unscheduled) == len(environment.user_classes):
+        raise OptionMistake(
+            "--rate has no effect, because every user class has `follows_rate = False`"
+            if scope.counts == TASKS
+            else "--rate-counts requests needs one of swarmproof's user classes; leave it out to count tasks"
+        )
+    return scope
+
+
+def _announce(environment: Any, scope: RateScope) -> None:
+    """Log the scope, and put it among the options, which travel to the workers."""
+    if environment.parsed_options is not None:
+        environment.parsed_options.run_rate_scope = list(scope)
+    if scope.counts:
+        logger.info("--rate counts %s", scope.counts)
+    if scope.unscheduled and scope.counts != TASKS:
+        names = ", ".join(scope.unscheduled)
+        logger.warning("--rate does not apply to %s; use --rate-counts tasks to schedule all user classes", names)
+
+
+def _refuse(environment: Any, mistake: OptionMistake) -> None:
+    """For a mistake in the web form or a shape. Users that cannot report it would run without any limit on the rate."""
+    logger.error("%s", mistake)
+    try:
+        open_load.check_options(environment.parsed_options)
+    except OptionMistake:
+        if all(map(schedules_requests, environment.user_classes)):
+            return  # every user says so, and sends nothing
+    recorder.evidence.add_idle(str(mistake))
+    if not isinstance(environment.runner, WorkerRunner):
+        environment.process_exit_code = environment.process_exit_code if environment.web_ui else EXIT_HARNESS
+        gevent.spawn(environment.runner.stop if environment.web_ui else environment.runner.quit)
+
+
 def _on_init(environment: Any, **_: Any) -> None:
     runner = environment.runner
+    environment.options_without_effect = _without_effect  # for the extension, which may not import this package
+    if getattr(environment.parsed_options, "headless", False):
+        try:
+            _checked_scope(environment)
+        except OptionMistake as mistake:
+            raise SystemExit(f"locust: error: {mistake}") from None
     master = worker = None
     if isinstance(runner, MasterRunner):
         master = Master(runner)
@@ -193,20 +254,29 @@ def _on_init(environment: Any, **_: Any) -> None:
         environment.open_load_origin_ns = 0  # the schedule's zero, for whoever asks how far it is
         environment.open_load_due = int
         environment.open_load_tolerance = None  # known in a master, at the end
+        schedule_tasks(None)  # not at the end of a test, when its users may still be running
         try:
+            scope = _checked_scope(environment)
+            if worker is None:
+                _announce(environment, scope)
             if master is not None:
                 schedule = open_load.schedule_of(environment.parsed_options)
                 if schedule is not None:
-                    master.start(schedule)
+                    master.start(schedule, counts_tasks=scope.counts == TASKS)
                 return
             environment.open_load = load = open_load.from_options(
-                environment.parsed_options, worker.want if worker is not None else None
+                environment.parsed_options,
+                worker.want if worker is not None else None,
+                TaskLoad if scope.counts == TASKS else OpenLoad,
+                scope.unscheduled,
             )
         except OptionMistake as mistake:
-            logger.error("%s", mistake)  # typed into the web form; every user says so too
+            _refuse(environment, mistake)
             return
         if load is None:
             return
+        if isinstance(load, TaskLoad):
+            schedule_tasks(load.enrol)
         if worker is not None:
             worker.start()
         else:

@@ -127,8 +127,8 @@ function draw() {
   if (come.t && pick.selectedIndex === 0) {
     const due = (y, name, colour, dash) => ({x: come.t, y, name, mode: "lines", hovertemplate: "%{y:,.1f}/s",
       line: {width: 1.6, color: colour, dash}});
-    rates.push(due(come.offered, "offered", css("--ink"), "dot"));
-    rates.push(due(come.dropped, "dropped", css("--invalid"), "dash"));
+    rates.push(due(come.offered, `${data.rate_counts} offered`, css("--ink"), "dot"));
+    rates.push(due(come.dropped, `${data.rate_counts} dropped`, css("--invalid"), "dash"));
   }
   Plotly.react("rate", rates,
     layout({...faultMarks(), xaxis: seconds, yaxis: {rangemode: "tozero", ticksuffix: "/s"}}), options);

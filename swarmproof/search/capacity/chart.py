@@ -4,6 +4,7 @@ import math
 from collections.abc import Iterator, Sequence
 
 from swarmproof.judge.checks.limits import Limit
+from swarmproof.records.offered import REQUESTS, TASKS
 from swarmproof.redaction import redact
 from swarmproof.report.numbers import duration
 from swarmproof.report.page import element, svg
@@ -15,7 +16,9 @@ _WIDTH, _HEIGHT = 900, 340
 _LEFT, _RIGHT, _TOP, _BOTTOM = 62, 876, 26, 296
 
 
-def latency_chart(steps: Sequence[Step], limit: Limit | None, capacity: tuple[float, float, float] | None) -> str:
+def latency_chart(
+    steps: Sequence[Step], limit: Limit | None, capacity: tuple[float, float, float] | None, unit: str = REQUESTS
+) -> str:
     """`capacity`: its lower bound, value and upper bound. "" without a measured step."""
     points = [(step, step.latency_s) for step in sorted(steps, key=lambda one: one.level) if step.latency_s]
     if not points:
@@ -37,7 +40,8 @@ def latency_chart(steps: Sequence[Step], limit: Limit | None, capacity: tuple[fl
     for tick in _ticks(most):
         parts.append(element("line", "grid", x1=x_of(tick), x2=x_of(tick), y1=_TOP, y2=_BOTTOM))
         parts.append(element("text", None, per_second(tick), x=x_of(tick), y=_BOTTOM + 16, text_anchor="middle"))
-    caption = "successful requests a second (green: the step passed, red: failed, yellow: unknown)"
+    what = "started tasks" if unit == TASKS else "successful requests"
+    caption = f"{what} a second (green: the step passed, red: failed, yellow: unknown)"
     parts.append(element("text", None, caption, x=(_LEFT + _RIGHT) / 2, y=_HEIGHT - 6, text_anchor="middle"))
     if capacity is not None:
         left, middle, right = map(x_of, capacity)

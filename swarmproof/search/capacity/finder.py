@@ -108,7 +108,10 @@ class Finder:
             self._failover_s = math.ceil(1.5 * max(times, default=0)) + 1
         self.steps.append(step)
         reason = f": {step.reason}" if step.reason else ""
-        self._series.say(f"     {step.outcome}, {per_second(step.throughput_per_s)}/s succeeded{reason}")
+        delivered = (
+            level_text(goal, step.throughput_per_s) if goal.by_rate else f"{per_second(step.throughput_per_s)}/s"
+        )
+        self._series.say(f"     {step.outcome}, {delivered} {goal.outcome}{reason}")
         return step
 
     def _drain(self) -> None:

@@ -7,11 +7,13 @@ from typing import Final, NamedTuple
 
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.schedule import FaultSpec, parse_fault
+from swarmproof.fleet._startup.plan_options import key_of
 from swarmproof.judge._rules import parse_tolerance
 from swarmproof.judge.checks._limit_names import METRIC_PREFIX
 from swarmproof.judge.checks.limits import Limit, read_limit
 from swarmproof.plan.errors import PlanError
 from swarmproof.plan.overrides import Overrides, _typed_limits, override, parsed
+from swarmproof.records.offered import REQUESTS, TASKS
 from swarmproof.records.periods import parse_duration_s
 from swarmproof.records.rates import MAX_RATE_PER_S, parse_stages
 from swarmproof.search.variants import BasePlan
@@ -41,6 +43,8 @@ class Wishes(NamedTuple):
 class Goal:
     limits: tuple[Limit, ...]
     by_rate: bool = True
+    #: What the rate and the throughput count.
+    unit: str = REQUESTS
     faults: tuple[FaultSpec, ...] = ()
     arrivals: str | None = None
     max_rate_per_s: float = MAX_RATE_PER_S
@@ -51,6 +55,11 @@ class Goal:
     notes: tuple[str, ...] = ()
     #: The request names whose failures the plan tolerates.
     tolerated: tuple[str, ...] = ()
+
+    @property
+    def outcome(self) -> str:
+        """What makes a request or a task count as throughput."""
+        return "started" if self.unit == TASKS else "succeeded"
 
     @property
     def latency_limits(self) -> list[Limit]:
@@ -97,11 +106,16 @@ def read_goal(base: BasePlan, wishes: Wishes) -> Goal:
     script = base._resolved.checked_defines
     if script.shapes:
         raise PlanError(f"the load shape {script.shapes[0]} would override the search; set `abstract = True` in it")
-    by_rate = script.follows_rate and wishes.by != "users"
-    if not by_rate and (wishes.by == "rate" or wishes.arrivals):
-        why = "" if script.follows_rate else "; for HTTP, write `from swarmproof import FastHttpUser`"
-        raise PlanError(f"{'--arrivals' if wishes.arrivals else '--by rate'} needs users that follow a rate{why}")
-    return replace(goal, by_rate=by_rate)
+    counts = {key_of(name): value for name, value in plan.load.locust_options.items()}.get("rate_counts", "auto")
+    if wishes.by == "users" and wishes.arrivals:
+        raise PlanError("--arrivals needs a search by rate; leave out --by users")
+    if wishes.by == "users" or not (script.follows_rate or wishes.by or wishes.arrivals or counts != "auto"):
+        return replace(goal, by_rate=False)
+    if counts == REQUESTS and not script.follows_rate:
+        raise PlanError(
+            "a search by requests per second needs swarmproof's user classes only; let the rate count tasks"
+        )
+    return replace(goal, unit=REQUESTS if script.follows_rate and counts != TASKS else TASKS)
 
 
 def _is_on_a_number(limit: Limit) -> bool:

@@ -1,4 +1,4 @@
-"""Runs a plan at given loads, in requests per second or in users, and chooses how many users a rate needs."""
+"""Runs a plan at given loads, in requests or tasks per second or in users, and chooses how many users a rate needs."""
 
 import itertools
 import json
@@ -9,6 +9,7 @@ from typing import Any, Final, NamedTuple
 from swarmproof.fleet._startup.plan_options import key_of
 from swarmproof.judge._rules import OVERLOAD
 from swarmproof.plan.schema import Plan
+from swarmproof.records.offered import TASKS
 from swarmproof.report.numbers import count, some
 from swarmproof.search.capacity.goal import Goal
 from swarmproof.search.series import Series
@@ -30,14 +31,18 @@ def run_stages(series: Series, goal: Goal, label: str, stages: Sequence[Stage], 
     """`users` carry an open load; in a closed one the levels are the users. Errors: OutOfTime, PlanError."""
     base = series.base
     load: dict[str, Any] = {"users": users, "spawn_rate": None, "stage": None, "rate": None}
+    options = base.values["load"].get("options", {})
+    options = {name: value for name, value in options.items() if key_of(name) != "rate_counts"}
+    load |= {"rate_counts": TASKS if goal.unit == TASKS else None, "options": options or None}
     if goal.by_rate:
         rates = [*(f"{one.level:.12g} for {one.duration_s}s" for one in stages[:-1]), f"{stages[-1].level:.12g}"]
         load |= {"rate": " then ".join(rates), **({"arrivals": goal.arrivals} if goal.arrivals else {})}
         if (
             max(one.level for one in stages) >= KERNEL_TIMES_BELOW_PER_S
+            and goal.unit != TASKS  # stock users do not have the option
             and plan_option(base.plan, "receive_times") is None
         ):
-            load["options"] = base.values["load"].get("options", {}) | {"receive_times": "process"}
+            load["options"] = options | {"receive_times": "process"}
     else:
         load |= {"arrivals": None, "max_lateness": None}
     if not goal.by_rate and len(stages) > 1:
@@ -59,7 +64,8 @@ def plan_option(plan: Plan, name: str) -> Any:
 
 
 def level_text(goal: Goal, level: float) -> str:
-    return f"{per_second(level)}/s" if goal.by_rate else some(round(level), "user")
+    unit = " tasks" if goal.unit == TASKS else ""
+    return f"{per_second(level)}{unit}/s" if goal.by_rate else some(round(level), "user")
 
 
 def per_second(rate: float) -> str:

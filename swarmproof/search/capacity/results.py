@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from swarmproof.exit_codes import EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.records.offered import TASKS
 from swarmproof.report.numbers import count, duration
 from swarmproof.search.capacity.chart import latency_chart
 from swarmproof.search.capacity.finder import DRAIN, Finder
@@ -40,7 +41,7 @@ class _Result:
         goal, series, steps = self._goal, self._series, self._finder.steps
         bounds, breach = self._bounds(), self._first_breach()
         metric = goal.latency_limit.left if goal.latency_limit else "p99"
-        chart = latency_chart([step for step in steps if step.purpose != DRAIN], goal.latency_limit, bounds)
+        chart = latency_chart([step for step in steps if step.purpose != DRAIN], goal.latency_limit, bounds, goal.unit)
         invalid = [trial for trial in series.trials if trial.exit_code == EXIT_INVALID]
         facts = [
             *(("INVALID", f"run {trial.number:03}, {trial.label}: {trial.reason}") for trial in invalid[:1]),
@@ -57,7 +58,7 @@ class _Result:
             self._lead(bounds),
             EXIT_INVALID if invalid else self._exit_code(),
             facts=facts,
-            columns=("step", "load", "result", "succeeded/s", "failed", "p50", metric),
+            columns=("step", "load", "result", f"{goal.outcome}/s", "failed", "p50", metric),
             rows=[*map(self._row, steps), *self._overload_rows()],
             lists=[
                 (
@@ -104,7 +105,7 @@ class _Result:
         if self._passing is None:
             return "NO CAPACITY" if self._exit_code() == EXIT_THRESHOLD else "UNKNOWN"
         least = "at least " if self._at_least else "" if self._is_confirmed else "about "
-        return f"{least}{per_second(self._passing.throughput_per_s)} requests/s"
+        return f"{least}{per_second(self._passing.throughput_per_s)} {self._goal.unit}/s"
 
     def _lead(self, bounds: tuple[float, float, float] | None) -> str:
         goal = self._goal
@@ -117,7 +118,8 @@ class _Result:
         users = "" if goal.by_rate else f" from {level_text(goal, self._passing.level)}"
         lower, upper = per_second(bounds[0]), per_second(bounds[2])
         spread = "" if self._at_least else " (within 1%)" if lower == upper else f" (between {lower} and {upper})"
-        return f"succeed{users} with {limits}{spread}{'' if self._is_confirmed else '; not confirmed'}"
+        verb = f"({per_second(self._passing.requests_per_s)} requests/s) run" if goal.unit == TASKS else "succeed"
+        return f"{verb}{users} with {limits}{spread}{'' if self._is_confirmed else '; not confirmed'}"
 
     def _about_the_bound(self) -> Iterator[tuple[str, str]]:
         passing, failing = self._passing, self._failing
@@ -195,6 +197,8 @@ class _Result:
         last, busiest = self._failing or passing, self._busiest()
         return {
             "capacity_per_s": value,
+            "rate_counts": goal.unit,
+            "requests_per_s": round(passing.requests_per_s, 2) if passing else None,
             "lower_per_s": lower,
             "upper_per_s": upper if is_bounded else None,
             "uncertainty_per_s": round(max(bounds[1] - bounds[0], bounds[2] - bounds[1]), 2)

@@ -40,7 +40,11 @@ class Step:
     doubt: str = ""
     #: How the generator was at its limit.
     generator: str = ""
+    #: In the goal's unit: successful requests, or started tasks.
     throughput_per_s: float = 0.0
+    requests_per_s: float = 0.0
+    #: The mean duration of a task, if the rate counts tasks.
+    task_s: float = 0.0
     standard_error_per_s: float = 0.0
     fail_ratio: float | None = None
     p50_s: float | None = None
@@ -90,6 +94,7 @@ class Step:
             "reason": self.reason,
             "broken": list(dict.fromkeys(breach.limit for breach in self.breaches)),
             "throughput_per_s": round(self.throughput_per_s, 2),
+            "requests_per_s": round(self.requests_per_s, 2),
             "fail_ratio": self.fail_ratio,
             **{name: None if time_s is None else round(time_s * 1000, 3) for name, time_s in times.items()},
             "generator_saturated": bool(self.generator),
@@ -110,7 +115,8 @@ def read_step(step: Step, goal: Goal, skipped_s: float, earlier: Sequence[Step])
     span = contents.latency.span()
     start, end = math.ceil(span.begin_s + skipped_s), span.whole_seconds()[1]
     window = Window(contents.latency, start, max(start, end), math.ceil(span.end_s) + 1)
-    step.throughput_per_s, step.standard_error_per_s = window.throughput()
+    step.throughput_per_s, step.standard_error_per_s = window.throughput(goal.unit)
+    step.requests_per_s, step.task_s = window.throughput()[0], window.task_s()
     step.breaches = list(window.breaches(goal, step.level if goal.by_rate else None))
     step.fail_ratio, step.response_s, step.service_s = window.fail_ratio(), window.mean_s(RESPONSE), window.mean_s()
     if (times := window.times()).total:

@@ -36,7 +36,9 @@ class Users:
         known = max(passed, key=lambda step: step.level) if passed else next(reversed(self._steps), None)
         service_s = known.service_s if known is not None else 0.0
         allowed_s = 1.5 * self._goal.latency_limit.value if self._goal.latency_limit else math.inf
-        busy_s = min(HEADROOM * service_s, max(allowed_s, 2 * service_s)) / self._depth
+        busy_s = min(HEADROOM * service_s, max(allowed_s, 2 * service_s))
+        # A task holds its user for all its requests and pauses.
+        busy_s = max(busy_s, 2 * known.task_s + busy_s - 2 * service_s if known is not None else 0.0) / self._depth
         return min(self._goal.max_users, max(self._fewest, math.ceil(level * max(busy_s, self._needed, self._trying))))
 
     def raise_after(self, step: Step) -> bool:
@@ -54,7 +56,9 @@ class Users:
 
     def blame(self, step: Step) -> None:
         """Mark a step whose backlog was in the generator while the system had none."""
-        is_queued = step.queued_s * step.throughput_per_s >= _QUEUED_SHARE * step.users * self._depth
+        is_queued = (
+            step.queued_s * (step.requests_per_s or step.throughput_per_s) >= _QUEUED_SHARE * step.users * self._depth
+        )
         if step.doubt or is_queued or not self._has_waited(step):
             return
         if step.users == self._goal.max_users:
@@ -68,4 +72,8 @@ class Users:
         if not self._goal.by_rate or step.estimate is None or not step.service_s:
             return False
         limit = self._goal.latency_limit
-        return step.response_s > 1.5 * step.service_s and (limit is None or step.service_s < limit.value)
+        # Only the first request of a task has its wait.
+        share = step.throughput_per_s / step.requests_per_s if step.task_s and step.requests_per_s else 1.0
+        return step.response_s > (1 + 0.5 * min(share, 1.0)) * step.service_s and (
+            limit is None or step.service_s < limit.value
+        )

@@ -10,8 +10,10 @@ from typing import Final, NamedTuple
 
 from swarmproof.judge.checks.limits import Limit, _untimed_names, find_operation, measure
 from swarmproof.outages.affected import is_connection_attempt
+from swarmproof.records.evidence import _TASK_US, _TASKS_ENDED, _TASKS_STARTED
 from swarmproof.records.histogram import Histogram, merge
 from swarmproof.records.latency import RESPONSE, SERVICE, LatencyStore
+from swarmproof.records.offered import REQUESTS, TASKS
 from swarmproof.search.capacity.goal import DEFAULT_FAILURES, Goal
 
 #: An offered rate of 1 % above capacity adds 10 ms to response times each second. A short step would pass a generous
@@ -58,9 +60,16 @@ class Window:
         seconds = range(self.start, self.end)
         return [sum(self.store.outcomes(name, at, at + 1)[0] for name in self.names) for at in seconds]
 
-    def throughput(self) -> tuple[float, float]:
-        """Successful requests per second, and the standard error of that."""
-        counts = self.successes() or [0]
+    def _activity(self, key: str) -> list[int]:
+        return [self.store.evidence.activity[key][at] for at in range(self.start, self.end)]
+
+    def task_s(self) -> float:
+        """The mean duration of the tasks that ended; 0 unless the rate counts tasks."""
+        return sum(self._activity(_TASK_US)) / 1e6 / max(1, sum(self._activity(_TASKS_ENDED)))
+
+    def throughput(self, unit: str = REQUESTS) -> tuple[float, float]:
+        """Successful requests or started tasks per second, and the standard error of that."""
+        counts = (self._activity(_TASKS_STARTED) if unit == TASKS else self.successes()) or [0]
         return statistics.fmean(counts), statistics.stdev(counts) / len(counts) ** 0.5 if len(counts) > 1 else 0.0
 
     def fail_ratio(self) -> float:
@@ -107,11 +116,16 @@ class Window:
         throughput = self.throughput()[0]
         if offered_per_s is not None and (growth := self.growth()):
             yield Breach(BACKLOG, f"a backlog grows: response times rise by {growth * 1000:.0f} ms each second")
-        expected = (offered_per_s or 0) * (1 - _SHORTFALL - goal.failure_limit.value) * (self.end - self.start)
-        expected -= sum(self._counts(apart)[1:])
+        expected = (offered_per_s or 0) * (1 - _SHORTFALL) * (self.end - self.start)
+        if goal.unit == REQUESTS:  # those that may fail are no throughput
+            expected -= (offered_per_s or 0) * goal.failure_limit.value * (self.end - self.start)
+            expected -= sum(self._counts(apart)[1:])
         spread = 2 + (3 * math.sqrt(max(0.0, expected)) if goal.arrivals == "poisson" else 0)
-        if not throughput or throughput * (self.end - self.start) < expected - spread:
-            yield Breach(SHORTFALL, f"only {throughput:.4g} requests a second succeeded")
+        delivered = self.throughput(goal.unit)[0]
+        if not throughput:
+            yield Breach(SHORTFALL, "only 0 requests a second succeeded")
+        elif delivered * (self.end - self.start) < expected - spread:
+            yield Breach(SHORTFALL, f"only {delivered:.4g} {goal.unit} a second {goal.outcome}")
 
     def _failures(self, names: Sequence[str], limits: Sequence[Limit], what: str) -> Iterator[Breach]:
         """Check failed and unanswered requests together against the loosest of `limits`, or the default."""
