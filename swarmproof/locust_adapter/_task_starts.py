@@ -1,7 +1,7 @@
 """Makes Locust's task sets wait for a scheduled start before each task, instead of thinking after it.
 
-Every task set, however nested, runs its tasks through `TaskSet.execute_next_task` and thinks in `TaskSet.wait`. Both are
-replaced while a rate counts tasks. The delay of a start is kept on the user's greenlet until a request is recorded.
+Every task set, however nested, runs its tasks through `TaskSet.execute_next_task` and thinks in `TaskSet.wait`.
+Both are replaced while a rate counts tasks. The delay of a start stays on the greenlet until a request takes it.
 """
 
 from collections.abc import Callable
@@ -15,7 +15,7 @@ from locust.user.task import LOCUST_STATE_STOPPING, TaskSet
 _ANCESTORS: Final = 4
 
 
-class ScheduledUser:
+class GreenletSchedule:
     """One user's greenlet on a schedule. Subclasses decide when its tasks start."""
 
     def __init__(self) -> None:
@@ -37,7 +37,7 @@ class ScheduledUser:
 
 
 #: Returns None for a user that keeps its own pace.
-Enrol = Callable[[Any], ScheduledUser | None]
+Enrol = Callable[[Any], GreenletSchedule | None]
 
 #: Locust's methods, or a plugin's, while they are replaced.
 _replaced: dict[str, Any] = {}
@@ -94,9 +94,9 @@ def _unless_between(think: Callable[[Any], None]) -> Callable[[Any], None]:
     return wait
 
 
-def _user_of(greenlet: Any) -> ScheduledUser | None:
+def _user_of(greenlet: Any) -> GreenletSchedule | None:
     for _ in range(_ANCESTORS if _replaced else 0):
-        user: ScheduledUser | None = getattr(greenlet, "scheduled_user", None)
+        user: GreenletSchedule | None = getattr(greenlet, "scheduled_user", None)
         spawner = getattr(greenlet, "spawning_greenlet", None)
         if user is not None or spawner is None or (greenlet := spawner()) is None:
             return user

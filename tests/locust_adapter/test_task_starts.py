@@ -10,7 +10,7 @@ from locust.env import Environment
 from locust.exception import StopUser
 from locust.user.markov_taskset import MarkovTaskSet, transition
 
-from swarmproof.locust_adapter._task_starts import ScheduledUser, schedule_tasks, take_lateness_ns
+from swarmproof.locust_adapter._task_starts import GreenletSchedule, schedule_tasks, take_lateness_ns
 
 
 @pytest.fixture(autouse=True)
@@ -22,7 +22,7 @@ def restored() -> Iterator[None]:
 
 
 def run(seen: list[Any], starts: int, *chosen: Any) -> list[Any]:
-    class Scheduled(ScheduledUser):
+    class Scheduled(GreenletSchedule):
         def wait_for_start(self) -> None:
             if seen.count("start") == starts:
                 raise StopUser

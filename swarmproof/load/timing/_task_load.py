@@ -15,7 +15,7 @@ from gevent import get_hub, getcurrent
 from swarmproof.load.timing.arrivals import Arrivals
 from swarmproof.load.timing.open_load import MAX_PER_TURN, OpenLoad, Turn
 from swarmproof.load.timing.pace import Pace
-from swarmproof.locust_adapter._task_starts import ScheduledUser, take_lateness_ns
+from swarmproof.locust_adapter._task_starts import GreenletSchedule, take_lateness_ns
 from swarmproof.locust_adapter.users import wait_interruptibly
 from swarmproof.records.evidence import (
     _LATE_UNMEASURED,
@@ -56,7 +56,7 @@ class TaskLoad(OpenLoad):
     def new_pace(self, user: Any) -> Pace:
         return _TaskPace()
 
-    def enrol(self, user: Any) -> ScheduledUser | None:
+    def enrol(self, user: Any) -> GreenletSchedule | None:
         """Put the current greenlet on the schedule until it ends."""
         if not self.schedules(user):
             return None
@@ -67,7 +67,7 @@ class TaskLoad(OpenLoad):
             group.users -= 1
 
         getcurrent().rawlink(leave)
-        return _User(self, group, user)
+        return _Member(self, group, user)
 
     def wait_in(self, group: _UserClass) -> int:
         """Sleep until a start of this class is due, and return its due time."""
@@ -126,7 +126,7 @@ class TaskLoad(OpenLoad):
         super().close()
 
 
-class _User(ScheduledUser):
+class _Member(GreenletSchedule):
     def __init__(self, load: TaskLoad, group: _UserClass, user: Any) -> None:
         super().__init__()
         self._load, self._group, self._user = load, group, user
