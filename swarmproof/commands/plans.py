@@ -64,7 +64,10 @@ def run(
     host: Host = None,
     rate: Annotated[
         str | None,
-        typer.Option(metavar="RATE", help='Open-loop rate: 2000/s, "0..5000 in 30s", "500 for 10s then 900".'),
+        typer.Option(
+            metavar="RATE",
+            help='Open-loop rate of requests, or of tasks for stock users: 2000/s, "0..5000 in 30s", "500 for 10s then 900".',
+        ),
     ] = None,
     arrivals: Annotated[
         str | None, typer.Option(metavar="KIND", help="Open-loop arrivals: constant (default) or poisson.")
