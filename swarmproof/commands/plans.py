@@ -66,7 +66,7 @@ def run(
         str | None,
         typer.Option(
             metavar="RATE",
-            help='Open-loop rate of requests, or of tasks for stock users: 2000/s, "0..5000 in 30s", "500 for 10s then 900".',
+            help='Open-loop requests or tasks: 2000/s, "0..5000 in 30s", "500 for 10s then 900".',
         ),
     ] = None,
     arrivals: Annotated[

@@ -62,6 +62,7 @@ OF_LOAD = {
     "users": 3,
     "spawn_rate": 2,
     "rate": "20",
+    "rate_counts": "tasks",
     "arrivals": "poisson",
     "max_lateness": 2,
     "run_time": 9,

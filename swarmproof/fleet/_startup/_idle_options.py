@@ -3,6 +3,7 @@
 import difflib
 import logging
 from collections.abc import Iterable, Iterator
+from importlib import import_module
 from typing import Any
 
 from swarmproof.fleet._conclusion.claims import needs_verdict
@@ -35,8 +36,8 @@ def idle_options(environment: Any) -> Iterator[str]:
             yield f"{flag}: no task has the tag {tag!r}; {hint}the tags are: {', '.join(known) or 'none'}"
     if own_option(parsed, "metrics_host", "127.0.0.1") != "127.0.0.1" and own_option(parsed, "metrics_port") == "":
         yield "--metrics-host has no effect without --metrics-port"
-    if parsed.headless and hasattr(environment, "options_without_effect"):  # the start form can still change them
-        yield from environment.options_without_effect(environment)
+    if parsed.headless:  # the start form can still change the host and the options
+        yield from import_module("swarmproof.load.options")._without_effect(environment)  # `load` is built on `fleet`
 
 
 def _tags(classes: Iterable[Any]) -> set[str]:

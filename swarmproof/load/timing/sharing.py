@@ -20,7 +20,7 @@ from locust.runners import MasterRunner, WorkerRunner
 
 from swarmproof.exit_codes import EXIT_HARNESS
 from swarmproof.fleet._load.rate_scope import RateScope, rate_scope, schedules_requests
-from swarmproof.load.options import OptionMistake, _without_effect
+from swarmproof.load.options import OptionMistake
 from swarmproof.load.timing import open_load
 from swarmproof.load.timing._task_load import TaskLoad
 from swarmproof.load.timing.arrivals import Schedule, Share
@@ -235,7 +235,6 @@ def _refuse(environment: Any, mistake: OptionMistake) -> None:
 
 def _on_init(environment: Any, **_: Any) -> None:
     runner = environment.runner
-    environment.options_without_effect = _without_effect  # for the extension, which may not import this package
     if getattr(environment.parsed_options, "headless", False):
         try:
             _checked_scope(environment)
