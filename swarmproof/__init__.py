@@ -15,6 +15,7 @@ Built-in protocols
     EnvelopeUser, F00DUser, RaftKvUser, WebSocketEchoUser, WebSocketRpcUser, WebSocketToolsUser
     StoreUser      your own replicated store, through its client library; its methods raise NotDone when an operation
                    had no effect and can be retried
+    GrpcUser       gRPC, with generated stubs; it needs the extra `grpc`
     FastHttpUser   HTTP, API-compatible with Locust's class; FixedRequest is for its engine mode
 
 Load
@@ -69,6 +70,7 @@ if TYPE_CHECKING:
     from swarmproof.records.jsonl import read_jsonl
     from swarmproof.records.operations import Operation
     from swarmproof.stores.store import NotDone
+    from swarmproof.users._grpc.user import GrpcUser
     from swarmproof.users.envelope.user import EnvelopeUser
     from swarmproof.users.f00d.user import F00DUser
     from swarmproof.users.framed import FramedUser, Reply
@@ -93,6 +95,7 @@ __all__ = [
     "FeedUsedUp",
     "FixedRequest",
     "FramedUser",
+    "GrpcUser",
     "Ledger",
     "LedgerResult",
     "Metric",
@@ -146,6 +149,7 @@ _HOMES = {
     "FeedUsedUp": "load.feeds.errors",
     "FixedRequest": "users.http",
     "FramedUser": "users.framed",
+    "GrpcUser": "users._grpc.user",
     "Ledger": "workloads.ledger.ledger",
     "Metric": "load._metrics",
     "group": "load._metrics",

@@ -11,6 +11,7 @@ from swarmproof.protocols._host_forms import HostForm, Node
 from swarmproof.runtime._loopback import LOOPBACK, LOOPBACK_NAMES, port_of
 
 DEFAULT_PORT: Final = 8000
+_GRPC_PORT: Final = 50051
 USUAL_LOCUSTFILE: Final = "locustfile.py"
 #: In a command, the surest first: `--port 8000`, `-p8000`, `:8000`, or a word of its own that is no number of workers.
 _PORTS: Final = (r"port[ =](\d{2,5})\b", r"-p ?(\d{2,5})\b", r":(\d{2,5})(?=\s|$)", r"(?<=\s)(\d{4,5})(?=\s|$)")
@@ -195,7 +196,9 @@ def _attributes_in(locustfile: Path) -> dict[str, object]:
                     found[name] = value.value if isinstance(value, ast.Constant) else None
         if isinstance(found.get("host"), str):
             return found
-    return {}
+    imports = (one for one in ast.walk(tree) if isinstance(one, ast.ImportFrom) and one.module == "swarmproof")
+    is_grpc = any(alias.name == "GrpcUser" for one in imports for alias in one.names)
+    return {"host": f"grpc://{LOOPBACK}:{_GRPC_PORT}"} if is_grpc else {}
 
 
 def _port_in(command: str, patterns: tuple[str, ...] = _PORTS) -> int | None:

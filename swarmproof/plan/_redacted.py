@@ -33,7 +33,7 @@ _IGNORED: Final = ("title", "thresholds", TABLE)
 _PROBE: Final = "qzxprobe"
 #: As a whole word or value, which `a***b` and `src/***` are not.
 _STANDING_ALONE: Final = re.compile(r"""(?:(?<![^\s"'=:>])|(?<=//)|(?<=-p))\*\*\*(?![^\s"'@&;,<)])""")
-_STORE_URL: Final = re.compile(r"(?!https?:|wss?:)[a-z][a-z0-9+._-]*://")
+_STORE_URL: Final = re.compile(r"(?!https?:|wss?:|grpcs?:)[a-z][a-z0-9+._-]*://")
 _TITLE_OF_A_SEARCH: Final = re.compile(r".+(?:: .+|, shrunk)")
 _ADVICE: Final = "write each value there, or {env.NAME} to take it from the environment"
 

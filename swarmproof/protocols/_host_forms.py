@@ -14,10 +14,12 @@ _HOST: Final = re.compile(
     rf"(?:(?P<scheme>[A-Za-z][\w+.-]*)://(?P<before>/|[^/?#]*@)?)?(?P<nodes>{_NODE}(?:,{_NODE})*)(?P<rest>[/?#].*)?"
 )
 _BARE_IPV6: Final = re.compile(r"[0-9A-Fa-f]*:[0-9A-Fa-f]*:[0-9A-Fa-f:.]*")
-_WITHOUT_TLS: Final = {"https": "http", "wss": "ws"}
+_WITHOUT_TLS: Final = {"https": "http", "wss": "ws", "grpcs": "grpc"}
 _WITH_TLS: Final = {plain: secure for secure, plain in _WITHOUT_TLS.items()}
 #: The schemes that a command's address gets by default. They do not say which protocol its clients speak.
 _GENERIC: Final = ("tcp", "http", "https")
+#: The other schemes whose URLs are only addresses.
+_BARE: Final = ("ws", "wss", "grpc", "grpcs")
 
 
 class Node(NamedTuple):
@@ -67,7 +69,7 @@ class HostForm(NamedTuple):
         if target.scheme == "https":
             scheme = _WITH_TLS.get(scheme, scheme)
         elif target.scheme not in _GENERIC:
-            if _WITHOUT_TLS.get(target.scheme, target.scheme) != scheme or target.scheme not in ("ws", "wss"):
+            if _WITHOUT_TLS.get(target.scheme, target.scheme) != scheme or target.scheme not in _BARE:
                 return target  # a store's URL is complete, with its user and database
             scheme = target.scheme
         rest = target.rest if target.rest.strip("/") else self.rest

@@ -3,6 +3,7 @@
     tcp://127.0.0.1:9000                                    envelope and other framed protocols
     f00d://127.0.0.1:9000                                   another name for tcp
     ws://127.0.0.1:8080/path?query   wss://example.org/     WebSocket; ports 80 and 443 by default
+    grpc://127.0.0.1:50051   grpcs://example.org:443        gRPC
     kv://127.0.0.1:9001,127.0.0.1:9002,127.0.0.1:9003       every node of a key-value cluster
     etcd://127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379   every member of an etcd cluster
 
@@ -29,6 +30,8 @@ _EXAMPLES: Final = {
     "wss": "wss://example.org/",
     "kv": "kv://127.0.0.1:9001,127.0.0.1:9002,127.0.0.1:9003",
     "etcd": "etcd://127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379",
+    "grpc": "grpc://127.0.0.1:50051",
+    "grpcs": "grpcs://example.org:443",
 }
 _CLUSTERS: Final = frozenset({"kv", "etcd"})
 
@@ -38,7 +41,7 @@ class BadHost(LocalProtocolError, ValueError):
 
 
 class Host(NamedTuple):
-    """`scheme` tcp, ws, wss, kv or etcd; `addresses` at least one (host, port); `path` "" or "/path?query" (ws)."""
+    """`scheme` tcp, ws, wss, grpc(s), kv or etcd; `addresses` at least one (host, port); `path` "" or "/path?query"."""
 
     scheme: str
     addresses: list[tuple[str, int]]

@@ -12,7 +12,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from locust import HttpUser, User
 
-from swarmproof import WebSocketEchoUser
+from swarmproof import GrpcUser, WebSocketEchoUser
 from swarmproof.fleet._distributed.loopback_targets import hosts_of, loopback_ports
 from swarmproof.fleet._startup.hosts import UnknownPort, point_at_targets, separate_ports
 from swarmproof.protocols._host_forms import HostForm
@@ -54,6 +54,10 @@ def user(base: type = User, **attributes: object) -> Any:
         (HttpUser, "https://shop.example.com/api/v1", TARGET, "http://127.0.0.1:7000/api/v1"),
         (HttpUser, "https://shop.example.com/api", "http://127.0.0.1:7000/v2", "http://127.0.0.1:7000/v2"),
         (HttpUser, "localhost", TARGET, "http://127.0.0.1:7000"),
+        (GrpcUser, "grpcs://example.org:443", TARGET, "grpc://127.0.0.1:7000"),
+        (GrpcUser, "grpc://localhost:50051", "https://127.0.0.1:7000", "grpcs://127.0.0.1:7000"),
+        (GrpcUser, "grpc://localhost:50051", "grpcs://127.0.0.1:7000", "grpcs://127.0.0.1:7000"),
+        (GrpcUser, "localhost:50051", "http://127.0.0.1:7000", "grpc://127.0.0.1:7000"),
         (WebSocketEchoUser, "ws://example.org/echo", TARGET, "ws://127.0.0.1:7000/echo"),
     ],
 )

@@ -132,6 +132,8 @@ GRPC = "class Greeter(GrpcUser):\n    host: str = 'localhost:50051'\n"
         ("class Sensor(mqtt.MqttUser): ...", "mosquitto", None, None, 1883),
         (GRPC, "python3 server.py {port}", None, None, 50051),
         (GRPC, "python3 server.py", "localhost:6000", "localhost:6000", 6000),
+        ("from swarmproof import GrpcUser", "./serve 6000", None, "grpc://127.0.0.1:6000", 6000),
+        ("class Shop:\n    host = 'grpcs://example.org:443'", "./serve 6000", None, "grpc://127.0.0.1:6000", 6000),
         ("class Chat:\n    host = 'wss://example.org/chat'", "./serve 9001", None, "ws://127.0.0.1:9001/chat", 9001),
     ],
 )

@@ -129,6 +129,8 @@ def _lacks_port(user_class: type, address: _Address) -> bool:
 
 def _with_scheme_for(user_class: type, address: str) -> str:
     """The address of a command is tcp:// unless its plan says more."""
+    if "grpc" in getattr(user_class, "schemes", ()) and (target := HostForm.parse(address)) and target.scheme:
+        return str(HostForm("grpc", "", (), "").at(target))
     takes_http = is_http(user_class) or "http" in getattr(user_class, "schemes", ())
     return f"http://{address.removeprefix('tcp://')}" if takes_http and address.startswith("tcp://") else address
 

@@ -210,6 +210,12 @@ class Http2Connection(Connection):
                 departures.soon()
         self._leaving.append(exchange)
 
+    def set_deadline(self, exchange: Exchange, deadline_ns: int) -> None:
+        """For an open request that had none."""
+        exchange.deadline_ns = deadline_ns
+        if deadline_ns < self._due_ns:
+            self._watch(deadline_ns)
+
     def flush(self) -> None:
         """Send what the protocol has put out. While tasks are being woken, it leaves together afterwards."""
         output = self.protocol.output

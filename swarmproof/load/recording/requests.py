@@ -27,7 +27,7 @@ from swarmproof.load.connections.session import Stray
 from swarmproof.load.recording.breakers import breaker_of
 from swarmproof.load.recording.failures import RequestFailure, UserCodeRaised
 from swarmproof.load.recording.statistics import Statistics, Tally, statistics_of
-from swarmproof.locust_adapter._hidden_failures import observe_resend, waiting_since_ns
+from swarmproof.locust_adapter._hidden_failures import fail_afterwards, observe_resend, waiting_since_ns
 from swarmproof.locust_adapter.listeners import ENDINGS, feeds_statistics, listeners_of
 from swarmproof.records import violations
 from swarmproof.records._load_kinds import LATE_REPLY
@@ -161,6 +161,13 @@ class Recording:
             start_time=Recorded(_EPOCH_OFFSET_S + call_ns / _NS_PER_S),
             url=self._url,
         )
+
+    def _fail_afterwards(self, name: str, return_ns: int, failure: Exception) -> None:
+        """Turn a request that was counted as a success into a failure. Locust's event is not fired again."""
+        self.statistics.flush()  # the success may still be in a batch
+        if isinstance(failure, UserCodeRaised):
+            self._tell_user_error(failure)
+        fail_afterwards(self._environment.stats, self.request_type, name, return_ns, failure)
 
     def cancelled(self, name: str, intended_ns: int, *, call_ns: int = 0, caller: object = None) -> None:
         """A request whose user was stopped before it ended; `call_ns` if it had been sent."""

@@ -38,7 +38,7 @@ from swarmproof.workloads.ledger.tally import Tally
 KINDS: Final = (LOST_EDITS, CAME_BACK, WRONG_CONTENTS, REFUSED_EDITS, STALE_READS)
 _NULL: Final = values_of(None)
 _VALUES_OF: Final = attrgetter("values")
-_NOT_FOUND: Final = re.compile(r"(?:->|,) (?:404|410)\b")
+_NOT_FOUND: Final = re.compile(r"(?:->|,) (?:404|410|NOT_FOUND)\b")
 _STOPPED: Final = re.compile(r"^$|ended by GreenletExit$")
 #: A step that is in flight when a fault begins has been sent at most so long before.
 _IN_FLIGHT_NS: Final = 1_000_000_000

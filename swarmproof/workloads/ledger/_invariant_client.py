@@ -134,6 +134,9 @@ class InvariantClient(ReadClient):
         self._has_written |= self._has_begun and _writes(request)
         return super().send(request, **options)
 
+    def _note_grpc_call(self, *, writes: bool, streams: bool) -> None:
+        self._has_written |= self._has_begun and writes
+
     def _keep(self, response: requests.Response) -> None:
         sent = (response.history or [response])[0].request
         if not self._has_written and len(self._reads) < _REQUESTS_KEPT:

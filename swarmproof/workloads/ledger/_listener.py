@@ -26,6 +26,9 @@ class _WaitingClient(ReadClient):
         self.is_streaming |= bool(options.get("stream"))
         return response
 
+    def _note_grpc_call(self, *, writes: bool, streams: bool) -> None:
+        self.is_streaming |= streams
+
 
 class Listener:
     """Calls the function again whenever it ends, as a client that reconnects."""
@@ -67,7 +70,8 @@ class Listener:
                         self._broken = f"listen= yielded more than {_MAX_RECEIVED} values"
                         return
                     self._received.append(value)
-            except Exception as error:
+            except Exception as raised:
+                error = self._client.error or raised if hasattr(raised, "trailing_metadata") else raised  # an RpcError
                 is_denied = isinstance(error, ReadError) and 400 <= error.status < 500
                 is_cut = isinstance(error, OSError | EOFError | ReadError) or "Closed" in type(error).__name__
                 if is_denied or not is_cut or not self._has_started:

@@ -16,7 +16,7 @@ _NAMES: Final = {
     kind: re.compile(rf"^(?:{methods}) |^(?!GET ).*[ /_.](?:{verbs})(?![a-z])", re.IGNORECASE)
     for kind, methods, verbs in ((_DELETE, "DELETE", _DELETING), (_CHANGE, "PUT|PATCH", _CHANGING))
 }
-_SUCCESS: Final = re.compile(r"(?:->|,) [23]\d\d\b")
+_SUCCESS: Final = re.compile(r"(?:->|,) (?:[23]\d\d|OK)\b")
 _NOUN: Final = re.compile(rf"(?<=/)(?!(?:{_VERBS}|id)\b)([a-z_-]+?)(?:e?s)?(?=[/. ?]|$)", re.IGNORECASE)
 _MAX_NAMES: Final = 200
 

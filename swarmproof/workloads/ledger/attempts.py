@@ -7,12 +7,20 @@ from itertools import groupby
 from typing import Final, NamedTuple
 from urllib.parse import unquote, urljoin, urlsplit
 
+from swarmproof.protocols._grpc import Code
 from swarmproof.records.operations import FAIL, INFO, OK
 from swarmproof.redaction import redact
 from swarmproof.workloads.ledger import _graphql
 
 _READING: Final = frozenset({"GET", "HEAD", "OPTIONS", "TRACE", "QUERY", "PROPFIND", "SELECT"})
-_SUCCESS: Final = re.compile(r"(?:->|,) 2\d\d(?:[,;]|$)")
+_SUCCESS: Final = re.compile(r"(?:->|,) (?:2\d\d|OK)(?:[,;]|$)")
+#: The method of a gRPC call, and its status if the server sent OK. Other codes follow that, clear of HTTP's statuses.
+_GRPC: Final = "GRPC"
+_GRPC_OK: Final = 1000
+#: The last part of a gRPC method's path says whether it reads, unless it joins two verbs as in GetOrCreate.
+_GRPC_READING: Final = re.compile(
+    r".*/(?!\w*(?:And|Or)[A-Z])(?:Batch)?(?:Get|List|Range|Read|Search|Find|Lookup|Fetch|Describe|Watch)(?:[A-Z]\w*)?"
+)
 #: These statuses ask for the same request at another address (RFC 9110, 15.4.8 and 15.4.9).
 _REPEATING: Final = (307, 308)
 _LOGIN: Final = re.compile(r"log[-_]?[io]n|sign[-_]?in|\b(?:sso|o?auth2?|authorize|sessions?|token)\b", re.IGNORECASE)
@@ -26,7 +34,7 @@ _MAX_SHOWN_ATTEMPTS: Final = 6
 
 @dataclass(slots=True, eq=False)
 class Attempt:
-    """One HTTP request on the wire, or one `request` event of another client. Unanswered until stated otherwise."""
+    """One HTTP request or gRPC call, or one `request` event of another client. Unanswered until stated otherwise."""
 
     method: str
     path: str
@@ -58,6 +66,8 @@ class Attempt:
 
     @property
     def writes(self) -> bool:
+        if self.method == _GRPC:
+            return not _GRPC_READING.fullmatch(self.path)
         is_query = 0 < len(self.body) < _MAX_BODY_BYTES and _graphql.only_reads(self.path, self.body)
         return self.method not in _READING and not is_query
 
@@ -86,7 +96,7 @@ class Attempt:
 
     @property
     def is_2xx(self) -> bool:
-        return self.status is not None and 200 <= self.status < 300
+        return self.status is not None and (200 <= self.status < 300 or self.status == _GRPC_OK)
 
     @property
     def is_redirect(self) -> bool:
@@ -103,14 +113,18 @@ class Attempt:
         if self.is_redirect and not self.failed and self.status not in _REPEATING and self._destination:
             return f"{self.status} to {self._destination}"
         if self.status is not None:
-            return f"{self.status} (failed)" if self.failed and self.status < 400 else str(self.status)
+            return f"{self.status} (failed)" if self.failed and self.status < 400 else _status_name(self.status)
         if self.is_http:
             return "no response"
         return "failed" if self.failed else "ok"
 
 
+def _status_name(status: int) -> str:
+    return Code(status - _GRPC_OK).name if status >= _GRPC_OK else str(status)
+
+
 class Statuses(NamedTuple):
-    """What HTTP statuses mean for one ledger."""
+    """What statuses mean for one ledger."""
 
     acknowledged: Collection[int]
     refused: Collection[int]
@@ -144,9 +158,13 @@ def _join_hops(attempts: Sequence[Attempt]) -> list[Attempt]:
 
 
 def writing_attempts(attempts: Sequence[Attempt], ref: str) -> list[Attempt]:
-    """Leaves out reads, the requests for other refs, and what precedes the first use of `ref`, such as a login."""
+    """Leaves out reads, the requests for other refs, and what precedes the first use of `ref`, such as a login.
+
+    An earlier gRPC call stays: it may be the write, and the call with the ref a read that is not named like one.
+    """
     writing = [one for one in attempts if one.writes and (ref in one.refs or not one.refs)]
-    return writing[next((place for place, one in enumerate(writing) if ref in one.refs), 0) :]
+    first = next((place for place, one in enumerate(writing) if ref in one.refs), 0)
+    return [one for one in writing[:first] if one.method == _GRPC] + writing[first:]
 
 
 def outcome(writing: Sequence[Attempt], statuses: Statuses) -> str:

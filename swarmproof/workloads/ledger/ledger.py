@@ -9,17 +9,19 @@ from typing import Any, Final
 
 from swarmproof.fleet import extension  # noqa: F401  (attaches itself, so plain `locust` records and judges)
 from swarmproof.locust_adapter.frames import is_rerun
+from swarmproof.protocols._grpc import Code
 from swarmproof.records._entry_values import Values, values_of
 from swarmproof.records.durations import parse_duration_s
 from swarmproof.records.recorder import recorder
 from swarmproof.redaction import redact
 from swarmproof.workloads.ledger._edits import Edit
 from swarmproof.workloads.ledger._read_times import follow_requests, read_began
-from swarmproof.workloads.ledger.attempts import Statuses
+from swarmproof.workloads.ledger.attempts import _GRPC_OK, Statuses, _status_name
 from swarmproof.workloads.ledger.reading import LedgerFinalReader, register
 from swarmproof.workloads.ledger.write import Write, Writer, _key_text
 
 MAX_NAME_LENGTH: Final = 64
+_SCHEMES: Final = ("http://", "https://", "grpc://", "grpcs://")
 _NO_VALUE: Final[Any] = object()
 
 #: By name, in the order of declaration: a ledger comes after the one that it follows.
@@ -38,11 +40,12 @@ class Ledger:
     stored under an id or ref, None if there is none, or the number of matches. To check values too, pass
     `entries(client)`, which gives pairs of a ref or id and its value, or `entry(client, key)`, which returns one value
     or None. `listen(client)` runs throughout the test and yields each ref or id that arrives, as in a notification.
-    `client` is a requests session for the users' host, or for `host`; `login(client)` runs first.
+    `client` is a requests session for the users' host, or for `host`; `login(client)` runs first. For a gRPC host,
+    `client.channel` takes generated stubs.
 
     `within` is the time allowed for asynchronous work: seconds, a text such as "30s", or a timedelta. `follows`
-    requires one entry for each entry found in another ledger. `acknowledged` and `refused` list HTTP statuses that mean
-    that the write was, or certainly was not, applied.
+    requires one entry for each entry found in another ledger. `acknowledged` and `refused` list HTTP statuses or
+    `grpc.StatusCode`s that mean that the write was, or certainly was not, applied.
 
     Declare each ledger once, at the top level of a module. Raises TypeError or ValueError for invalid arguments.
     """
@@ -57,8 +60,8 @@ class Ledger:
         host: str | None = None,
         within: str | float | timedelta | None = None,
         follows: "Ledger | None" = None,
-        acknowledged: int | Iterable[int] = (),
-        refused: int | Iterable[int] = (),
+        acknowledged: Any = (),
+        refused: Any = (),
         entries: Callable[[Any], Iterable[Any]] | None = None,
         entry: Callable[[Any, Any], Any] | None = None,
         listen: Callable[[Any], Iterable[Any]] | None = None,
@@ -163,14 +166,14 @@ class Ledger:
         if "listen" in self._readers and self.within_s is None:
             raise ValueError('listen= needs the time in which a message must arrive, such as within="3s"')
         _check_function("login", self.login, "client")
-        if self.host is not None and not (isinstance(self.host, str) and self.host.startswith(("http://", "https://"))):
-            raise ValueError("host= must be a URL that starts with http:// or https://")
+        if self.host is not None and not (isinstance(self.host, str) and self.host.startswith(_SCHEMES)):
+            raise ValueError("host= must be a URL that starts with http://, https://, grpc:// or grpcs://")
         if self.follows is not None and not isinstance(self.follows, Ledger):
             raise TypeError(f"follows= takes a Ledger object, not {type(self.follows).__name__}")
         if self.follows is not None and (self.acknowledged or self.refused):
             raise ValueError("a ledger with follows= has no writes, so acknowledged= and refused= do not apply")
         if both := self.acknowledged & self.refused:
-            raise ValueError(f"status {min(both)} is in both acknowledged= and refused=")
+            raise ValueError(f"status {_status_name(min(both))} is in both acknowledged= and refused=")
 
 
 def _caller() -> tuple[str, int]:
@@ -192,10 +195,19 @@ def _seconds(within: str | float | timedelta | None) -> float | None:
 
 def _statuses(argument: str, given: Any) -> frozenset[int]:
     statuses = list(given) if isinstance(given, Iterable) and not isinstance(given, str | bytes) else [given]
-    for status in statuses:
-        if not isinstance(status, int) or not 200 <= status <= 599:
-            raise ValueError(f"{argument}= takes HTTP statuses, integers from 200 to 599, not {status!r}")
-    return frozenset(map(int, statuses))
+    return frozenset(_status(argument, status) for status in statuses)
+
+
+def _status(argument: str, given: Any) -> int:
+    if type(given) is getattr(sys.modules.get("grpc"), "StatusCode", None):
+        if argument == "refused" and given.name == "OK":
+            raise ValueError("refused= cannot have the status OK")
+        return _GRPC_OK + Code[given.name]
+    if not isinstance(given, int) or not 200 <= given <= 599:
+        raise ValueError(
+            f"{argument}= takes HTTP statuses, integers from 200 to 599, or grpc.StatusCode, not {given!r}"
+        )
+    return int(given)
 
 
 def _check_function(argument: str, function: Any, *parameters: str) -> None:

@@ -18,6 +18,7 @@ from locust.contrib.fasthttp import FastHttpSession
 
 from swarmproof.locust_adapter.caught_responses import STOCK_CLASSES, script_result
 from swarmproof.locust_adapter.frames import caught_by_locust
+from swarmproof.records.recorder import Recorded
 from swarmproof.workloads.ledger import _graphql
 from swarmproof.workloads.ledger.attempts import Attempt
 from swarmproof.workloads.ledger.blocks import SCOPES, Scope
@@ -244,6 +245,12 @@ def _own_http(_: Any) -> None:
     _caught_responses(CaughtResponse)
 
 
+def _own_grpc(module: Any) -> None:
+    from swarmproof.workloads.ledger._grpc import observer_for
+
+    module.Channel.observer_for = observer_for
+
+
 def _circuit_breaker(module: Any) -> None:
     @_around(module.Recording, "refuses")
     def refuses(scope: Scope, call: Any, recording: Any) -> Any:
@@ -297,8 +304,12 @@ def _locust(_: Any) -> None:
     _whole_responses(FastHttpSession, "request")
 
 
-def _on_request(request_type: Any = "", name: Any = "", exception: Any = None, response: Any = None, **_: Any) -> None:
+def _on_request(
+    request_type: Any = "", name: Any = "", exception: Any = None, response: Any = None, **rest: Any
+) -> None:
     if not SCOPES or (scope := SCOPES.get(getcurrent())) is None or scope.is_reporting:
+        return
+    if request_type == "grpc" and isinstance(rest.get("start_time"), Recorded):  # `_own_grpc` has seen the call
         return
     scope.drop_unobserved()
     status = getattr(response, "status_code", None)
@@ -331,6 +342,7 @@ _unobserved: Final[dict[str, Callable[[Any], None]]] = {
     "locust": _locust,
     "swarmproof.load.recording.requests": _circuit_breaker,
     "swarmproof.users.http": _own_http,
+    "swarmproof.users._grpc.channel": _own_grpc,
 }
 
 

@@ -1,6 +1,7 @@
-"""The HTTP client of readers and invariants, and the time limits on their code."""
+"""The client of readers and invariants, and the time limits on their code."""
 
 import contextlib
+import functools
 import signal
 import sysconfig
 import time
@@ -76,6 +77,34 @@ class ReadClient(requests.Session):
         self.is_strict = False
         #: For invariants, which are not run again after an error: until then GET and HEAD are retried.
         self.retry_until = 0.0
+        self._environment, self._host = environment, host
+        self._grpc: Any = None
+
+    @functools.cached_property
+    def channel(self) -> Any:
+        """A `grpc.Channel` to the users' gRPC host, or to `host`. A login may replace it with an intercepted one."""
+        return self._own_channel()
+
+    def expect_status(self, *codes: Any) -> Any:
+        """As `GrpcUser.expect_status`: in this block, these statuses are answers and not errors."""
+        return self._own_channel().expect_status(*codes)
+
+    def _own_channel(self) -> Any:
+        if self._grpc is None:
+            from swarmproof.workloads.ledger._grpc import read_channel
+
+            self._grpc = read_channel(self, self._environment, self._host)
+        return self._grpc
+
+    def _note_grpc_call(self, *, writes: bool, streams: bool) -> None:
+        """A call on `channel` has been answered, or its stream has begun."""
+        self.active_at = time.monotonic()
+        self.trace.responses += 1
+
+    def close(self) -> None:
+        super().close()
+        if self._grpc is not None:
+            self._grpc.disconnect()
 
     def request(self, method: Any, url: Any, *arguments: Any, **options: Any) -> requests.Response:
         for locust_only in ("name", "catch_response", "context"):

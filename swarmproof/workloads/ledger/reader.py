@@ -230,7 +230,7 @@ class Reader:
                 errors.append(error)
 
         # A lookup that does not use `client` may share one database connection between its calls.
-        is_concurrent = driver is not None or client.last_response is not None
+        is_concurrent = driver is not None or client.last_response is not None or client._grpc is not None
         others = [gevent.spawn(work) for _ in range(CONCURRENT_LOOKUPS - 1) if is_concurrent]
         try:
             work()

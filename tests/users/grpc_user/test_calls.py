@@ -1,0 +1,221 @@
+"""GrpcUser's channel against grpcio's server."""
+
+import json
+import os
+import signal
+import subprocess
+import sys
+from contextlib import contextmanager
+from itertools import count
+
+import gevent
+import grpc
+import pytest
+from gevent.queue import Queue
+from grpc import StatusCode
+
+from swarmproof import GrpcUser
+from swarmproof.load.options import OptionMistake
+from swarmproof.records._stream_life import open_streams
+from swarmproof.runtime.ports import free_ports
+from swarmproof.users._grpc.server import tls_context
+from tests.certificates import make_certificates
+from tests.load.in_process import in_process
+from tests.users.grpc_user import scripts
+from tests.users.grpc_user.conftest import serving, wait_until
+
+ECHO, COUNT = "/sample.Sample/Echo", "/sample.Sample/Count"
+
+
+@contextmanager
+def raising(code):
+    with pytest.raises(grpc.RpcError) as raised:
+        yield
+    assert raised.value.code() == code, raised.value
+
+
+def settled(measure):
+    """Return what `measure` gives once that has stopped changing."""
+    values = []
+    wait_until(lambda: values.append(measure()) or (values[-1] and values[-5:] == values[-1:] * 5), "a standstill")
+    return values[-1]
+
+
+def test_scripts_have_the_same_results_as_with_grpcio(server, stubs, sample):
+    command = [sys.executable, "-P", scripts.__file__, f"127.0.0.1:{server.port}"]
+    theirs = subprocess.run(
+        command, env={**os.environ, "PYTHONPATH": str(stubs)}, capture_output=True, check=True, timeout=120
+    )
+    with in_process(GrpcUser, server.host, timeout=60) as (user, _):
+        ours = scripts.results(user.channel, sample.Stub, sample.Wish)
+    theirs = json.loads(theirs.stdout)
+    for name in theirs:
+        assert ours[name] == theirs[name], name
+
+
+def test_a_status_is_a_failure_unless_it_is_expected(server, sample):
+    with in_process(GrpcUser, server.host) as (user, told):
+        stub = sample.Stub(user.channel)
+        with user.expect_status(StatusCode.NOT_FOUND):
+            stub.Echo(sample.Wish())
+            with raising(StatusCode.ABORTED), user.expect_status(StatusCode.INTERNAL):
+                stub.Echo(sample.Wish(code=10, details="try 17"))
+            stub.Echo(sample.Wish(code=5))
+            pytest.fail("the call must still raise")
+        with raising(StatusCode.NOT_FOUND):
+            stub.Echo(sample.Wish(code=5))
+    assert (told.good, told.bad) == ({ECHO: 2}, {(ECHO, "status ABORTED: try N"): 1, (ECHO, "status NOT_FOUND"): 1})
+
+
+def test_a_missing_server_is_never_expected_and_can_be_waited_for(stubs, sample, tmp_path):
+    (port,) = free_ports(1)
+    with in_process(GrpcUser, f"grpc://127.0.0.1:{port}") as (user, told):
+        stub = sample.Stub(user.channel)
+        with raising(StatusCode.UNAVAILABLE), user.expect_status(StatusCode.UNAVAILABLE):
+            stub.Echo(sample.Wish())
+        with raising(StatusCode.DEADLINE_EXCEEDED), user.expect_status(StatusCode.DEADLINE_EXCEEDED):
+            stub.Echo(sample.Wish(), timeout=0.1, wait_for_ready=True)
+        given_up, waiting = (stub.Echo.future(sample.Wish(key=key), timeout=60, wait_for_ready=True) for key in "ab")
+        assert given_up.cancel()
+        with serving(stubs, tmp_path, port=port) as server:
+            assert waiting.result().key == "b"
+            assert server.logged("echo") == ["echo b"]
+    assert (told.good.total(), told.bad.total()) == (1, 2)
+
+
+def test_a_call_without_a_deadline_has_the_timeout_of_the_load_but_a_stream_has_none(server, sample):
+    def slowly():
+        gevent.sleep(0.7)
+        yield sample.Wish(data=b"a")
+
+    with in_process(GrpcUser, server.host, timeout=0.5) as (user, _):
+        stub = sample.Stub(user.channel)
+        late = [stub.Echo.future(sample.Wish(delay_s=3)), stub.Sum.future(iter([sample.Wish(delay_s=3)]))]
+        upload, stream = stub.Sum.future(slowly()), stub.Count(sample.Wish(count=1, delay_s=0.7))
+        assert [call.code() for call in late] == [StatusCode.DEADLINE_EXCEEDED] * 2
+        assert (upload.result().number, len(list(stream))) == (1, 1)
+
+
+@pytest.mark.parametrize(
+    ("options", "error"),
+    [
+        ({"credentials": object()}, ValueError),
+        ({"compression": "br"}, ValueError),
+        ({"metadata": [("grpc-timeout", "1S")]}, ValueError),
+        ({"metadata": {"ab": "c"}}, TypeError),
+        ({"metadata": [("X", "a")]}, ValueError),
+        ({"metadata": [("x", "a\r\nb")]}, ValueError),
+        ({"metadata": [("x-bin", "a")]}, TypeError),
+        ({"retries": 3}, TypeError),
+    ],
+)
+def test_an_unsupported_argument_is_refused(server, sample, options, error):
+    with in_process(GrpcUser, server.host) as (user, told):
+        stub = sample.Stub(user.channel)
+        for method, request in ((stub.Echo, sample.Wish()), (stub.Chat, iter([]))):
+            with pytest.raises(error):
+                method(request, **options)
+    assert not told.good | told.bad
+
+
+def test_an_unread_stream_holds_up_its_server_but_no_other_call(server, sample):
+    with in_process(GrpcUser, server.host) as (user, _):
+        stub = sample.Stub(user.channel)
+        call = stub.Count(sample.Wish(key="unread", count=200, size=100_000))
+        assert settled(lambda: len(server.logged("sent unread"))) < 50
+        assert stub.Echo(sample.Wish(key="a")).key == "a"
+        assert [reply.number for reply in call] == list(range(200))
+
+
+def test_requests_are_taken_no_faster_than_the_server_reads(server, sample):
+    taken = []
+    wishes = (taken.append(1) or sample.Wish(data=bytes(100_000), delay_s=3) for _ in range(2_000))
+    with in_process(GrpcUser, server.host) as (user, _):
+        call = sample.Stub(user.channel).Sum.future(wishes)
+        assert settled(taken.__len__) < 500
+        assert call.cancel()
+
+
+def test_a_conversation_can_wait_for_each_reply(server, sample):
+    with in_process(GrpcUser, server.host) as (user, _):
+        wishes = Queue()
+        call = sample.Stub(user.channel).Chat(iter(wishes.get, None))
+        for key in "abc":
+            wishes.put(sample.Wish(key=key))
+            assert next(call).key == key
+        wishes.put(None)
+        assert (list(call), call.code()) == ([], StatusCode.OK)
+
+
+def test_a_stream_that_is_dropped_or_open_at_the_end_is_no_failure(server, sample):
+    with in_process(GrpcUser, server.host) as (user, told):
+        stub, wish = sample.Stub(user.channel), sample.Wish(count=1_000, delay_s=0.02)
+        before = len(open_streams())
+        next(stub.Count(wish))
+        wait_until(lambda: len(open_streams()) == before, "the dropped stream's end")
+        reader = gevent.spawn(list, stub.Count(wish))
+        wait_until(lambda: told.good[COUNT] == 2, "the head")
+    assert isinstance(reader.get(timeout=10), gevent.GreenletExit)
+    assert (told.bad, user.environment.stats.errors, len(open_streams())) == ({}, {}, before)
+
+
+def test_a_killed_server_cuts_a_stream_and_a_restarting_one_fails_no_call_that_it_took(stubs, sample, tmp_path):
+    with serving(stubs, tmp_path) as old, in_process(GrpcUser, old.host) as (user, told):
+        stub, answered = sample.Stub(user.channel), []
+
+        def work(name):
+            for number in count():
+                answered.append(f"echo {stub.Echo(sample.Wish(key=f'{name}{number}'), wait_for_ready=True).key}")
+                if is_done:
+                    return
+
+        is_done = False
+        workers = [gevent.spawn(work, name) for name in "abc"]
+        wait_until(lambda: answered, "a reply")
+        with serving(stubs, tmp_path, port=old.port) as new:  # grpcio shares its port
+            old.signal(signal.SIGTERM)
+            wait_until(lambda: not old.running, "the old server's end")
+            is_done = True
+            gevent.joinall(workers)
+            # grpcio itself cancels the calls that wait for one of its threads when it stops.
+            assert {text.split(":")[0] for _, text in told.bad} <= {"status CANCELLED"}
+            assert sorted(answered) == sorted(new.logged("echo"))
+            call = stub.Count(sample.Wish(count=1_000, delay_s=0.02))
+            next(call)
+        with raising(StatusCode.UNAVAILABLE):
+            list(call)
+    assert user.environment.stats.get(COUNT, "grpc").num_failures == 1
+
+
+def test_tls_checks_the_server_and_presents_a_certificate(stubs, sample, tmp_path):
+    files = make_certificates(tmp_path, "DNS:shop.test")
+    right = {"tls_cert": files.client_cert, "tls_key": files.client_key, "authority": "shop.test"}
+    with serving(stubs, tmp_path, "--tls", files.ca, files.server_cert, files.server_key) as server:
+
+        def code(ca=files.ca, scheme="grpcs", **changes):
+            user_class = type("Secure", (GrpcUser,), right | changes)
+            with in_process(user_class, f"{scheme}://127.0.0.1:{server.port}", tls_ca=str(ca)) as (user, _):
+                return sample.Stub(user.channel).Echo.future(sample.Wish()).code()
+
+        refused = [
+            code(files.other_ca),
+            code(""),
+            code(authority=None),
+            code(tls_cert=None, tls_key=None),
+            code(scheme="grpc"),
+        ]
+        assert (code(), refused) == (StatusCode.OK, [StatusCode.UNAVAILABLE] * 5)
+        assert len(server.logged("echo")) == 1
+    with pytest.raises(OptionMistake):
+        tls_context(str(files.ca), str(files.client_cert), str(files.server_key))
+
+
+def test_without_grpcio_the_user_says_what_to_install(tmp_path):
+    script = tmp_path / "shop.py"
+    script.write_text(
+        "import sys\nsys.modules['grpc'] = None\nfrom locust import task\nfrom swarmproof import GrpcUser, Ledger\n"
+        "class Shop(GrpcUser):\n    @task\n    def look(self): pass\n"
+    )
+    command = [sys.executable, "-m", "locust", "-f", script, "--headless", "-t1", "-H", "grpc://127.0.0.1:1"]
+    ended = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False, timeout=120)
+    assert (ended.returncode, "swarmproof[grpc]" in ended.stderr, "Traceback" in ended.stderr) == (1, True, False)

@@ -1,0 +1,209 @@
+"""Whole runs with GrpcUser. Counts and verdicts are compared with what the server logged or stored."""
+
+import json
+import shutil
+import sys
+
+import pytest
+
+from swarmproof import run_plan
+from swarmproof.runtime.ports import free_ports
+
+IMPORTS = """
+import itertools, os, gevent, grpc
+from locust import constant, task
+from sample_pb2 import Wish
+from sample_pb2_grpc import SampleStub
+from swarmproof import GrpcUser, Ledger, invariant
+
+class Base(GrpcUser):
+    abstract = True
+    wait_time = constant(0.05)
+
+    def on_start(self):
+        self.stub = SampleStub(self.channel)
+"""
+LEDGER = """
+def listed(client):
+    return (reply.key for reply in SampleStub(client.channel).ListKeys(Wish()))
+
+def look_up(client, key):
+    try:
+        return SampleStub(client.channel).GetKey(Wish(key=key)).key
+    except grpc.RpcError:
+        return None
+
+def carelessly(client):
+    try:
+        yield from (reply.key for reply in SampleStub(client.channel).ListKeys(Wish(count=5, code=14)))
+    except grpc.RpcError:
+        pass
+
+keys = Ledger("keys", read=listed, refused=grpc.StatusCode.FAILED_PRECONDITION)
+copies = Ledger("copies", lookup=look_up, follows=keys)
+numbers = itertools.count()
+
+@invariant
+def keys_are_listed(client):
+    assert list(listed(client))
+
+class Writer(Base):
+    @task
+    def put(self):
+        with keys.write() as ref:
+            self.stub.Put(Wish(key=ref, code=9 if next(numbers) % 10 == 9 else 0, delay_s=0.01))
+"""
+WATCHER = """
+class Watcher(Base):
+    @task
+    def watch(self):
+        for reply in self.stub.Count(Wish(key="w", count=10_000, delay_s=0.05)):
+            pass
+"""
+PUT, COUNT, ECHO = (f"grpc /sample.Sample/{name}" for name in ("Put", "Count", "Echo"))
+KILL = {"kind": "kill", "target": "app", "at": "2s", "restart_after": "0.5s"}
+PAUSE = {"kind": "pause", "target": "app", "at": "2s", "for": "3s"}
+
+
+@pytest.fixture
+def run(stubs, tmp_path):
+    def run(script, *faults, server="", target=None, seconds=3, thresholds=None, **load):
+        shutil.copytree(stubs, tmp_path, dirs_exist_ok=True)
+        (tmp_path / "script.py").write_text(IMPORTS + script)
+        command = f"{sys.executable} {tmp_path}/server.py {{port}} {tmp_path} {server}"
+        plan = {
+            "target": [{"kind": "command", "name": "app", "command": command, "ready": "tcp:{port}"} | (target or {})],
+            "load": {"locustfile": str(tmp_path / "script.py"), "users": 4, "spawn_rate": 100, "run_time": seconds}
+            | load,
+            "fault": list(faults),
+            "thresholds": thresholds or {},
+        }
+        return run_plan(plan, out=tmp_path / "runs", timeout=200)
+
+    run.logged = lambda start: sum(line.startswith(start) for line in (tmp_path / "calls.log").read_text().splitlines())
+    return run
+
+
+@pytest.mark.slow
+@pytest.mark.extended_except("healthy")
+@pytest.mark.parametrize(
+    ("faults", "load"),
+    [
+        pytest.param([], {"seconds": 2}, id="healthy"),
+        pytest.param([KILL], {"seconds": 8, "workers": 2}, id="kill"),
+        pytest.param([PAUSE], {"seconds": 9, "options": {"timeout": 1, "depth": 2}}, id="pause"),
+        pytest.param([{"kind": "rolling-restart", "target": "app", "at": "2s"}], {"seconds": 9}, id="restart"),
+        pytest.param(
+            [{"kind": "partition", "target": "app", "at": "2s", "for": "2s"}],
+            {"seconds": 9, "options": {"timeout": 1}},
+            id="partition",
+        ),
+    ],
+)
+def test_counts_agree_with_the_servers_log(run, faults, load):
+    result = run(LEDGER, *faults, **load)
+    keys, puts, stored = result.ledgers["keys"], result.requests[PUT], run.logged("put ")
+    assert (result.verdict, result.ledgers["copies"].verdict) == ("valid", "valid"), result.output
+    assert 20 < keys.acknowledged <= stored == keys.found <= keys.acknowledged + keys.indeterminate
+    assert puts.count - puts.failed == keys.acknowledged
+    in_flight = 8
+    assert 0 <= keys.refused + keys.indeterminate - puts.failed <= in_flight
+    if faults:
+        assert result.outages[0].outage_s > 0
+    else:
+        assert 0 <= run.logged("echo ") - stored - keys.refused <= in_flight
+    assert "RpcError" not in result.output
+
+
+@pytest.mark.extended
+def test_lost_writes_are_found_and_a_caught_error_is_no_absence(run):
+    result = run(LEDGER + 'careless = Ledger("careless", read=carelessly, follows=keys)', server="--loses 7")
+    keys = result.ledgers["keys"]
+    assert (result.verdict, result.ledgers["careless"].verdict) == ("invalid", "unknown"), result.output
+    assert 0 < keys.acknowledged - run.logged("put ") <= keys.lost <= run.logged("echo ") // 7
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("fault", [None, KILL, PAUSE], ids=["open", "cut", "stalled"])
+def test_a_stream_is_open_cut_or_stalled(run, fault):
+    limits = {f"p50{{event gap {COUNT}}}": ["> 40ms", "< 200ms"]} if fault is None else {}
+    result = run(WATCHER, *filter(None, [fault]), seconds=8 if fault else 4, thresholds=limits)
+    streams = result.requests[COUNT]
+    assert (result.verdict, result.exit_code, result.unplanned_outages) == ("valid", 0, ()), result.output
+    if fault is KILL:
+        assert streams.failed >= 4
+        assert (streams.count - streams.failed, run.logged("count ")) == (4, 8)
+    else:
+        assert (streams.count, streams.failed, run.logged("count ")) == (4, 0, 4)
+    if fault is PAUSE:
+        assert 2 <= result.outages[0].outage_s <= 5
+
+
+@pytest.mark.extended
+def test_a_rate_counts_calls_and_waiting_for_a_free_lane_counts_too(run):
+    script = "class Caller(Base):\n    @task\n    def echo(self):\n        self.stub.Echo(Wish(delay_s={}))\n"
+    easy = run(script.format(0.1), users=2, options={"rate": 40, "depth": 8}, seconds=4).requests[ECHO]
+    assert 100 <= easy.count <= run.logged("echo ") <= 165
+    assert 100 <= easy.percentiles.p50_ms < 300
+    assert run(script.format(0.1), users=2, options={"rate": 40}, seconds=4).requests[ECHO].percentiles.p50_ms > 500
+
+
+@pytest.mark.extended
+def test_a_pause_between_calls_is_no_response_time_and_a_failed_start_is_reported(run):
+    script = """
+class Caller(Base):
+    @task
+    def echo(self):
+        call = self.stub.Echo.future(Wish())
+        gevent.spawn(list, self.stub.Count(Wish(count=5, delay_s=0.1)))
+        gevent.sleep(0.5)
+        call.result()
+        self.stub.Echo(Wish())
+
+class Denied(Caller):
+    def on_start(self):
+        SampleStub(self.channel).Put(Wish(code=16))
+"""
+    result = run(script)
+    assert 0 < result.requests[ECHO].percentiles.min_ms <= result.requests[ECHO].percentiles.p90_ms < 250
+    assert (result.verdict, result.checks["user code"].evidence["exceptions"]) == ("unknown", 2), result.output
+
+
+ETCD = """
+from etcd_pb2 import PutRequest, RangeRequest
+from etcd_pb2_grpc import KVStub
+
+def entries(client):
+    found = KVStub(client.channel).Range(RangeRequest(key=b"o/", range_end=b"o0")).kvs
+    return {one.key[2:].decode(): one.value.decode() for one in found}
+
+orders = Ledger("orders", entries=entries)
+
+class Writer(Base):
+    @task
+    def put(self):
+        kv = KVStub(self.channel)
+        with orders.write(value="new") as ref:
+            kv.Put(PutRequest(key=f"o/{ref}".encode(), value=b"new"), timeout=2)
+        with orders.change(ref, "paid"):
+            kv.Put(PutRequest(key=f"o/{ref}".encode(), value=b"paid"), timeout=2)
+        found = kv.Range(RangeRequest(key=f"o/{ref}".encode()), timeout=2).kvs
+        orders.saw(ref, found[0].value.decode() if found else None)
+"""
+
+
+@pytest.mark.extended
+@pytest.mark.skipif(not shutil.which("etcd"), reason="etcd is not installed")
+@pytest.mark.parametrize(
+    ("data", "verdict"), [("{data}/etcd", "valid"), ("{data}/etcd-$$", "invalid")], ids=["kept", "wiped"]
+)
+def test_a_ledger_on_etcd(run, data, verdict):
+    client, peer = "http://127.0.0.1:{port}", f"http://127.0.0.1:{free_ports(1)[0]}"
+    command = f"exec etcd --data-dir={data} --listen-client-urls={client} --advertise-client-urls={client}"
+    command += f" --listen-peer-urls={peer} --initial-advertise-peer-urls={peer} --initial-cluster=default={peer}"
+    target = {"command": f"sh -c {json.dumps(command)}", "ready": f"{client}/health"}
+    result = run(ETCD, KILL, target=target, seconds=9)
+    orders = result.ledgers["orders"]
+    assert (result.verdict, orders.lost > 0, orders.changes > 20) == (verdict, verdict == "invalid", True), (
+        result.output
+    )
