@@ -1,4 +1,4 @@
-"""The server of docs/guides/custom-protocols.md, without generated code: messages are bytes.
+"""The server of docs/guides/grpc.md, without generated code: it returns the message that it gets.
 
 python -m tests.documents.grpc_server 50051
 """
@@ -9,8 +9,8 @@ from concurrent.futures import ThreadPoolExecutor
 import grpc
 
 
-def hello(name: bytes, _: grpc.ServicerContext) -> bytes:
-    return b"Hello, " + name
+def hello(text: bytes, _: grpc.ServicerContext) -> bytes:
+    return text
 
 
 if __name__ == "__main__":

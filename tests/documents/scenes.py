@@ -85,12 +85,13 @@ SCENES = {
         ),
     ),
     "grpc": Scene(
-        "docs/guides/custom-protocols.md",
+        "docs/guides/grpc.md",
         (
             Step("", "python -m tests.documents.grpc_server 50051", stays="greeter listening"),
+            Step("python -m grpc_tools.protoc -I. --python_out=. --grpc_python_out=. greeter.proto"),
             Step(
-                "swarmproof run greeter.py --host 127.0.0.1:50051 -u 5 -t 10s",
-                "swarmproof run greeter.py --host 127.0.0.1:50051 -u 5 -t 2s",
+                "swarmproof run greeter.py --host grpc://127.0.0.1:50051 -u 5 -t 10s",
+                "swarmproof run greeter.py --host grpc://127.0.0.1:50051 -u 5 -t 2s",
                 ("grpc /Greeter/Hello", "verdict VALID"),
             ),
         ),
@@ -320,6 +321,7 @@ MEASURED = (
     "benchmarks.compare --recording --repetitions 2 --seconds 2",
     "benchmarks.peers --short",
     "benchmarks.http_traffic",
+    "benchmarks.grpc_calls",
     "benchmarks.http_traffic --many-users 10000 --seconds 10 --rounds 1",
     "benchmarks.judge",
     "benchmarks.ledger",
@@ -460,7 +462,7 @@ ELSEWHERE = {
     'swarmproof run notebook.toml -o workload=notes --fault "kill notebook @2s restart 500ms"': ""
     "tests/plugin/test_page.py",
     "pip install uv": "downloads",
-    "pip install grpcio": "downloads; the lock installs it for the tests",
+    "pip install '.[grpc]' grpcio-tools": "downloads; the lock installs it for the tests",
     "uv pip compile --generate-hashes --no-annotate --no-header --no-emit-index-url --universal --python-version 3.11 "
     "--extra dev --extra controls --extra stores pyproject.toml -o requirements.lock": "asks a registry; that "
     "the lock is complete is "
