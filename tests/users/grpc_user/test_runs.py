@@ -94,9 +94,9 @@ def run(stubs, tmp_path):
         pytest.param([PAUSE], {"seconds": 9, "options": {"timeout": 1, "depth": 2}}, id="pause"),
         pytest.param([{"kind": "rolling-restart", "target": "app", "at": "2s"}], {"seconds": 9}, id="restart"),
         pytest.param(
-            [{"kind": "partition", "target": "app", "at": "2s", "for": "2s"}],
+            ["link app timeout=500ms @2s for 2s"],
             {"seconds": 9, "options": {"timeout": 1}},
-            id="partition",
+            id="link",
         ),
     ],
 )
