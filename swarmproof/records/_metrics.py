@@ -8,7 +8,7 @@ A value belongs to the second of the monotonic clock in which it was added. `_me
 
 import math
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from time import monotonic
 from typing import Any, Final
 
@@ -72,7 +72,7 @@ class Series:
         self._values, self._until_s = [], math.floor(monotonic()) + 1.0
         if not values:
             return
-        numbers = np.array(values, dtype=np.float64)
+        numbers = np.fromiter(values, np.float64, len(values))
         if self.unit == TIME:
             # Digits below the microsecond of a measured time are noise, and each distinct value takes room.
             numbers = numbers / 1e9 if self.kind == METRIC else np.rint(np.maximum(numbers, 0) / 1e3) / 1e6
@@ -104,6 +104,7 @@ class MetricRecorder:
         self._of_script: dict[str, tuple[Series, ...]] = {}
         self._names_by_kind: Counter[str] = Counter()
         self._overflows = {kind: _Overflow(kind) for kind in (*BUILT_IN, METRIC)}
+        self._taken: list[list[Any]] = []
         #: For each group's block that is running, the function that records it as unfinished.
         self.open_blocks: dict[object, Callable[[], None]] = {}
 
@@ -129,12 +130,18 @@ class MetricRecorder:
         while self.open_blocks:
             self.open_blocks.popitem()[1]()
 
+    def parts(self) -> Iterator[None]:
+        """Do most of the work of `take`, one series at a time, so that many names do not pause the users."""
+        for one in [*self._built_in.values(), *(one for group in self._of_script.values() for one in group)]:
+            if seconds := one.take():
+                self._taken.append([redact(one.name), one.unit, one.kind, one.outcome, seconds])
+                yield
+
     def take(self) -> dict[str, Any]:
         """Return what was added since the last call, as plain data; empty if nothing was."""
-        every = [*self._built_in.values(), *(one for group in self._of_script.values() for one in group)]
-        series = [
-            [redact(one.name), one.unit, one.kind, one.outcome, seconds] for one in every if (seconds := one.take())
-        ]
+        for _ in self.parts():
+            pass
+        series, self._taken = self._taken, []
         dropped = {kind: overflow.dropped for kind, overflow in self._overflows.items() if overflow.dropped}
         for kind in dropped:
             self._overflows[kind].dropped = 0

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof.records.clocks import read_clocks
+from swarmproof.records.latency import LatencyStore
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory
 from tests.fleet.network import Network, require_namespaces
 from tests.fleet.test_main_job import WITHIN_S, assert_valid, wait_for_load
@@ -72,3 +73,30 @@ def test_a_plain_master_judges_a_test_of_the_web_ui(tmp_path: Path) -> None:
         wait_until(fleet.run.file(VERDICT_JSON).exists, "the verdict", WITHIN_S)
         assert fleet.master.running
         assert_valid(fleet.run, kills=0)
+
+
+METRICS = """
+import locust
+from swarmproof import Metric
+
+class Counter(locust.User):
+    @locust.task
+    def count(self):
+        for number in range(1, 101):
+            Metric("number").add(number)
+            self.wait()
+        while True:
+            self.wait()
+
+    wait_time = locust.constant(0.01)
+"""
+
+
+def test_metrics_of_remote_workers_are_merged_on_the_clock_of_the_run(tmp_path: Path) -> None:
+    (script := tmp_path / "counter.py").write_text(METRICS)
+    with Network("master", *CLOCKS_S) as network:
+        _, run = run_with_workers(network, tmp_path, str(script), "-u", "4", "-r", "4", "-t", "5s")
+    store = LatencyStore.load(run)
+    span = store.span()
+    values = store.metrics.values("number", [(int(span.begin_s) - 1, int(span.end_s) + 2)]).complete
+    assert (values.count, values.sum, values.percentile(5)) == (400, 4 * 5050, 5)

@@ -57,6 +57,7 @@ class Loading:
         If the iterator is abandoned, the next call does the remaining work.
         """
         yield from recorder.gathering()
+        yield from recorder.metrics.parts()
         yield
         self._destinations.report(recorder.evidence)
         self._written.append(recorder.flush())
