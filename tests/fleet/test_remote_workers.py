@@ -28,10 +28,12 @@ def run_with_workers(network: Network, folder: Path, *arguments: str) -> tuple[i
     """`swarmproof run`, and on each worker's host the command that it prints."""
     out, host = folder / "runs", network.host("master")
     fleet = ["--expect-workers", "2", "--master-bind-host", host.address, "--out", str(out)]
-    master = host.start([sys.executable, "-m", "swarmproof", "run", *arguments, *fleet])
+    out.mkdir()
+    master = host.start(["env", "-C", str(out), sys.executable, "-m", "swarmproof", "run", *arguments, *fleet])
     while "--worker " not in (line := master.read_line(WITHIN_S)):
         pass
-    command = ["env", "-C", str(out), f"TMPDIR={out}", sys.executable, "-m", *shlex.split(line.partition(": ")[2])]
+    printed = shlex.split(line.partition(": ")[2].removeprefix("python -m "))
+    command = ["env", "-C", str(out), f"TMPDIR={out}", sys.executable, "-m", *printed]
     for name, clock_s in CLOCKS_S.items():
         network.host(name).start(command, clock_s=clock_s, own_disk=out)
     return master.wait(WITHIN_S), RunDirectory.open(out / "latest")
