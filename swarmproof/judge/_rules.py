@@ -60,7 +60,7 @@ RULES: Final[dict[str, Rule]] = {
     FAILED_REQUESTS: Rule(
         "Requests failed, and no `fail_ratio` threshold covers them", NOTED, True, ("failures", OVERLOAD)
     ),
-    OUTAGE: Rule("A request name failed or hung, and then worked again", NOTED, True, ("outages", OVERLOAD)),
+    OUTAGE: Rule("A request name failed, hung or stalled, and then worked again", NOTED, True, ("outages", OVERLOAD)),
     SILENCE: Rule("A busy request name fell silent, and nothing shows why", NOTED, True, ("outages", OVERLOAD)),
     UNANSWERED_REQUESTS: Rule(
         "Requests had waited for 3 s or more when the load ended", NOTED, True, ("unrecovered", OVERLOAD)
@@ -130,6 +130,12 @@ RULES: Final[dict[str, Rule]] = {
     load.SCRIPT_EXCEPTION: Rule("The script raised another exception", UNKNOWN, True, ("exceptions",)),
     load.INTERNAL_ERROR: Rule("swarmproof's or Locust's own code raised an exception", UNKNOWN),
     load.CUT_RESPONSE: Rule("A streamed body broke off, which fails its request", NOTED, True, ("failures", OVERLOAD)),
+    load.UNFINISHED_BODY: Rule(
+        "A body without `stream=True` had begun, but not ended, when its user stopped waiting",
+        NOTED,
+        True,
+        ("unrecovered", OVERLOAD),
+    ),
     load.RESENT_REQUEST: Rule("A client repeated a request by itself", NOTED, True, ("resends", OVERLOAD)),
     load.OTHER_PROTOCOL: Rule("A user that asked for HTTP/2 had to use HTTP/1.1", NOTED, False, ("http1",)),
     load.LATE_REPLY: Rule("A reply came after its request had timed out", NOTED, True, ("failures", OVERLOAD)),

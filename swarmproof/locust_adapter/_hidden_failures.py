@@ -1,22 +1,17 @@
 """Failures that HTTP clients leave out of Locust's events: streams that break off, and requests sent again."""
 
-import functools
 import struct
 import sys
 import time
-from collections.abc import Callable, Iterator
 from typing import Any, Final
 
-from gevent import getcurrent
-
-from swarmproof.records._load_kinds import CUT_RESPONSE, RESENT_REQUEST
-from swarmproof.records.evidence import note_loss
+from swarmproof.records._load_kinds import RESENT_REQUEST, UNFINISHED_BODY
 from swarmproof.records.recorder import recorder
 
 #: No server gives up on an idle connection sooner than this.
 _IDLE_FROM_NS: Final = 100_000_000
-#: A streamed body whose last part came no longer ago than this is still arriving.
-_ARRIVING_NS: Final = 3_000_000_000
+#: A body that has been arriving for less is an ordinary response on its way.
+_ENDLESS_FROM_NS: Final = 1_000_000_000
 #: Linux's request for the number of bytes sent that the peer has not acknowledged.
 _SIOCOUTQ: Final = 0x5411
 
@@ -45,75 +40,20 @@ def observe_resend(operation: str, why: str) -> None:
     recorder.evidence.observe(RESENT_REQUEST, operation, f"{operation} was sent again after {why}")
 
 
-def observe_cut(operation: str) -> None:
-    """Report that the current greenlet could not read a streamed body to its end."""
-    note_loss(getcurrent(), time.monotonic_ns())
-    recorder.evidence.observe(CUT_RESPONSE, operation, f"the response to {operation} was cut short")
+def note_unfinished_body() -> None:
+    """Mark the exception that is ending a request, for `Recording.interrupted`: its response had begun."""
+    if (error := sys.exception()) is not None:
+        vars(error)["was_in_body"] = True
 
 
-def note_data() -> None:
-    """Note that the current greenlet has read a part of a streamed body."""
-    getcurrent().received_ns = time.monotonic_ns()
-
-
-def waiting_since_ns(sent_ns: int, now_ns: int) -> int:
-    """Return since when the current greenlet's request has been unanswered; `now_ns` if its body is arriving."""
-    received_ns: int = getattr(getcurrent(), "received_ns", 0)
-    if received_ns <= sent_ns:
-        return sent_ns
-    return now_ns if now_ns - received_ns <= _ARRIVING_NS else received_ns
+def observe_unfinished_body(operation: str, waited_ns: int) -> None:
+    """Report a request without `stream=True` that was given up while its body was arriving."""
+    if waited_ns >= _ENDLESS_FROM_NS:
+        text = f"{operation} was answered, but its body had not ended; if it is a stream, pass stream=True"
+        recorder.evidence.observe(UNFINISHED_BODY, operation, text)
 
 
 def fail_afterwards(stats: Any, method: str, name: str, return_ns: int, error: Exception) -> None:
     """Turn a request that was recorded as a success at `return_ns` into one that has failed now."""
     stats.log_error(method, name, error)
     recorder.latency.fail_afterwards(recorder.names.operation(method, name), return_ns, time.monotonic_ns())
-
-
-def watch_body(body: Any, on_data: Callable[[], None], on_failure: Callable[[Exception], None]) -> None:
-    """Follow the reading of one response of urllib3 or geventhttpclient. `on_failure` is called at most once."""
-    if hasattr(body, "__dict__") and hasattr(body, "read"):
-        base: Any = type(body)
-        body.__class__ = _watched(base)  # other responses pay nothing
-        body._on_data, body._on_failure = on_data, on_failure
-
-
-@functools.cache
-def _watched(base: type) -> type:
-    methods = {name: _reading(getattr(base, name)) for name in ("read", "read1", "readline") if hasattr(base, name)}
-    if chunks := getattr(base, "read_chunked", None):
-        methods["read_chunked"] = _iterating(chunks)
-    return type(base.__name__, (base,), methods)
-
-
-def _report_failure(body: Any, error: Exception) -> None:
-    if on_failure := vars(body).pop("_on_failure", None):
-        on_failure(error)
-
-
-def _reading(method: Callable[..., Any]) -> Callable[..., Any]:
-    def read(self: Any, *arguments: Any, **named: Any) -> Any:
-        try:
-            data = method(self, *arguments, **named)
-        except Exception as error:
-            _report_failure(self, error)
-            raise
-        note_data()
-        self._on_data()
-        return data
-
-    return read
-
-
-def _iterating(method: Callable[..., Iterator[Any]]) -> Callable[..., Iterator[Any]]:
-    def iterate(self: Any, *arguments: Any, **named: Any) -> Iterator[Any]:
-        try:
-            for data in method(self, *arguments, **named):
-                note_data()
-                self._on_data()
-                yield data
-        except Exception as error:
-            _report_failure(self, error)
-            raise
-
-    return iterate

@@ -3,12 +3,13 @@
 HttpUser and FastHttpUser report a request when it ends. One that is still in flight when its user is stopped is
 recorded here, with the time that it had waited. So is one whose `with` block was left by an exception that the task
 did not handle. (Handling such an exception is Locust's documented way to leave a request out.) Requests that
-their libraries send again, and streamed bodies that break off, are noticed here too.
+their libraries send again are noticed here too, and streamed responses are handed to `_stock_streams`.
 """
 
 import functools
 import sys
 import time
+import traceback
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
@@ -18,17 +19,16 @@ from geventhttpclient.response import HTTPConnectionClosed
 from locust import clients
 from locust.contrib import fasthttp
 from locust.exception import StopUser
-from requests import PreparedRequest, RequestException
+from requests import PreparedRequest, RequestException, Response
 from urllib3 import Retry
 
 from swarmproof.locust_adapter._hidden_failures import (
     DROPPED,
-    fail_afterwards,
-    observe_cut,
     observe_resend,
+    observe_unfinished_body,
     was_closed_while_idle,
-    watch_body,
 )
+from swarmproof.locust_adapter._stock_streams import StockStream, iter_events
 from swarmproof.locust_adapter._task_starts import take_lateness_ns
 from swarmproof.records._stream_life import leave_all
 from swarmproof.records.evidence import note_loss
@@ -58,45 +58,13 @@ class _Request(NamedTuple):
         return recorder.names.operation(self.method, name or self.url)
 
 
+#: Where the two clients read a whole body.
+_READING_BODY = (vars(Response)["content"].fget.__code__, fasthttp.FastResponse._content.__code__)
+
 #: By the greenlet that waits for the response.
 _in_flight: dict[Any, _Request] = {}
 #: By greenlet, why the attempts of FastHttpUser's current request failed; "" for a connection closed while idle.
 _failed_attempts: dict[Any, list[str]] = {}
-
-
-class _Streamed:
-    """A request with `stream=True`, which Locust reports without regard to its body."""
-
-    #: Both are set by `track_stock_clients`.
-    stats: Any = None
-    on_data: Callable[[], None]
-
-    def __init__(self, request: _Request) -> None:
-        self._request = request
-        #: While its `with` block is open, the arguments of the event that the block will fire.
-        self.event: dict[str, Any] | None = None
-        self._success: tuple[str, int] | None = None
-
-    def follow(self, response: Any, *, is_caught: bool) -> None:
-        if is_caught:
-            self.event, response._streamed = response.request_meta, self
-        else:
-            self.reported()
-        body = vars(response).get("raw") or getattr(response, "_response", None)
-        watch_body(body, _Streamed.on_data, self._on_failure)
-
-    def reported(self) -> None:
-        """The current greenlet has just fired the request's event."""
-        self.event, self._success = None, getattr(getcurrent(), "last_success", None)
-
-    def _on_failure(self, error: Exception) -> None:
-        observe_cut(self._request.operation())
-        if self.event is not None:
-            self.event["exception"] = self.event["exception"] or error
-        elif self._success is not None:
-            operation, return_ns = self._success
-            method, _, name = operation.partition(" ")
-            fail_afterwards(self.stats, method, name, return_ns, error)
 
 
 def mark_reported() -> None:
@@ -141,9 +109,11 @@ def _tracking_request(request: Callable[..., Any]) -> Callable[..., Any]:
         try:
             response = request(self, method, url, *arguments, **named)
             if named.get("stream") and response.status_code:
-                _Streamed(sent).follow(response, is_caught=bool(named.get("catch_response")))
+                StockStream(response, sent.operation(), sent.call_ns, is_caught=bool(named.get("catch_response")))
             return response
-        except (GreenletExit, Timeout):
+        except (GreenletExit, Timeout) as error:
+            if any(frame.f_code in _READING_BODY for frame, _ in traceback.walk_tb(error.__traceback__)):
+                observe_unfinished_body(sent.operation(), time.monotonic_ns() - sent.call_ns)
             _cancel(greenlet)
             raise
         finally:
@@ -202,13 +172,17 @@ def _tracking_retry(increment: Callable[..., Any]) -> Callable[..., Any]:
 
 def _tracking_exit(leave: Callable[..., Any]) -> Callable[..., Any]:
     @functools.wraps(leave)
-    def tracked(self: Any, kind: Any, error: Any, traceback: Any) -> Any:
-        is_handled = leave(self, kind, error, traceback)
+    def tracked(self: Any, kind: Any, error: Any, trace: Any) -> Any:
+        if streamed := vars(self).get("_streamed"):
+            streamed.before_exit(self)
+        is_handled = leave(self, kind, error, trace)
         is_unreported = error is not None and not is_handled and self._manual_result is None
-        if (streamed := vars(self).get("_streamed")) and not is_unreported:
+        if streamed and not is_unreported:
             streamed.reported()
         if is_unreported:
-            if isinstance(error, GreenletExit):
+            if isinstance(error, GreenletExit) and streamed and not _has_failed(self):
+                _record(self, OK, streamed.head_ns)  # it was answered, and its stream is open
+            elif isinstance(error, GreenletExit):
                 _record(self, CANCELLED)
             elif isinstance(error, StopUser) and _has_failed(self):
                 _record(self, FAILED)
@@ -237,10 +211,10 @@ def _has_failed(response: Any) -> bool:
     return bool(response.request_meta["exception"]) or not 0 < (response.status_code or 0) < 400
 
 
-def _record(response: Any, outcome: int) -> None:
+def _record(response: Any, outcome: int, return_ns: int = 0) -> None:
     event = response.request_meta
     operation = recorder.names.operation(event["request_type"], event["name"])
-    record_request(operation, int((event["response_time"] or 0) * 1e6), time.monotonic_ns(), outcome)
+    record_request(operation, int((event["response_time"] or 0) * 1e6), return_ns or time.monotonic_ns(), outcome)
 
 
 def record_request(operation: str, took_ns: int | None, return_ns: int, outcome: int, late_ns: int = 0) -> None:
@@ -262,6 +236,8 @@ def _wrap_clients() -> None:
         owner.request = _tracking_request(owner.request)
     for owner in (clients.ResponseContextManager, fasthttp.ResponseContextManager):
         owner.__exit__ = _tracking_exit(owner.__exit__)
+    for owner in (Response, fasthttp.FastResponse):
+        owner.iter_events = iter_events
     for owner, name, tracking in (
         (ConnectionPool, "release_socket", _tracking_release),
         (fasthttp.LocustUserAgent, "_handle_error", _tracking_error),
@@ -270,8 +246,8 @@ def _wrap_clients() -> None:
         setattr(owner, name, tracking(getattr(owner, name)))
 
 
-def track_stock_clients(environment: Any, on_data: Callable[[], None] = lambda: None) -> None:
-    """From now on, in this process. `on_data` is called by a greenlet that has read a part of a streamed body."""
-    _Streamed.stats, _Streamed.on_data = environment.stats, on_data
+def track_stock_clients(environment: Any) -> None:
+    """From now on, in this process."""
+    StockStream.stats = environment.stats
     _wrap_clients()
     environment.events.user_error.add_listener(_on_user_error)

@@ -7,6 +7,7 @@ _periods     their exact or rounded begin and end
 _detection   the outages of a timeline after a disturbance, and whether it recovered
 _onsets      failures and hangs at any time, by stricter limits
 _silence     seconds without any sample, and whether the script or the server was the cause
+_stalls      streams that waited unusually long for data
 _witnesses   whether trouble in several names together was an outage
 _incidents   the outages that the requests alone show
 impact       the outages by fault, and the unplanned rest, for the liveness check and the `recovery` threshold

@@ -1,4 +1,4 @@
-"""The outages that the requests alone show: where a name that had worked failed, hung or fell silent.
+"""The outages that the requests alone show: where a name that had worked failed, hung, stalled or fell silent.
 
 Each name is examined alone, and then together with others, because rare names show nothing alone. A sign of an outage
 that too few requests prove is a suspicion: it is not reported, but the `recovery` threshold cannot pass over it.
@@ -17,6 +17,7 @@ from swarmproof.outages._detection import LUCK, MISSING_REQUESTS, RELAPSE_S, has
 from swarmproof.outages._onsets import failing_periods, hanging_periods
 from swarmproof.outages._periods import STEADY_PER_S
 from swarmproof.outages._silence import Cause, Gap, Surroundings
+from swarmproof.outages._stalls import Proof, find_stalls
 from swarmproof.outages._symptoms import Trouble
 from swarmproof.outages._timeline import BASELINE_S, HANGS_US, STALL_FACTOR, US_PER_S, Timeline
 from swarmproof.outages._witnesses import Finding, finding_of
@@ -29,6 +30,9 @@ from swarmproof.records.steps import tracked
 FAILED: Final = "failed"
 HUNG: Final = "hung"
 SILENT: Final = "silent"
+STALLED: Final = "stalled"
+#: A stream got no data until the end, and nothing shows how often it should.
+IDLE: Final = "idle"
 
 #: The subjects of incidents that only several names together show.
 RARE_NAMES: Final = "(rare names)"
@@ -115,6 +119,8 @@ def find_incidents(
         suspicions += _never_worked(name, line, around)
         if len(subjects) <= _FAMILY or sum(line.outcomes()) >= _BUSY:  # of many rare names, some end with a failure
             suspicions += _given_up(name, line, around)
+    for one in _stalled_streams(latency, around):
+        (suspicions if one.is_suspicion else found).append(one)
     for name, members in _pools(latency, subjects).items():
         line = _timeline(latency, members, end_s, pause)
         troubles = _troubles(name, line, around, bound_s) if line.good else ()
@@ -199,6 +205,14 @@ def _troubles(
         period = max(first, line.begin_s), min(last + 1, line.end_s)
         is_cold = first <= line.good[0]
         yield trouble, Incident(name, symptom, *period, is_over, is_suspicion=not is_proven, is_cold_start=is_cold)
+
+
+def _stalled_streams(latency: LatencyStore, around: Surroundings) -> Iterator[Incident]:
+    for name, table in latency.evidence.streams.by_name.items():
+        for begin_s, end_s, has_resumed, proof in find_stalls(table):
+            if not around.was_late(int(begin_s), int(end_s)):
+                symptom = IDLE if proof is Proof.IDLE else STALLED
+                yield Incident(name, symptom, begin_s, end_s, has_resumed, is_suspicion=proof is Proof.SUSPECT)
 
 
 def _witnessed(

@@ -2,7 +2,8 @@
 
 Some clients report only responses, so a dead server leaves nothing. So does a script that has moved on. A silence is
 
-    dropped     if users ended, a feed was used up, the rate paused, users slept, or other names took over
+    dropped     if users ended, a feed was used up, the rate paused, users slept or read streams, or other
+                names took over
     an outage   if the users kept connecting, were blocked, or failed under another name
     doubtful    otherwise
 """
@@ -72,6 +73,7 @@ class Surroundings:
         self._latency, self._load, self._end_s = latency, load, end_s
         self._activity = latency.evidence.activity
         self._users = max(load.users or 0, self._activity[_USERS_STARTED].total())
+        self._flowing = latency.evidence.streams.flowing_seconds()
         self._first_seconds: dict[str, int] = {}
         self._stages: Stages = ()
         with contextlib.suppress(ValueError):
@@ -119,15 +121,16 @@ class Surroundings:
             return Cause.FAILING, failing
         if gap.is_final and self._was_blocked(names, gap):
             return Cause.BLOCKED, ""
-        if self._users_slept(names, gap):
+        if self._users_slept(names, gap) or self._users_read_streams(names, gap):
             return Cause.SCRIPT, ""
         if (gap.is_final and self._ramp_ended(gap)) or (gap.is_sudden and self._others_took_over(names, gap)):
             return Cause.SCRIPT, ""
         return Cause.UNCLEAR, ""
 
     def is_total(self, gap: Gap) -> bool:
-        """Whether no request of any name ended in the gap."""
-        return not any(self._latency.outcomes(None, gap.after + 2, gap.before - 1)[:3])
+        """Whether no request of any name ended in the gap, and no stream got data."""
+        first, stop = gap.after + 2, gap.before - 1
+        return not any(self._latency.outcomes(None, first, stop)[:3]) and self._flowing.isdisjoint(range(first, stop))
 
     def was_late(self, first: int, last: int) -> bool:
         """Whether the load generator itself stood still for much of these seconds."""
@@ -157,6 +160,11 @@ class Surroundings:
         related = [*names, *filter(is_connection_attempt, self._others(names))]
         has_failed = any(any(self._latency.outcomes(name, gap.after + 1, gap.before)[1:3]) for name in related)
         return asleep / (gap.before - first) > earlier and all(map(self.reports_failures, names)) and not has_failed
+
+    def _users_read_streams(self, names: Sequence[str], gap: Gap) -> bool:
+        """Whether streams got data until the gap ended, and a failure or hang of `names` would have been recorded."""
+        is_flowing = not self._flowing.isdisjoint(range(max(gap.after + 2, gap.before - RELAPSE_S), gap.before + 1))
+        return is_flowing and all(map(self.reports_failures, names))
 
     def _count(self, key: str, first: int, stop: int) -> int:
         return sum(self._activity[key][at_s] for at_s in range(first, stop))

@@ -283,7 +283,22 @@ class Timeline:
                     found.failed[min(sent_s, at_s)] += count
                     failed -= count
             found.failed[at_s] += failed
+        self._add_streams(found)
         return found
+
+    def _add_streams(self, found: _Attempts) -> None:
+        """Count a second in which only streams got data as a success, unless new requests were failing or hanging."""
+        streams = self.latency.evidence.streams
+        flowing = {at_s for name in self._requests for at_s in streams.flowing_seconds(name) if at_s <= self.end_s}
+        if not flowing:
+            return
+        flowing -= {at_s for stall in found.stalls for at_s in range(stall.sent, stall.ended + 1)}
+        is_working = True
+        for at_s in sorted({*flowing, *found.ok, *found.failed}):
+            if found.ok[at_s] > 0 or found.failed[at_s]:
+                is_working = found.ok[at_s] > 0
+            elif is_working and at_s in flowing:
+                found.ok[at_s] = 1
 
 
 def as_seconds(duration_ns: int) -> float:

@@ -13,6 +13,7 @@ from swarmproof.outages._detection import RECOVERY_BOUND_S, Outage, State, Windo
 from swarmproof.outages._history import UserHistory
 from swarmproof.outages._incidents import ALL_NAMES, RARE_NAMES, SILENT, Incident, find_incidents, request_names
 from swarmproof.outages._periods import Period, joined
+from swarmproof.outages._stalls import Proof, StreamStall, find_stalls
 from swarmproof.outages._symptoms import Trouble
 from swarmproof.outages._timeline import NS_PER_S, Timeline
 from swarmproof.records._run_info import RunInfo
@@ -127,6 +128,7 @@ def impacts_of(
     silences = [one for one in incidents if _is_silent_outage(one, impacts)]
     users = math.inf if info.load.users is None else info.load.users
     windows = [_window_of(impact, bound_s) for impact in impacts]
+    disturbed = [(impact.begin_s, impact.healed_s) for impact in impacts]
     for name in tracked("analysing outages", request_names(latency)):
         history = exact if exact is not None and exact.covers(name) else None
         line = Timeline(latency, name, history=history, end_s=end_s, usual_until=impacts[0].first)
@@ -137,6 +139,8 @@ def impacts_of(
         for silence in own:
             if not silence.has_ended:
                 _add_final_silence(silence, impacts, bound_s)
+        for stall in find_stalls(latency.evidence.streams.by_name.get(name, {}), disturbed):
+            _add_stall(name, stall, impacts, bound_s)
         pause()
     for impact in impacts:
         _excuse_untried(impact, end_s)
@@ -220,6 +224,27 @@ def _add_final_silence(silence: Incident, impacts: Sequence[Impact], bound_s: fl
     outage.has_ended, outage.has_ceased, outage.reason = False, True, silence.reason
     period = max(silence.begin_s, impact.begin_s), silence.end_s
     outage.periods, outage.downtime = joined([*outage.periods, period]), joined([*outage.downtime, period])
+
+
+def _add_stall(name: str, stall: StreamStall, impacts: Sequence[Impact], bound_s: float) -> None:
+    """Add a stall to the outage of the first fault that it overlaps, up to that fault's deadline."""
+    for impact in impacts:
+        deadline_s = impact.healed_s + bound_s
+        if stall.end_s <= impact.begin_s or stall.begin_s >= min(impact.stop, deadline_s):
+            continue
+        if stall.proof is Proof.SUSPECT or (stall.has_ended and _only_slows(impact.fault)):
+            return
+        outage = impact.outages.setdefault(name, Outage(State.WORKS, 0, []))
+        period = max(stall.begin_s, impact.begin_s), stall.end_s
+        outage.periods, outage.downtime = joined([*outage.periods, period]), joined([*outage.downtime, period])
+        outage.has_ended &= stall.has_ended
+        if stall.end_s > deadline_s and stall.proof is Proof.UNUSUAL:
+            outage.state = State.FAILS
+        elif not stall.has_ended and outage.state is not State.FAILS:
+            outage.state = State.OPEN
+        elif outage.state is State.UNTRIED:
+            outage.state = State.WORKS
+        return
 
 
 def _window_of(impact: Impact, bound_s: float) -> Window:

@@ -122,6 +122,7 @@ class StreamLife:
         "is_awaited",
         "is_open",
         "last_ns",
+        "partial_since_ns",
         "reader",
     )
 
@@ -131,6 +132,8 @@ class StreamLife:
         #: When data last arrived.
         self.last_ns = self._since_ns = head_ns
         self._event_ns = 0
+        #: Since when an event has been arriving. If it never ends, its bytes were no progress.
+        self.partial_since_ns = 0
         self._has_data = self._expects_events = False
         self._interrupted: tuple[int, str] | None = None
         #: Whether the script is waiting for it. Silence that nobody waits through is no stall.
@@ -175,11 +178,6 @@ class StreamLife:
         else:
             self._name.first.add(arrived_ns - self._due_ns)
 
-    @property
-    def has_event(self) -> bool:
-        """Whether `event` was called."""
-        return bool(self._event_ns)
-
     def interrupt(self, error: BaseException) -> None:
         """An exception has ended the script's wait: its user is stopped, or it has a timeout of its own."""
         self.is_awaited = False
@@ -201,11 +199,13 @@ class StreamLife:
 
     def cut(self, at_ns: int | None = None) -> None:
         """It broke off, timed out or broke its protocol, by default now. The client must also fail the request."""
-        observe_cut(self._name.operation)
+        operation = self._name.operation
+        recorder.evidence.observe(CUT_RESPONSE, operation, f"the response to {operation} was cut short")
         self.fail(at_ns)
 
     def fail(self, at_ns: int | None = None) -> None:
         """As `cut`, for a stream that is whole but useless."""
+        note_loss(getcurrent(), monotonic_ns())
         if self._close():
             self._unfinished(at_ns or monotonic_ns(), BROKEN, is_awaited=True)
 
@@ -233,18 +233,22 @@ class StreamLife:
         name.total.add_unfinished(end_ns - self._due_ns, end_ns, is_lost=is_lost)
         if not is_awaited:
             return
-        waits = recorder.evidence.streams
-        waits.add_wait(name.operation, end_ns - self._since_ns, end_ns, outcome, is_first=not self._has_data)
+        since_ns = self.partial_since_ns if self.partial_since_ns > self._event_ns else self._since_ns
+        recorder.evidence.streams.add_wait(
+            name.operation, end_ns - since_ns, end_ns, outcome, is_first=not self._has_data
+        )
         if self._event_ns:
             name.gaps.add_unfinished(end_ns - self._event_ns, end_ns, is_lost=is_lost)
         elif self._expects_events:
             name.first.add_unfinished(end_ns - self._due_ns, end_ns, is_lost=is_lost)
 
 
-def observe_cut(operation: str) -> None:
-    """Report that the current greenlet could not read a streamed body to its end."""
-    note_loss(getcurrent(), monotonic_ns())
-    recorder.evidence.observe(CUT_RESPONSE, operation, f"the response to {operation} was cut short")
+def waiting_since_ns(sent_ns: int, now_ns: int) -> int:
+    """Return since when the current greenlet's request has been unanswered; `now_ns` if it is reading a stream."""
+    life: StreamLife | None = getattr(getcurrent(), "latest_stream", None)
+    if life is None or life.last_ns <= sent_ns:
+        return sent_ns
+    return now_ns if life.was_stopped else life.last_ns
 
 
 def open_streams() -> list[StreamLife]:

@@ -83,13 +83,14 @@ class StreamWaits:
 
     def take(self) -> dict[str, Any]:
         """Return all since the last call, as plain data; empty if there is nothing."""
+        # The garbage collector may end a stream meanwhile.
+        by_name, counted, self.by_name, self.missing = self.by_name, self.missing, {}, {}
         waits = [
             [name, *key, one.total_s, one.longest_s, one.end_s]
-            for name, table in self.by_name.items()
+            for name, table in by_name.items()
             for key, one in table.items()
         ]
-        missing = [[name, *key, count] for name, counts in self.missing.items() for key, count in counts.items()]
-        self.by_name, self.missing = {}, {}
+        missing = [[name, *key, count] for name, counts in counted.items() for key, count in counts.items()]
         return {"waits": waits, "missing": missing} if waits or missing else {}
 
     def add(self, taken: dict[str, Any], shift_s: int) -> None:

@@ -13,6 +13,7 @@ from swarmproof.load.connections.call import Call
 from swarmproof.load.connections.strays import OnStray
 from swarmproof.load.connections.transport import Endpoint, TlsFilter
 from swarmproof.load.recording.failures import ConnectFailed, RequestFailure
+from swarmproof.locust_adapter._hidden_failures import note_unfinished_body
 from swarmproof.records._load_kinds import OTHER_PROTOCOL
 from swarmproof.records.recorder import recorder
 from swarmproof.users.http._http2_messages import translate_request
@@ -141,6 +142,8 @@ class Lane:
                     while reader.outcome is None:
                         reader.wait()
                 finally:
+                    if reader.outcome is None and reader.has_head:
+                        note_unfinished_body()
                     call.call_ns = call.call_ns or reader.sent_ns
                     call.first_byte_ns = reader.first_byte_ns and max(reader.first_byte_ns, reader.sent_ns)
                 outcome = reader.outcome

@@ -61,6 +61,21 @@ class ChunkedBody:
         self.is_complete = bool(self._llhttp.ended)
         return rest
 
+    def whole_chunks(self, data: bytes) -> bytes | None:
+        """The bytes in `data` if it is nothing but whole chunks, none the last. They are not added to `size_bytes`."""
+        if self._in_chunk or self._llhttp is not None:
+            return None
+        at, pieces = 0, []
+        while (line := _SIZE(data, at)) and line[1]:
+            start = line.end()
+            at = start + int(line[1], 16) + 2
+            if data[at - 2 : at] != b"\r\n":
+                break
+            pieces.append(data[start : at - 2])
+            if at == len(data):
+                return b"".join(pieces)
+        return None
+
     def _read_ordinary(self, data: bytes, pieces: list[Piece]) -> int:
         """Returns the number of bytes consumed."""
         at, missing = 0, self._missing

@@ -16,7 +16,7 @@ from swarmproof.load.connections.strays import OnStray
 from swarmproof.load.connections.transport import Endpoint, TlsFilter
 from swarmproof.load.recording.failures import ConnectionLost, RequestFailure
 from swarmproof.load.timing.departures import MOST_TOGETHER, departures_of_this_thread
-from swarmproof.locust_adapter._hidden_failures import was_closed_while_idle
+from swarmproof.locust_adapter._hidden_failures import note_unfinished_body, was_closed_while_idle
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.users.http.connecting import Terms, connect
 from swarmproof.users.http.failures import Malformed
@@ -121,6 +121,8 @@ class HttpConnection(Connection):
     def _cancel(self, request_id: Any, call: Call) -> None:
         # An empty place waits for the response, which is read as this request wanted it.
         if request_id in self._pending:
+            if self.session.is_in_body and request_id == next(iter(self._pending)):
+                note_unfinished_body()
             place = HttpCall(is_head=True) if isinstance(call, HttpCall) and call.is_head else Call()
             place.request_id, place.call_ns = request_id, call.call_ns
             self._pending[request_id] = place
@@ -191,6 +193,10 @@ class HttpConnection(Connection):
     def _take(self, data: bytes) -> None:
         """Whatever has come."""
         reader = self.session
+        if reader.stream is not None and (piece := reader.only_piece(data)):
+            self._heard_ns = now_ns = monotonic_ns() if self._timed is None else self._now()
+            reader.stream.deliver(piece, now_ns)
+            return
         was_between = reader.is_between
         answers = reader.receive_data(data)
         self._heard_ns = monotonic_ns()

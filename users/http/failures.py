@@ -67,3 +67,7 @@ class TooLarge(RequestFailure):
 
 class Undecodable(RequestFailure):
     """The body is not compressed as its head says."""
+
+
+class BadEventStream(RequestFailure):
+    """The response is no event stream, or one of its events does not end."""

@@ -199,6 +199,18 @@ class HttpReader(Session):
 
     # -- bodies --------------------------------------------------------------------------------------------------
 
+    @property
+    def is_in_body(self) -> bool:
+        """Whether a head has come, and not all of its body."""
+        return self._head is not None
+
+    def only_piece(self, data: bytes) -> bytes | None:
+        """What `data` adds to a streamed body, if that changes nothing else, as most events do."""
+        chunks = self._chunks
+        if chunks is None:
+            return data if self._missing == UNTIL_CLOSE else None
+        return chunks.whole_chunks(data)
+
     def skip(self, size_bytes: int) -> None:
         """The caller has put so many further bytes into `large_body`, but not its last one."""
         assert self.large_body is not None

@@ -4,9 +4,10 @@ from collections.abc import Callable
 from time import monotonic_ns
 from typing import Any
 
+from gevent import GreenletExit
 from locust.exception import CatchResponseError, LocustError, ResponseError, StopUser
 
-from swarmproof.locust_adapter._hidden_failures import observe_cut
+from swarmproof.records._stream_life import StreamLife
 from swarmproof.records.recorder import recorder
 from swarmproof.users.http.recording import HttpRecording, epoch_s
 
@@ -96,17 +97,20 @@ class RequestReport:
             self._sent = recording, name, times[2], failure is None
         recording.ended(name, times, failure, length=length, response=response, context=context, url=url, extra=extra)
 
+    def begin_stream(self) -> StreamLife | None:
+        """Return the life of its streamed body. Call it before `send`."""
+        recording, (intended_ns, _, return_ns) = self._recording, self._times
+        return None if recording is None else StreamLife(recording.operation(self._name), intended_ns, return_ns)
+
     def cut_short(self, failure: Exception) -> None:
         """Its streamed body has broken off. The request fails at this moment, and keeps the time to its head."""
         if self._recording is not None:  # its block is still open
-            observe_cut(self._recording.operation(self._name))
             self._cut = failure
             intended_ns, call_ns, return_ns = self._times
             later_ns = monotonic_ns() - return_ns
             self._times = intended_ns + later_ns, call_ns + later_ns, return_ns + later_ns
         elif self._sent is not None:
             recording, name, return_ns, was_success = self._sent
-            observe_cut(recording.operation(name))
             if was_success:
                 recording.fail_afterwards(name, return_ns, failure)
 
@@ -122,6 +126,7 @@ class CaughtResponse:
 
     _manual_result: Exception | bool | None = None
     _entered = False
+    _is_streamed: bool
     #: Made only when needed: most blocks just count a success. Until then `_unreported` has its arguments.
     _report: RequestReport | None = None
     _unreported: tuple[HttpRecording, str, int, int, int, int, Any]  # name, three times, length, user
@@ -162,7 +167,9 @@ class CaughtResponse:
         if isinstance(value, ResponseError) or value is report._cut:
             report.send(self, value)
             return value is not report._cut
-        if isinstance(value, StopUser) and self.error is not None:
+        # A stream that is open when its user is stopped was answered.
+        is_open = self._is_streamed and isinstance(value, GreenletExit)
+        if is_open or (isinstance(value, StopUser) and self.error is not None):
             report.send(self, self.error)
         else:
             report.raised(value, self._first_byte_ns)

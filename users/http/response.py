@@ -18,7 +18,10 @@ from requests.cookies import RequestsCookieJar
 from requests.utils import get_encoding_from_headers
 
 from swarmproof.load.recording.failures import RequestFailure
+from swarmproof.protocols._event_stream import Event, check_response
+from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.json_text import load_as_stdlib
+from swarmproof.records._timed_events import ALREADY_READ, timed_events
 from swarmproof.users.http.cookies import cookies_of
 from swarmproof.users.http.encoder import NO_BODY, Body, Template
 from swarmproof.users.http.heads import Head
@@ -87,6 +90,7 @@ class Response:
     _headers: Any = None
     _body = NO_BODY  # that was sent
     _is_diverted = False  # a redirect led to a login, maintenance or error page
+    _is_streamed = _has_events = False
 
     # Filled by `of`, or where every call counts (`FastHttpSession`): Python makes objects faster without `__init__`.
     _template: Template
@@ -310,6 +314,28 @@ class Response:
             bare = line if separator else line.removesuffix(b"\r")
             yield bare.decode(encoding, "replace") if decode_unicode else bare
 
+    def iter_events(self) -> Iterator[Event]:
+        """Yield the body's server-sent events, each with `data`, `event`, `id`, `retry` and `json()`.
+
+        With `stream=True` they come as they arrive, and their times are recorded. Leaving the loop closes the stream.
+        Raises RequestFailure if the request failed, the response is no event stream, or the stream breaks off.
+        """
+        if self._has_events:
+            raise RuntimeError(ALREADY_READ)
+        self._has_events, stream = True, self.stream
+        if self.error is not None:
+            stream.close()
+            if isinstance(self, CaughtResponse):
+                self._full_report()._cut = self.error  # the block reports it, and not an error of the script
+            raise self.error
+        if stream.life is not None:
+            stream.life.expect_events()
+        try:
+            check_response(self.status_code, "" if self._head is None else self._head.content_type.decode("latin-1"))
+        except RemoteProtocolError as error:
+            raise stream.reject(error) from None
+        return timed_events(stream, self.release)
+
     def success(self) -> None:
         """Raise LocustError: only a request with `catch_response=True` can be marked as a success."""
         raise LocustError(_WITHOUT_CATCH)
@@ -339,6 +365,7 @@ class StreamedResponse(Response):
     """The response to a request with `stream=True`, whose body is read as it arrives."""
 
     _stream: Stream
+    _is_streamed = True
 
     @cached_property
     def stream(self) -> Stream:
@@ -362,7 +389,7 @@ class StreamedResponse(Response):
             yield piece
 
     def _report_failure_to(self, report: RequestReport) -> None:
-        """Make a body that breaks off fail the request."""
+        """Begin the life of the stream, and make a body that breaks off fail the request."""
         response = ref(self)  # a cycle would keep the connection until the garbage collector runs
 
         def on_failure(failure: RequestFailure) -> None:
@@ -373,6 +400,8 @@ class StreamedResponse(Response):
                     alive._withdraw_success()
 
         self._stream.on_failure = on_failure
+        if self.status_code < 400 and (life := report.begin_stream()):
+            self._stream.follow(life)
 
     def __del__(self) -> None:
         self._stream.close()

@@ -19,6 +19,7 @@ from swarmproof.locust_adapter.frames import calls_tasks
 from swarmproof.locust_adapter.in_flight import last_request_ns, waiting_greenlets
 from swarmproof.locust_adapter.users import WAITING, state_of
 from swarmproof.records._lineage import lineage
+from swarmproof.records._stream_life import open_streams
 from swarmproof.records.evidence import _USERS_ASLEEP, _USERS_ENDED, _USERS_QUIET, _USERS_STARTED, BLOCKED_AFTER_S
 from swarmproof.records.recorder import recorder
 
@@ -57,6 +58,10 @@ class BlockedUsers:
         for waiting in waiting_greenlets():  # these requests are recorded by name, even if a task spawned them
             for greenlet in lineage(waiting):
                 self._waits.pop(greenlet, None)
+            yield
+        for stream in open_streams():  # a user that receives data is not blocked
+            for greenlet in lineage(reader) if (reader := stream.reader()) is not None else ():
+                greenlet.reported_ns = max(getattr(greenlet, "reported_ns", 0), stream.last_ns)
             yield
         stayed = 0
         for greenlet in list(self._runner.user_greenlets):

@@ -14,12 +14,12 @@ from locust.runners import MasterRunner
 from swarmproof.fleet._recording.blocked_users import note_activity
 from swarmproof.fleet._recording.name_limit import renamed_error
 from swarmproof.locust_adapter._diversions import was_diverted
-from swarmproof.locust_adapter._hidden_failures import waiting_since_ns
 from swarmproof.locust_adapter._task_starts import lateness_ns, take_lateness_ns
 from swarmproof.locust_adapter.frames import STATISTICS_LISTENER, caught_by_locust
 from swarmproof.locust_adapter.in_flight import mark_reported, record_request, track_stock_clients
 from swarmproof.locust_adapter.statistics import intercept_logging
 from swarmproof.records._lineage import note_failure
+from swarmproof.records._stream_life import waiting_since_ns
 from swarmproof.records.evidence import note_loss, shortage_in
 from swarmproof.records.latency import FAILED, OK
 from swarmproof.records.recorder import Recorded, recorder
@@ -175,4 +175,4 @@ def record_all_requests(environment: Any) -> None:
     if not isinstance(environment.runner, MasterRunner):
         environment.events.request.add_listener(OthersRequests())
         LoggedRequests(environment.stats)
-        track_stock_clients(environment, lambda: note_activity(time.monotonic_ns()))
+        track_stock_clients(environment)

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from swarmproof.judge._rules import LASTING_OUTAGE, NO_RECOVERY, OPEN_OUTAGE, OUTAGE, SILENCE, UNPROVEN_RECOVERY
 from swarmproof.judge.verdict import INVALID, plural
 from swarmproof.outages._charts import MAX_PERIODS
-from swarmproof.outages._incidents import FAILED, HUNG, SILENT, Incident
+from swarmproof.outages._incidents import FAILED, HUNG, IDLE, SILENT, STALLED, Incident
 from swarmproof.outages._timeline import NS_PER_S
 from swarmproof.outages.impact import Impact, State, _beside_faults
 from swarmproof.records._observations import Observation
@@ -28,7 +28,7 @@ _UNRECOVERED: Final = {
 }
 DECISIVE: Final = frozenset(_UNRECOVERED.values())
 
-_VERBS: Final = {FAILED: "failed", HUNG: "hung", SILENT: "got no response"}
+_VERBS: Final = {FAILED: "failed", HUNG: "hung", SILENT: "got no response", STALLED: "stalled"}
 
 
 def of_impacts(impacts: Sequence[Impact], bound_s: float) -> Iterator[Observation]:
@@ -61,6 +61,9 @@ def of_incidents(case: "Case", incidents: Sequence[Incident]) -> Iterator[Observ
         why = f" while {one.reason}" if one.reason else ""
         if one.is_doubtful:
             kind, text = SILENCE, f"{one.name} fell silent: either it was not sent, or its client reports no failures"
+        elif one.symptom == IDLE:
+            kind = OPEN_OUTAGE
+            text = f"a stream of {one.name} was stalled or idle for the last {one.length_s:.0f} s of the load"
         elif one.has_ended:
             kind, text = OUTAGE, f"{one.name} had an outage: it {_VERBS[one.symptom]}{why}"
         else:

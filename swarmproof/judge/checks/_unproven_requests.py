@@ -8,6 +8,7 @@ from swarmproof.judge.verdict import grouped, plural
 from swarmproof.outages._detection import RELAPSE_S
 from swarmproof.outages._incidents import LEAST_FAILURES
 from swarmproof.outages.affected import is_connection_attempt
+from swarmproof.records._load_kinds import UNFINISHED_BODY
 from swarmproof.records._observations import Observation
 from swarmproof.records.latency import LatencyStore
 
@@ -20,7 +21,8 @@ def unanswered(case: Case, latency: LatencyStore) -> Iterator[Observation]:
     name = max(waits, key=lambda one: waits[one][1])
     waited_s, end_s = waits[name][1] / 1e6, latency.span().end_s
     others = f" and {plural(len(waits) - 1, 'other name')}" if len(waits) > 1 else ""
-    text = f"{name}{others} had no response when the load ended, after up to {waited_s:.1f} s"
+    what = "an unfinished body" if (UNFINISHED_BODY, name) in latency.evidence.observed else "no response"
+    text = f"{name}{others} had {what} when the load ended, after up to {waited_s:.1f} s"
     bound_s = case._recovery_bound_s
     is_total = waited_s > bound_s and not latency.outcomes(None, int(end_s - bound_s))[0]
     # After a fault, the check `liveness` decides.

@@ -27,10 +27,11 @@ from swarmproof.load.connections.session import Stray
 from swarmproof.load.recording.breakers import breaker_of
 from swarmproof.load.recording.failures import RequestFailure, UserCodeRaised
 from swarmproof.load.recording.statistics import Statistics, Tally, statistics_of
-from swarmproof.locust_adapter._hidden_failures import fail_afterwards, observe_resend, waiting_since_ns
+from swarmproof.locust_adapter._hidden_failures import fail_afterwards, observe_resend, observe_unfinished_body
 from swarmproof.locust_adapter.listeners import ENDINGS, feeds_statistics, listeners_of
 from swarmproof.records import violations
 from swarmproof.records._load_kinds import LATE_REPLY
+from swarmproof.records._stream_life import waiting_since_ns
 from swarmproof.records.evidence import note_loss, shortage_in
 from swarmproof.records.latency import FAILED, OK, UNKNOWN
 from swarmproof.records.recorder import Recorded, recorder
@@ -185,6 +186,8 @@ class Recording:
         """
         call_ns = call_ns or call.call_ns
         if ends_a_user(error):
+            if getattr(error, "was_in_body", False):
+                observe_unfinished_body(self.operation(name), monotonic_ns() - call_ns)
             self.cancelled(name, intended_ns, call_ns=call_ns)
         else:
             return_ns = call.return_ns or monotonic_ns()

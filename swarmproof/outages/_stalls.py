@@ -1,0 +1,126 @@
+"""The periods in which a stream waited unusually long for data, although its request had been answered.
+
+What is usual follows from the name's other waits, weighted by their length: a stream that sends a burst every five
+seconds spends its time in waits of five seconds, however many short ones it has.
+"""
+
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from enum import Enum, auto
+from typing import Final, NamedTuple
+
+from swarmproof.outages._detection import RELAPSE_S
+from swarmproof.outages._onsets import HANG_FACTOR
+from swarmproof.outages._periods import Period
+from swarmproof.outages._timeline import STALL_FACTOR
+from swarmproof.records._stream_waits import ANSWERED, STOPPED, WaitKey, Waits
+
+#: No shorter wait is a stall. One that the end of the load interrupts may come from the shutdown, and needs more.
+_LEAST_S: Final = 1.0
+_LEAST_OPEN_S: Final = 2.0
+#: Less waiting than this, of all streams together, does not show what is usual.
+_ENOUGH_S: Final = 0.5
+#: Each stream has one first wait, so any other will do.
+_ENOUGH_FIRST_S: Final = 1e-6
+#: A wait that never ended is remarkable if it lasted this many times as long as any that did.
+_BEYOND_LONGEST: Final = 1.5
+
+
+class Proof(Enum):
+    """How well the other waits show that one was a stall."""
+
+    UNUSUAL = auto()
+    #: It is long for the name, which has several such pauses, or too few other waits.
+    SUSPECT = auto()
+    #: It lasted to the end, and nothing shows whether the stream was merely idle.
+    IDLE = auto()
+
+
+class StreamStall(NamedTuple):
+    """One or more overlapping waits, in seconds of the monotonic clock."""
+
+    begin_s: float
+    end_s: float
+    has_ended: bool
+    proof: Proof
+
+
+class _Usual:
+    """The answered waits of one kind, outside the disturbed periods: the time spent in each class, and its longest."""
+
+    def __init__(self, table: Mapping[WaitKey, Waits], disturbed: Sequence[Period], *, is_first: bool) -> None:
+        self._enough_s = _ENOUGH_FIRST_S if is_first else _ENOUGH_S
+        self._total_s: dict[int, float] = defaultdict(float)
+        self._longest_s: dict[int, float] = defaultdict(float)
+        self._long: dict[int, list[tuple[int, float]]] = defaultdict(list)
+        for key, waits in table.items():
+            if key.outcome != ANSWERED or key.is_first != is_first:
+                continue
+            if key.length_class:
+                if _is_disturbed(_period(key, waits), disturbed):
+                    continue
+                self._long[key.second].append((key.length_class, waits.total_s))
+            self._total_s[key.length_class] += waits.total_s
+            self._longest_s[key.length_class] = max(self._longest_s[key.length_class], waits.longest_s)
+
+    def median_and_p99_s(self, without_second: int | None) -> tuple[float, float] | None:
+        """Leave out the long waits that ended about then, since they had the same cause. None without enough others."""
+        spent = dict(sorted(self._total_s.items()))
+        for second in () if without_second is None else range(without_second - 1, without_second + 2):
+            for length_class, total_s in self._long.get(second, ()):
+                spent[length_class] -= total_s
+        if (whole_s := sum(spent.values())) < self._enough_s:
+            return None
+        return self._quantile_s(spent, whole_s * 0.5), self._quantile_s(spent, whole_s * 0.99)
+
+    def _quantile_s(self, spent: Mapping[int, float], wanted_s: float) -> float:
+        for length_class, total_s in spent.items():
+            if (wanted_s := wanted_s - total_s) <= 0:
+                return self._longest_s[length_class]
+        return max(self._longest_s.values())
+
+
+def find_stalls(table: Mapping[WaitKey, Waits], disturbed: Sequence[Period] = ()) -> list[StreamStall]:
+    """Return the stalls of one request name, in order. No wait in a `disturbed` period counts as usual."""
+    joined: list[StreamStall] = []
+    for stall in sorted(_stalls(table, disturbed), key=lambda one: (one.proof.value, one.has_ended, one.begin_s)):
+        if joined and joined[-1][2:] == stall[2:] and stall.begin_s <= joined[-1].end_s:
+            joined[-1] = joined[-1]._replace(end_s=max(joined[-1].end_s, stall.end_s))
+        else:
+            joined.append(stall)
+    return sorted(joined, key=lambda one: one.begin_s)
+
+
+def _stalls(table: Mapping[WaitKey, Waits], disturbed: Sequence[Period]) -> Iterator[StreamStall]:
+    first, later = (_Usual(table, disturbed, is_first=is_first) for is_first in (True, False))
+    longest_s = max((waits.longest_s for key, waits in table.items() if key.outcome == ANSWERED), default=0.0)
+    for key, waits in table.items():
+        length_s, is_open, period = waits.longest_s, key.outcome == STOPPED, _period(key, waits)
+        if length_s < (_LEAST_OPEN_S if is_open else _LEAST_S):
+            continue
+        # A model may think for long before its first token, and a periodic stream may begin at any phase.
+        apart = key.second if key.outcome == ANSWERED else None
+        usual = later.median_and_p99_s(apart)
+        if key.is_first:
+            of_first, of_later = first.median_and_p99_s(apart), usual or (0.0, 0.0)
+            usual = of_first and (max(of_first[0], of_later[0]), max(of_first[1], of_later[1]))
+        proof = None
+        if usual and length_s >= STALL_FACTOR * usual[1]:
+            proof = Proof.UNUSUAL
+        elif key.outcome != ANSWERED and length_s >= max(RELAPSE_S, _BEYOND_LONGEST * longest_s):
+            proof = Proof.IDLE if is_open else Proof.SUSPECT
+        elif usual and length_s >= HANG_FACTOR * usual[0]:
+            proof = Proof.SUSPECT
+        elif not usual and _is_disturbed(period, disturbed):
+            proof = Proof.UNUSUAL if key.outcome == ANSWERED else None
+        if proof is not None:
+            yield StreamStall(*period, not is_open, proof)
+
+
+def _period(key: WaitKey, waits: Waits) -> Period:
+    end_s = key.second + waits.end_s
+    return end_s - waits.longest_s, end_s
+
+
+def _is_disturbed(period: Period, disturbed: Sequence[Period]) -> bool:
+    return any(period[0] < end_s and begin_s < period[1] for begin_s, end_s in disturbed)

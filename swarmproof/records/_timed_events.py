@@ -1,0 +1,57 @@
+"""The loop behind `response.iter_events()`, for every HTTP client: it parses a body and times its events."""
+
+from collections.abc import Callable, Iterator
+from typing import Final, Protocol
+
+from swarmproof.protocols._event_stream import Event, EventParser
+from swarmproof.protocols.errors import RemoteProtocolError
+from swarmproof.records._stream_life import StreamLife
+
+#: An event may take this long to arrive, if the client has no timeout of its own.
+_DEFAULT_TIMEOUT_S: Final = 60.0
+
+ALREADY_READ: Final = "iter_events() can be called once for each response; keep the iterator that it returned"
+
+
+class EventSource(Protocol):
+    """The body of one response, as its client provides it."""
+
+    life: StreamLife | None
+    timeout_s: float | None
+
+    def read_timed(self) -> tuple[bytes, int]:
+        """Wait for the next bytes, and return them with the time of their arrival; b"" at the end."""
+        ...
+
+    def reject(self, error: RemoteProtocolError) -> Exception:
+        """Fail the request, and return the exception that the script should get."""
+        ...
+
+
+def timed_events(source: EventSource, close: Callable[[], None]) -> Iterator[Event]:
+    """Yield the events of a body. `close` is called however the loop ends."""
+    parser, read, life = EventParser(), source.read_timed, source.life
+    has_event, begun_ns = False, 0
+    try:
+        while True:
+            data, arrived_ns = read()
+            if not data:
+                break
+            if events := parser.feed(data):
+                has_event, begun_ns = True, 0
+                for event in events:
+                    if life is not None:
+                        life.event(arrived_ns)
+                    yield event
+                continue
+            begun_ns = (begun_ns or arrived_ns) if parser.is_inside_event else 0
+            if life is not None:
+                life.partial_since_ns = begun_ns
+            if begun_ns and arrived_ns - begun_ns > (timeout_s := source.timeout_s or _DEFAULT_TIMEOUT_S) * 1e9:
+                raise RemoteProtocolError(f"an event did not end within {timeout_s:g} s")
+        if parser.is_inside_event and not has_event:  # the standard drops it, but this is no empty stream
+            source.reject(RemoteProtocolError("the stream ended inside its first event"))
+    except RemoteProtocolError as error:
+        raise source.reject(error) from None
+    finally:
+        close()
