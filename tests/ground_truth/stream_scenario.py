@@ -1,0 +1,56 @@
+"""Reads the streams of stream_server.py. CLIENT, SCRIPT and QUERY choose how, and what."""
+
+import os
+import time
+
+import locust
+
+import swarmproof
+
+URL = f"/chat?{os.environ['QUERY']}"
+CLIENTS = {"Requests": locust.HttpUser, "Fast": locust.FastHttpUser, "Ours": swarmproof.FastHttpUser}
+
+
+class Reader(CLIENTS[os.environ["CLIENT"]]):
+    wait_time = locust.constant(0.1)
+
+    @locust.task
+    def read(self) -> None:
+        getattr(self, os.environ["SCRIPT"])()
+
+    def events(self) -> None:
+        with self.client.get(URL, name="/chat", stream=True, catch_response=True) as response:
+            for index, event in enumerate(response.iter_events()):
+                assert (event.id, event.data) == (str(index), f"token {index}")
+
+    def events_without_block(self) -> None:
+        for _ in self.client.get(URL, name="/chat", stream=True).iter_events():
+            pass
+
+    def slowly(self) -> None:
+        for index, _ in enumerate(self.client.get(URL, name="/chat", stream=True).iter_events()):
+            time.sleep(0 if index else 0.9)
+
+    def content(self) -> None:
+        with self.client.get(URL, name="/chat", stream=True, catch_response=True) as response:
+            for _ in response.iter_content(16):
+                pass
+
+    def catches(self) -> None:
+        try:
+            self.events()
+        except Exception:
+            time.sleep(0.01)
+
+    def leaves(self) -> None:
+        response = self.client.get(URL, name="/chat", stream=True)
+        next(iter(response.iter_content(16)))
+        time.sleep(3.5)
+
+    def page_then_events(self) -> None:
+        for _ in range(30):
+            self.client.get("/")
+        self.events()
+
+    def whole(self) -> None:
+        self.client.get(URL, name="/chat")

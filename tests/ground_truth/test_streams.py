@@ -1,0 +1,174 @@
+"""Real runs with event streams, against a server that logs what it sent."""
+
+import json
+import os
+import statistics
+import sys
+from itertools import pairwise
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import pytest
+
+from swarmproof import run_plan
+from swarmproof.records.latency import LatencyStore
+from swarmproof.records.run_directory import RunDirectory
+
+pytestmark = pytest.mark.slow
+extended = pytest.mark.extended
+
+HERE = Path(__file__).parent
+NAME = "GET /chat"
+USERS = 4
+ENDLESS = "events=100000&gap=0.05"
+CLIENTS = [pytest.param(client, marks=extended) for client in ("Ours", "Requests", "Fast")]
+
+
+class Outcome(NamedTuple):
+    result: Any
+    log: list[dict[str, Any]]
+    store: LatencyStore
+    #: The kinds of observations, and the result of each threshold by its left side.
+    observed: set[str]
+    limits: dict[str, dict[str, Any]]
+
+    def logged(self, what: str) -> list[dict[str, Any]]:
+        return [entry for entry in self.log if entry["what"] == what]
+
+    @property
+    def counts(self) -> tuple[int, int, int]:
+        return self.store.outcomes(NAME)[:3]
+
+
+def run(folder: Path, client: str, script: str, query: str, seconds: int, **plan: Any) -> Outcome:
+    log = folder / "server.log"
+    command = f"{sys.executable} {HERE / 'stream_server.py'} {{port}} {log} {plan.pop('stop', '')}"
+    load = {"locustfile": os.fspath(HERE / "stream_scenario.py"), "users": USERS, "spawn_rate": 100}
+    load |= {"run_time": seconds, "env": {"CLIENT": client, "SCRIPT": script, "QUERY": query}, **plan.pop("load", {})}
+    target = {"kind": "command", "name": "app", "command": command, "ready": "http://{host}:{port}/"}
+    result = run_plan({"target": [target], "load": load, **plan}, out=folder / "runs")
+    check = result.checks.get("thresholds")
+    results = check.evidence.get("results", []) if check else []
+    return Outcome(
+        result,
+        [json.loads(line) for line in log.read_text().splitlines()],
+        LatencyStore.load(RunDirectory(Path(result.directory))),
+        {one["kind"] for one in result.observations} - {"generator trouble", "weak threshold"},
+        {one["limit"].partition(" <")[0]: one for one in results},
+    )
+
+
+def limits(figure: str, limit: str) -> dict[str, str]:
+    return {f"{figure}{{{kind} {NAME}}}": f"< {limit}" for kind in ("first event", "event gap", "stream")}
+
+
+@pytest.mark.parametrize(
+    ("client", "script", "workers"),
+    [
+        ("Ours", "slowly", 0),
+        *(pytest.param(client, "slowly", 0, marks=extended) for client in ("Requests", "Fast")),
+        *(pytest.param(client, "events", 2, marks=extended) for client in ("Ours", "Requests", "Fast")),
+    ],
+)
+def test_counts_and_times_are_those_of_the_server(tmp_path: Path, client: str, script: str, workers: int) -> None:
+    load = {"workers": workers} if workers else {}
+    found = run(tmp_path, client, script, "events=6&first=0.3&gap=0.1", 3, thresholds=limits("p50", "2s"), load=load)
+    assert (found.result.exit_code, found.observed) == (0, set()), found.result.output
+    ok, *others = found.counts
+    assert others == [0, 0]
+    assert len(found.logged("end")) - USERS <= ok <= len(found.logged("head"))
+    sent = [entry["sent"] for entry in found.logged("end")]
+    truth = {
+        "first event": [times[0] for times in sent],
+        "event gap": [after - before for times in sent for before, after in pairwise(times)],
+        "stream": [times[-1] for times in sent],
+    }
+    for kind, values in truth.items():
+        assert found.limits[f"p50{{{kind} {NAME}}}"]["measured"] == pytest.approx(statistics.median(values), abs=0.08)
+
+
+@pytest.mark.parametrize("client", CLIENTS)
+@pytest.mark.parametrize(
+    ("script", "query"),
+    [
+        ("events", ENDLESS),
+        ("content", ENDLESS),
+        ("events_without_block", "events=100&gap=3.2"),
+        ("events", "events=1000&burst=20&gap=2"),
+        ("events", "events=30&first=2&gap=0.02"),
+        ("page_then_events", ENDLESS),
+        ("leaves", "events=2&gap=0&then=stall"),
+    ],
+)
+def test_healthy_streams_pass(tmp_path: Path, client: str, script: str, query: str) -> None:
+    found = run(tmp_path, client, script, query, 8, thresholds={"recovery": "< 1s", "p99": "< 1s"})
+    assert (found.result.exit_code, found.observed) == (0, set()), found.result.output
+    assert found.counts[1:] == (0, 0)
+    assert max(USERS, len(found.logged("head")) - USERS) <= found.counts[0] <= len(found.logged("head"))
+
+
+@pytest.mark.parametrize(
+    ("client", "script", "workers"),
+    [
+        ("Requests", "events", 0),
+        pytest.param("Ours", "events", 2, marks=extended),
+        pytest.param("Ours", "content", 0, marks=extended),
+        pytest.param("Requests", "content", 0, marks=extended),
+        pytest.param("Fast", "content", 0, marks=extended),
+        pytest.param("Fast", "events_without_block", 0, marks=extended),
+    ],
+)
+def test_a_pause_inside_streams_is_an_outage(tmp_path: Path, client: str, script: str, workers: int) -> None:
+    fault = {"kind": "pause", "target": "app", "at": 1.5, "for": 3}
+    load = {"workers": workers} if workers else {}
+    found = run(tmp_path, client, script, ENDLESS, 6, fault=[fault], thresholds={"recovery": "< 2s"}, load=load)
+    assert (found.result.exit_code, found.counts) == (4, (USERS, 0, 0)), found.result.output
+    assert found.limits["recovery"]["measured"] == pytest.approx(3, abs=0.7)
+
+
+@pytest.mark.parametrize("client", CLIENTS)
+@pytest.mark.parametrize(
+    "query", ["events=3&gap=0.05&then=stall", "events=10&gap=0.05&then=stall&every=6", "events=0&then=trickle"]
+)
+def test_a_stream_that_stalls_for_good_does_not_pass(tmp_path: Path, client: str, query: str) -> None:
+    found = run(tmp_path, client, "events", query, 5)
+    assert found.logged("stall") or found.logged("trickle")
+    assert (found.result.exit_code, found.observed) == (2, {"open outage"}), found.result.output
+
+
+@pytest.mark.parametrize("client", CLIENTS)
+@pytest.mark.parametrize("script", ["events", "content"])
+@pytest.mark.parametrize("kind", ["kill", "rolling-restart"])
+def test_a_restart_fails_the_streams_that_it_cuts(tmp_path: Path, client: str, script: str, kind: str) -> None:
+    fault = {"kind": kind, "target": "app", "at": 2} | ({"restart_after": 1} if kind == "kill" else {})
+    found = run(tmp_path, client, script, ENDLESS, 7, fault=[fault], thresholds={"recovery": "< 5s"})
+    assert found.result.exit_code == 0, found.result.output
+    pids = [entry["pid"] for entry in found.logged("head")]
+    assert found.store.evidence.observed["response cut short", NAME][1].total() == pids.count(pids[0]) == USERS
+    assert found.counts[0] == pids.count(pids[-1]) == USERS
+    assert found.limits["recovery"]["measured"] >= (kind == "kill")
+
+
+@pytest.mark.parametrize("client", CLIENTS)
+def test_a_restart_that_drains_cuts_nothing(tmp_path: Path, client: str) -> None:
+    fault = {"kind": "rolling-restart", "target": "app", "at": 2}
+    found = run(tmp_path, client, "events", "events=30&gap=0.05", 7, fault=[fault], stop="drain")
+    assert found.result.exit_code == 0, found.result.output
+    assert "response cut short" not in found.observed
+    assert len(found.logged("end")) <= found.counts[0] <= len(found.logged("head"))
+
+
+@pytest.mark.parametrize("client", CLIENTS)
+def test_cut_streams_fail_and_leave_limits_undecided(tmp_path: Path, client: str) -> None:
+    query = "events=3&gap=0.1&then=cut&every=2"
+    found = run(tmp_path, client, "catches", query, 3, thresholds=limits("p90", "2s"))
+    assert len(found.logged("cut")) - USERS <= found.counts[1] <= len(found.logged("cut")), found.result.output
+    holds = {left.partition("{")[2].removesuffix(f" {NAME}}}"): one["holds"] for left, one in found.limits.items()}
+    assert holds == {"first event": True, "event gap": None, "stream": None}
+
+
+@pytest.mark.parametrize("client", CLIENTS)
+def test_an_endless_body_without_stream_is_named(tmp_path: Path, client: str) -> None:
+    found = run(tmp_path, client, "whole", ENDLESS, 4)
+    assert found.result.exit_code == 2
+    assert found.store.evidence.observed["unfinished body", NAME][1].total() == len(found.logged("head")) == USERS
