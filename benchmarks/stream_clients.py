@@ -62,4 +62,4 @@ elif STREAMS:
     def _on_test_start(**_: Any) -> None:
         gevent.spawn(measure)
 
-    locust.events.test_start.add_listener(_on_test_start)  # type: ignore[no-untyped-call]
+    locust.events.test_start.add_listener(_on_test_start)

@@ -127,14 +127,10 @@ def main() -> None:
         for client, found in costs.items():
             found.append(measure(client, options.streams, options.rate, options.seconds))
     bare, ours = (Cost(*map(statistics.median, zip(*found, strict=True))) for found in costs.values())
-    print(
-        f"| {options.streams:,} streams | events/s | CPU per event | × bare | memory per stream |\n|---|---|---|---|---|"
-    )
-    for name, cost in (("bare gevent socket", bare), ("swarmproof", ours)):
-        ratio = cost.us_per_event / bare.us_per_event
-        print(
-            f"| {name} | {cost.events_per_s:,.0f} | {cost.us_per_event:.1f} µs | {ratio:.2f} | {cost.kib_per_stream:.0f} KiB |"
-        )
+    print(f"| {options.streams:,} streams | events/s | CPU per event | × bare | memory per stream |")
+    print("|---|---|---|---|---|")
+    for name, (us, kib, rate) in (("bare gevent socket", bare), ("swarmproof", ours)):
+        print(f"| {name} | {rate:,.0f} | {us:.1f} µs | {us / bare.us_per_event:.2f} | {kib:.0f} KiB |")
     print(f"| target | | | {MAX_RATIO} | {MAX_KIB} KiB |")
     sys.exit(ours.us_per_event > MAX_RATIO * bare.us_per_event or ours.kib_per_stream > MAX_KIB)
 

@@ -200,6 +200,8 @@ def iter_events(response: Any) -> Iterator[Event]:
             stream.fail(error, is_cut=False)
             with suppress(OSError):
                 (getattr(response, "close", None) or response.release)()
+        elif vars(response).get("_entered") and response._manual_result is None:
+            response._manual_result = error  # Locust would leave the request out
         raise
     if stream is None:
         return iter(EventParser().feed(response.content or b""))

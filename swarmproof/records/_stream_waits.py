@@ -1,6 +1,6 @@
 """The part of `Evidence` that concerns streams: how long they waited for data, and which of their times are missing.
 
-`StreamLife` writes it. `swarmproof.outages._stalls` finds stalls in it, and `hidden_waits` the undecided thresholds.
+`StreamLife` writes it. `swarmproof.outages._stalls` finds stalls in it, and `_stream_limits` the undecided thresholds.
 """
 
 import math
@@ -21,6 +21,8 @@ SHORT_NS: Final = 300_000_000
 _CLASSES_PER_DOUBLING: Final = 4
 #: The class of a time that will never be known, because its stream failed.
 _LOST: Final = 1 << 16
+#: Outside a recorded test nobody takes the records, so a name's are dropped when it has so many.
+_MAX_UNTAKEN: Final = 10_000
 _NS_PER_S: Final = 1_000_000_000
 
 
@@ -31,9 +33,11 @@ def class_of(length_ns: float) -> int:
     return 0 if length_ns < SHORT_NS else 1 + int(_CLASSES_PER_DOUBLING * math.log2(length_ns / SHORT_NS))
 
 
-def upper_bound_s(length_class: int) -> float:
-    """Return the length that all of a class are below."""
-    return math.inf if length_class >= _LOST else SHORT_NS / _NS_PER_S * 2.0 ** (length_class / _CLASSES_PER_DOUBLING)
+def lower_bound_s(length_class: int) -> float:
+    """Return the least length of a class."""
+    if length_class >= _LOST:
+        return math.inf
+    return SHORT_NS / _NS_PER_S * 2.0 ** ((length_class - 1) / _CLASSES_PER_DOUBLING) if length_class else 0.0
 
 
 class WaitKey(NamedTuple):
@@ -64,16 +68,19 @@ class StreamWaits:
 
     def add_wait(self, name: str, waited_ns: int, end_ns: int, outcome: str, *, is_first: bool) -> None:
         """Record one wait."""
+        _limit(self.by_name.get(name))
         second, into_ns = divmod(end_ns, _NS_PER_S)
         waited_s = waited_ns / _NS_PER_S
         self._merge(name, WaitKey(second, is_first, outcome, class_of(waited_ns)), waited_s, waited_s, into_ns / 1e9)
 
     def add_short(self, name: str, total_ns: int, second: int) -> None:
         """Record the sum of short waits that were answered in one second."""
+        _limit(self.by_name.get(name))
         self._merge(name, WaitKey(second, False, ANSWERED, 0), total_ns / _NS_PER_S, 0.0, 0.0)
 
     def add_missing(self, metric: str, at_least_ns: float, now_ns: int) -> None:
         """Record that a value of `metric` is only known to exceed a time; infinity if its stream failed."""
+        _limit(self.missing.get(metric))
         self.missing.setdefault(metric, Counter())[now_ns // _NS_PER_S, class_of(at_least_ns)] += 1
 
     def flowing_seconds(self, name: str | None = None) -> set[int]:
@@ -108,3 +115,8 @@ class StreamWaits:
         waits = table.get(key) or table.setdefault(key, Waits())
         waits.total_s += total_s
         waits.longest_s, waits.end_s = max(waits.longest_s, longest_s), max(waits.end_s, end_s)
+
+
+def _limit(untaken: dict[Any, Any] | None) -> None:
+    if untaken is not None and len(untaken) >= _MAX_UNTAKEN:
+        untaken.clear()

@@ -425,6 +425,8 @@ ELSEWHERE = {
         ),
         "needs software that the tests do not install",
     ),
+    "swarmproof run examples/chat/plan.toml": "20 s: tests/examples/test_chat.py::"
+    "test_the_restart_cuts_answers_and_the_limits_hold",
     "make quick": "a subset of this suite",
     "make test": "is what runs this test",
     "pip install ./swarmproof": "downloads; .ci/fresh-install does it",

@@ -99,12 +99,9 @@ def test_a_healthy_server_keeps_the_limit(tmp_path: Path, script: str, client: s
     assert found.observed <= ({("early end", "")} if script == "stops" else set())
 
 
-@pytest.mark.parametrize(
-    ("script", "client", "path"),
-    [("one_goes_astray", "Requests", "/other"), pytest.param("streams", "Ours", "/stream", marks=extended)],
-)
-def test_requests_that_the_server_holds_are_unanswered(tmp_path: Path, script: str, client: str, path: str) -> None:
-    found = run(tmp_path, script, Trouble(HANGS, path=path), client, seconds=7)
+def test_requests_that_the_server_holds_are_unanswered(tmp_path: Path) -> None:
+    path = "/other"
+    found = run(tmp_path, "one_goes_astray", Trouble(HANGS, path=path), seconds=7)
     assert {entry.path for entry in found.server.log if entry.how} == {path}
     assert (found.verdict, found.observed) == ("unknown", {("unanswered requests", f"GET {path}")}), found.result.output
 

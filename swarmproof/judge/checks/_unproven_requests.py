@@ -24,7 +24,8 @@ def unanswered(case: Case, latency: LatencyStore) -> Iterator[Observation]:
     what = "an unfinished body" if (UNFINISHED_BODY, name) in latency.evidence.observed else "no response"
     text = f"{name}{others} had {what} when the load ended, after up to {waited_s:.1f} s"
     bound_s = case._recovery_bound_s
-    is_total = waited_s > bound_s and not latency.outcomes(None, int(end_s - bound_s))[0]
+    is_flowing = max(latency.evidence.streams.flowing_seconds(), default=0) >= end_s - bound_s
+    is_total = waited_s > bound_s and not latency.outcomes(None, int(end_s - bound_s))[0] and not is_flowing
     # After a fault, the check `liveness` decides.
     kind = OPEN_OUTAGE if is_total and not case.fault_periods else UNANSWERED_REQUESTS
     yield Observation(kind, name, text, int((end_s - waited_s) * NS_PER_S), int(end_s * NS_PER_S))

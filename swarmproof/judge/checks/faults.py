@@ -166,7 +166,9 @@ def _successes_before(case: Case, at_ns: int) -> int:
     recorded = kv + int(np.count_nonzero((written >= since) & (written <= at_ns)))
     if case.latency is None:
         return recorded
-    return max(recorded, case.latency.outcomes(None, since // NS_PER_S, at_ns // NS_PER_S + 1)[0])
+    first, stop = since // NS_PER_S, at_ns // NS_PER_S + 1
+    flowing = case.latency.evidence.streams.flowing_seconds().intersection(range(first, stop))
+    return max(recorded, case.latency.outcomes(None, first, stop)[0] or len(flowing))
 
 
 def _successes_of_slow_users(case: Case, at_ns: int) -> int:
@@ -176,11 +178,12 @@ def _successes_of_slow_users(case: Case, at_ns: int) -> int:
     now = at_ns // NS_PER_S
     seconds = range(max(now - _PACE_WITHIN_S, case.start_ns // NS_PER_S), now + _PACE_WITHIN_S)
     outcomes = {second: latency.outcomes(None, second, second + 1) for second in seconds}
-    active = [second for second in seconds if any(outcomes[second][:3])]
+    flowing = latency.evidence.streams.flowing_seconds()
+    active = [second for second in seconds if any(outcomes[second][:3]) or second in flowing]
     last = max((second for second in active if second < now), default=None)
     if last is None or (now - last) * NS_PER_S > _usual_pause_ns(case, np.array(active, np.int64) * NS_PER_S):
         return 0
-    return outcomes[last][0]
+    return outcomes[last][0] or int(last in flowing and not any(outcomes[last][1:3]))
 
 
 def _pause_before_ms(case: Case, fault: FaultRecord) -> int:

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 from swarmproof.judge._rules import WEAK_THRESHOLD
 from swarmproof.judge.checks._limit_names import find_metric
+from swarmproof.judge.checks._stream_limits import why_streams_are_missing
 from swarmproof.judge.checks._weak_limits import allows_any_share, why_weak
 from swarmproof.judge.checks.hidden_waits import hidden_wait, why_undecided
 from swarmproof.judge.checks.limits import (
@@ -96,9 +97,11 @@ def check(case: "Case") -> Check:
 
 def _why_unknown(case: "Case", limit: Limit, *, holds: bool) -> str:
     """Return why a limit is neither passed nor missed, whatever its measured value says; "" if it is decided."""
-    if holds:
-        return _why_recovery_is_unknown(case, limit) if limit.metric == RECOVERY else why_undecided(case, limit)
+    if holds and limit.metric == RECOVERY:
+        return _why_recovery_is_unknown(case, limit)
     samples = _samples(case, limit)
+    if holds:
+        return why_undecided(case, limit) or (why_streams_are_missing(samples[0], limit, samples[1]) if samples else "")
     return _why_inapplicable(samples[0], limit) if samples else ""
 
 

@@ -146,6 +146,20 @@ def test_a_cut_stream_raises_and_fails_its_request():
         assert type(response.error).__name__ == "StreamReset"
 
 
+def test_events_are_read_until_the_stream_is_reset():
+    def answer(n):
+        parts = [frame(DATA, 0, n, part) for part in (b"id: 1\ndata: a\r", b"\n\r\ndata: b")]
+        return [head(n, (b"content-type", b"text/event-stream")), *parts, number_frame(frames.RST_STREAM, n, 2)]
+
+    with peer(answer) as (user, _):
+        response = user.client.get("/", stream=True)
+        events = response.iter_events()
+        assert next(events)[:3] == ("a", "message", "1")
+        with pytest.raises(Exception, match="INTERNAL_ERROR"):
+            next(events)
+        assert ("response cut short", "GET /") in recorder.evidence.observed
+
+
 def test_a_stopped_greenlet_leaves_the_connection_to_the_others():
     with peer(lambda _: [], lambda n: [*fine(n - 2), *fine(n)]) as (user, asked):
         with gevent.Timeout(0.1, False):

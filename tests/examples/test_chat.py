@@ -1,0 +1,22 @@
+"""The plan of examples/chat."""
+
+from pathlib import Path
+
+import pytest
+
+from swarmproof import run_plan
+
+PLAN = Path(__file__).parents[2] / "examples/chat/plan.toml"
+
+
+@pytest.mark.slow
+@pytest.mark.extended
+def test_the_restart_cuts_answers_and_the_limits_hold(tmp_path: Path) -> None:
+    result = run_plan(PLAN, out=tmp_path)
+    assert result.ok, result.output
+    first_s, gap_s, tokens_per_s, recovery_s = (
+        one["measured"] for one in result.checks["thresholds"].evidence["results"]
+    )
+    # The server sleeps for 0.2 to 0.4 s before the first token, and for 10 to 30 ms after each.
+    assert (first_s > 0.3, gap_s > 0.025, tokens_per_s < 55, recovery_s > 0) == (True,) * 4
+    assert "response cut short" in {one["kind"] for one in result.observations}
