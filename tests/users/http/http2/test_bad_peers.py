@@ -147,9 +147,11 @@ def test_a_cut_stream_raises_and_fails_its_request():
 
 
 def test_events_are_read_until_the_stream_is_reset():
+    fields = b"\x88\x0f\x10\x11text/event-stream"  # status 200, and a literal content-type
+
     def answer(n):
         parts = [frame(DATA, 0, n, part) for part in (b"id: 1\ndata: a\r", b"\n\r\ndata: b")]
-        return [head(n, (b"content-type", b"text/event-stream")), *parts, number_frame(frames.RST_STREAM, n, 2)]
+        return [frame(HEADERS, END_HEADERS, n, fields), *parts, number_frame(frames.RST_STREAM, n, 2)]
 
     with peer(answer) as (user, _):
         response = user.client.get("/", stream=True)
