@@ -29,7 +29,7 @@ class StockStream:
     #: Locust's statistics; set by `track_stock_clients`.
     stats: Any = None
 
-    def __init__(self, response: Any, operation: str, call_ns: int, *, is_caught: bool) -> None:
+    def __init__(self, response: Any, operation: str, due_ns: int, *, is_caught: bool) -> None:
         self._response = weakref.ref(response)
         #: While its `with` block is open, the arguments of the event that the block will fire.
         self._event: dict[str, Any] | None = response.request_meta if is_caught else None
@@ -37,7 +37,7 @@ class StockStream:
         self._failure: Exception | None = None
         self._is_swallowed = False
         self.head_ns = monotonic_ns()
-        self.life = StreamLife(operation, call_ns, self.head_ns) if response.status_code < 400 else None
+        self.life = StreamLife(operation, due_ns, self.head_ns) if response.status_code < 400 else None
         #: Whether `iter_events` has taken over the reading.
         self.is_read_ahead = False
         response._streamed = self

@@ -29,7 +29,7 @@ from swarmproof.locust_adapter._hidden_failures import (
     was_closed_while_idle,
 )
 from swarmproof.locust_adapter._stock_streams import StockStream, iter_events
-from swarmproof.locust_adapter._task_starts import take_lateness_ns
+from swarmproof.locust_adapter._task_starts import lateness_ns, take_lateness_ns
 from swarmproof.records._stream_life import leave_all
 from swarmproof.records.evidence import note_loss
 from swarmproof.records.latency import CANCELLED, FAILED, OK
@@ -106,10 +106,12 @@ def _tracking_request(request: Callable[..., Any]) -> Callable[..., Any]:
         name = (arguments[0] if arguments else named.get("name")) or getattr(self, "request_name", None)
         sent = _in_flight[greenlet] = _Request(self, method, url, name, named.get("params"), time.monotonic_ns())
         response = None
+        is_streamed = named.get("stream", vars(self).get("stream"))  # requests has a default in the session
+        due_ns = sent.call_ns - lateness_ns() if is_streamed else 0
         try:
             response = request(self, method, url, *arguments, **named)
-            if named.get("stream") and response.status_code:
-                StockStream(response, sent.operation(), sent.call_ns, is_caught=bool(named.get("catch_response")))
+            if is_streamed and response.status_code:
+                StockStream(response, sent.operation(), due_ns, is_caught=bool(named.get("catch_response")))
             return response
         except (GreenletExit, Timeout) as error:
             if any(frame.f_code in _READING_BODY for frame, _ in traceback.walk_tb(error.__traceback__)):
