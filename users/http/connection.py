@@ -183,9 +183,8 @@ class HttpConnection(Connection):
         reads = 1
         while True:
             size_bytes, rest = tls.receive_into(data, body.getbuffer()[body.tell() :])
-            if size_bytes:
-                self.session.skip(size_bytes)
-                self._heard_ns = monotonic_ns()
+            self.session.skip(size_bytes)
+            self._heard_ns = monotonic_ns()
             if rest or len(data) < RECV_BYTES or reads == _MAX_READS:
                 return rest
             data, reads = self._recv(RECV_BYTES), reads + 1

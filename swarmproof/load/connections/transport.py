@@ -25,6 +25,8 @@ from swarmproof.protocols.websocket_events import MAX_MESSAGE_BYTES
 
 # The most plaintext that a TLS record carries: a read of this size leaves nothing behind in OpenSSL.
 _RECORD_BYTES: Final = 16_384
+# The most that such a record takes when it is encrypted (RFC 5246, section 6.2.3).
+_SEALED_BYTES: Final = _RECORD_BYTES + 2_048 + 5
 
 _REFUSALS: Final = {
     errno.ECONNREFUSED: "connection refused: nothing listens at the host's port",
@@ -131,6 +133,8 @@ class TlsFilter:
         try:
             # OpenSSL takes one record at a time. Reading on until it raises would cost more than decrypting does.
             while piece := self._records.read(_RECORD_BYTES):
+                if not (pieces or incoming.pending):
+                    return piece  # type: ignore[no-any-return]
                 pieces.append(piece)
                 if not incoming.pending:
                     break
@@ -139,19 +143,24 @@ class TlsFilter:
         return b"".join(pieces)
 
     def receive_into(self, data: bytes, space: memoryview) -> tuple[int, bytes]:
-        """As `receive`, but put the plain bytes into `space` while more than a record fits, which saves copying them.
+        """As `receive`, for a caller that needs no plain bytes until it has enough to fill `space`.
 
-        Returns how many went there, and the others.
+        Returns how many it has put there, which saves copying them, and the others. It never fills the last byte.
         """
         incoming, read = self._incoming, self._records.read
         incoming.write(data)
         filled, limit = 0, len(space) - _RECORD_BYTES
         try:
-            while filled < limit and incoming.pending and (size := read(_RECORD_BYTES, space[filled:])):
+            # An incomplete record waits for the next call: OpenSSL's exception for it is slow.
+            while (
+                filled < limit and incoming.pending >= _SEALED_BYTES and (size := read(_RECORD_BYTES, space[filled:]))
+            ):
                 filled += size
         except (ssl.SSLWantReadError, ssl.SSLZeroReturnError):
             pass
-        return filled, self.receive(b"") if incoming.pending else b""
+        pending = incoming.pending
+        may_wait = pending < _SEALED_BYTES and filled + pending < limit  # OpenSSL may hold most of a record itself
+        return filled, b"" if may_wait else self.receive(b"")
 
 
 def dial(

@@ -5,6 +5,7 @@ Requests are encoded without the dynamic table, so that an encoded field can be 
 
 from collections import deque
 from functools import cache, lru_cache
+from itertools import cycle
 from typing import Final
 
 from hpack.huffman_constants import REQUEST_CODES, REQUEST_CODES_LENGTH
@@ -44,6 +45,8 @@ _BYTES: Final = [bytes((number,)) for number in range(256)]
 
 #: Literal fields that do not depend on a connection's table, with their sizes, by their encoding.
 _literals: dict[bytes, tuple[Field, int]] = {}
+#: One new field in seven is cached. Those that repeat soon are, and ids that never do displace fewer of them.
+_is_admitted: Final = cycle([True] + [False] * 6)
 
 
 def _integer(number: int, prefix_max: int, flags: int = 0) -> bytes:
@@ -213,7 +216,7 @@ class Decoder:
         if first < 128:
             value, at = _string(block, at)
         known = (name, value), len(name) + len(value) + _ENTRY_OVERHEAD_BYTES
-        if index < _FIRST_DYNAMIC and at - start <= _MAX_CACHED_BYTES:
+        if next(_is_admitted) and index < _FIRST_DYNAMIC and at - start <= _MAX_CACHED_BYTES:
             if len(_literals) >= _MAX_LITERALS:
                 _literals.clear()
             _literals[block[start:at]] = known

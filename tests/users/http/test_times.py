@@ -44,7 +44,7 @@ def taken(monkeypatch: pytest.MonkeyPatch) -> Callable[[], dict[str, Distributio
     monkeypatch.setattr(recorder, "metrics", MetricRecorder())
     return lambda: {
         name: Distribution.merged(packed for _, packed in batches)
-        for name, _, _, batches in recorder.metrics.take().get("series", ())
+        for name, *_, batches in recorder.metrics.take().get("series", ())
     }
 
 
