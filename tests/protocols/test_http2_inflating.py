@@ -1,5 +1,7 @@
 """The shortcuts of HPACK decoding agree with the `hpack` package."""
 
+import random
+
 import hpack
 from hpack.huffman import HuffmanEncoder
 from hpack.huffman_constants import REQUEST_CODES, REQUEST_CODES_LENGTH
@@ -43,3 +45,15 @@ def test_cached_fields_do_not_leak_between_connections(
     encoder, decoder = hpack.Encoder(), Decoder()
     for fields, huffman in blocks:
         assert decoder.decode(encoder.encode(fields, huffman)) == [field[:2] for field in fields]
+
+
+def test_blocks_with_a_common_start_keep_the_table_right() -> None:
+    """Like nginx, the server adds its first fields to the table again and again. Others refer to entries."""
+    draw, ours, theirs = random.Random(5), Decoder(), hpack.Decoder()
+    starts = [b"\x88\x76\x05nginx\x61\x01" + date + b"\x00\x01a\x01b\x40\x01c\x01d" for date in (b"1", b"2")]
+    starts += [b"\x88\xbe\x76\x01x", b"\x88\x7e\x01y", b"\x3f\xe1\x01\x88\x76\x01z", b"\x3f\xe1\x1f\x88"]
+    for start in [*starts, *draw.choices(starts, k=20)]:
+        for _ in range(50):
+            block = start + b"\x5c\x03%d" % draw.randrange(100, 103) + draw.choice((b"", b"\xbf"))
+            assert ours.decode(block) == theirs.decode(block, raw=True)
+            assert list(ours._table) == list(theirs.header_table.dynamic_entries)

@@ -128,13 +128,13 @@ class Lane:
     def exchange(self, request_id: Any, data: bytes, call: Call) -> Answer:
         """Send an HTTP/1.1 request as a stream. One that a closing connection did not process moves to another."""
         block, body, closes = translate_request(data, self._is_tls)
-        wishes = (call.is_head, call.streams) if type(call) is HttpCall else ()
+        is_head, streams = (call.is_head, call.streams) if type(call) is HttpCall else (False, False)
         call.request_id, call.error, call.call_ns = request_id, None, 0
         moves = 0
         try:
             while True:
                 connection: Http2Connection = self._connection
-                reader = self.session = ResponseReader(request_id, self.terms.most_body_bytes, *wishes)
+                reader = self.session = ResponseReader(request_id, self.terms.most_body_bytes, is_head, streams)
                 connection.begin(reader, block, body, connection._timeout_ns)
                 if closes:
                     connection.protocol.retire()
@@ -145,7 +145,7 @@ class Lane:
                     if reader.outcome is None and reader.has_head:
                         note_unfinished_body()
                     call.call_ns = call.call_ns or reader.sent_ns
-                    call.first_byte_ns = reader.first_byte_ns and max(reader.first_byte_ns, reader.sent_ns)
+                    call.first_byte_ns = reader.first_byte_ns
                 outcome = reader.outcome
                 if type(outcome) is Answer:
                     call.return_ns = reader.return_ns

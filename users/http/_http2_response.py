@@ -38,7 +38,7 @@ class ResponseReader(Exchange):
         return not (self.has_head or isinstance(self.outcome, StreamReset | StreamRefused))
 
     def on_head(self, status: int, fields: list[Field], values: dict[bytes, bytes]) -> None:
-        self.first_byte_ns = self.connection.heard_ns
+        self.first_byte_ns = self._heard_ns()
         head = head_from(status, fields, values)
         echoed = ""
         if head.echoes and isinstance(self._request_id, int):
@@ -86,8 +86,13 @@ class ResponseReader(Exchange):
 
     def _finish(self, answer: Answer) -> None:
         self.outcome = answer
-        self.return_ns = max(self.connection.heard_ns, self.sent_ns)  # the kernel's clock may differ a little
+        self.return_ns = self._heard_ns()
         self.notify()
+
+    def _heard_ns(self) -> int:
+        """Never before it was sent: the kernel's clock may differ a little. `max` costs more than this method."""
+        heard_ns = self.connection.heard_ns
+        return heard_ns if heard_ns > self.sent_ns else self.sent_ns
 
     def _give_up(self) -> None:
         self.connection.cancel(self)

@@ -6,7 +6,7 @@ Requests are encoded without the dynamic table, so that an encoded field can be 
 from collections import deque
 from functools import cache, lru_cache
 from itertools import cycle
-from typing import Final
+from typing import Final, NamedTuple
 
 from hpack.huffman_constants import REQUEST_CODES, REQUEST_CODES_LENGTH
 from hpack.table import HeaderTable
@@ -36,6 +36,8 @@ _SYMBOLS: Final = {
 #: Longer fields are not cached: they seldom repeat, and would make the cache large. A full cache is emptied.
 _MAX_CACHED_BYTES: Final = 256
 _MAX_LITERALS: Final = 2_048
+#: After so many blocks a connection looks again for the fields that they begin with, which often include the date.
+_BLOCKS_PER_START: Final = 32
 #: From this length on, zlib decodes a string faster.
 _LONG_STRING_BYTES: Final = 16
 #: By the first byte of a literal field: the usual length of its index, and those that a name follows.
@@ -145,27 +147,87 @@ def _string(block: bytes, at: int) -> tuple[bytes, int]:
     return _decode_short_huffman(data) if size < _LONG_STRING_BYTES else inflate(data) or _decode_huffman(data), end
 
 
+def _end_of_literal(block: bytes, at: int) -> int | None:
+    """Return the end of the valid field at `at`; None unless it is a literal that needs no dynamic table."""
+    first = block[at]
+    if first >= 128 or 32 <= first < 64:
+        return None
+    prefix_max = 63 if first >= 64 else 15
+    index, at = first & prefix_max, at + 1
+    if index == prefix_max:
+        index, at = _continued(block, at, index)
+    if not index:
+        _, at = _string(block, at)
+    return _string(block, at)[1] if index < _FIRST_DYNAMIC else None
+
+
+class _Start(NamedTuple):
+    """Fields that a server's blocks have begun with. None of them refers to the dynamic table."""
+
+    encoded: bytes = b""
+    fields: tuple[Field, ...] = ()
+    total_bytes: int = 0
+    #: Those that enter the table, and their size.
+    added: tuple[Field, ...] = ()
+    added_bytes: int = 0
+
+
 class Decoder:
     """Decodes the header blocks of one connection, in the order in which they arrive."""
 
-    __slots__ = ("_limit_bytes", "_size_bytes", "_table")
+    __slots__ = ("_blocks_left", "_limit_bytes", "_sample", "_size_bytes", "_start", "_table")
 
     def __init__(self) -> None:
         self._table: deque[Field] = deque()
         self._size_bytes = 0
         self._limit_bytes = TABLE_BYTES
+        self._start = _Start()
+        self._sample = b""
+        self._blocks_left = _BLOCKS_PER_START
 
     def decode(self, block: bytes) -> list[Field]:
         """Raises RemoteProtocolError, after which the connection cannot be used."""
         try:
-            return self._decode(block)
+            fields = self._decode(block)
         except IndexError:
             raise _invalid("a field is cut short, or its index is not in the table") from None
+        self._blocks_left = left = self._blocks_left - 1
+        if left == 1:
+            self._sample = block[:_MAX_CACHED_BYTES]
+        elif not left:
+            self._start, self._blocks_left = self._common_start(block, fields), _BLOCKS_PER_START
+        return fields
+
+    def _common_start(self, block: bytes, fields: list[Field]) -> _Start:
+        """Return the start that this decoded block shares with the one before it."""
+        end = total_bytes = added_bytes = 0
+        common: list[Field] = []
+        added: list[Field] = []
+        for field in fields:
+            first = block[end]
+            stop = end + 1 if 128 < first < 128 + _FIRST_DYNAMIC else _end_of_literal(block, end)
+            if stop is None or block[end:stop] != self._sample[end:stop]:
+                break
+            end, size_bytes = stop, len(field[0]) + len(field[1]) + _ENTRY_OVERHEAD_BYTES
+            common.append(field)
+            total_bytes += size_bytes
+            if 64 <= first < 128:
+                added.append(field)
+                added_bytes += size_bytes
+        return _Start(block[:end], tuple(common), total_bytes, tuple(added), added_bytes)
 
     def _decode(self, block: bytes) -> list[Field]:
         table = self._table
-        fields: list[Field] = []
-        at, end, total_bytes = 0, len(block), 0
+        encoded, common, total_bytes, added, added_bytes = self._start
+        if block.startswith(encoded):
+            at, fields = len(encoded), [*common]
+            table.extendleft(added)
+            self._size_bytes += added_bytes
+            if self._size_bytes > self._limit_bytes:
+                self._evict()
+        else:
+            at, fields, total_bytes = 0, [], 0
+        end = len(block)
         while at < end:
             first = block[at]
             if 128 < first < 255:
