@@ -2,15 +2,18 @@
 
 import json
 import re
+import ssl
 import subprocess
 import sys
+from contextlib import closing
+from http.client import HTTPSConnection
 from pathlib import Path
 
 import pytest
 
 from benchmarks.http_traffic.many_users import read_log
 from benchmarks.http_traffic.measure import Cost, check_counts
-from benchmarks.http_traffic.nginx import Counters
+from benchmarks.http_traffic.nginx import Counters, serving
 from benchmarks.http_traffic.tables import costs_table
 from benchmarks.http_traffic.traffic import ROWS, InvalidRun
 from tests.components import require
@@ -37,6 +40,25 @@ def test_a_row_is_measured(tmp_path: Path) -> None:
     (run,) = json.loads((tmp_path / "runs.json").read_text())
     assert (run["row"], run["tool"]) == ("post", "swarmproof")
     assert 0 < run["cpu_us"] * run["per_second"] < 1.1e6  # one core
+
+
+@pytest.mark.extended
+def test_redirects_large_bodies_and_http2_are_measured(tmp_path: Path) -> None:
+    rows = ["redirect", "large", "http2", "http2post"]
+    arguments = "-m", "benchmarks.http_traffic", "--rows", ",".join(rows), "--seconds", "0.2"
+    done = benchmark(tmp_path / "runs.json", *arguments)
+    assert done.returncode == 0, done.stderr
+    assert [run["row"] for run in json.loads((tmp_path / "runs.json").read_text())] == rows
+
+
+def test_the_http2_listener_refuses_http1() -> None:
+    require("nginx")
+    with serving(ROWS["http2"]) as server:
+        for listener, status in (("tls", 200), ("http2", 505)):
+            address = server.url(listener).removeprefix("https://")
+            with closing(HTTPSConnection(address, timeout=30, context=ssl._create_unverified_context())) as client:
+                client.request("GET", "/health")
+                assert client.getresponse().status == status
 
 
 def test_wrong_responses_give_no_figure(tmp_path: Path) -> None:

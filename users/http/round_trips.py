@@ -14,10 +14,10 @@ from swarmproof.locust_adapter._hidden_failures import DROPPED
 from swarmproof.users.http.connection import HttpConnection, NotTaken
 from swarmproof.users.http.cookies import Cookies
 from swarmproof.users.http.encoder import NO_BODY, Body, Encoder, Template, header_text
-from swarmproof.users.http.failures import BadUrl, TooManyRedirects
+from swarmproof.users.http.failures import TooManyRedirects
 from swarmproof.users.http.pool import Connections, Pool
 from swarmproof.users.http.reader import Answer, HttpCall
-from swarmproof.users.http.urls import is_absolute, join, locate
+from swarmproof.users.http.urls import follow
 
 REPEATABLE: Final = frozenset({"GET", "HEAD", "OPTIONS", "TRACE", "PUT", "DELETE"})
 # With these the method and the body stay; with the others the next request is a GET.
@@ -33,7 +33,7 @@ def may_repeat(connection: HttpConnection, template: Template) -> bool:
 def _as_utf8(value: str) -> str:
     """Header values are read as Latin-1, but servers write a `Location` in UTF-8."""
     try:
-        return value.encode("latin-1").decode()
+        return value if value.isascii() else value.encode("latin-1").decode()
     except UnicodeError:
         return value
 
@@ -132,19 +132,15 @@ class RoundTrips:
 
     def _redirected(self, template: Template, body: Body, answer: Answer) -> tuple[Template, Body]:
         """The request that the server asks for instead."""
-        url = join(template.url, _as_utf8(answer.head.location))
-        if not is_absolute(url):
-            raise BadUrl("redirected to a URL that is not HTTP")
+        url, address, target = follow(template.url, _as_utf8(answer.head.location))
         method, fields = template.method, template.fields
-        address, target = locate(url)
-        dropped = ["cookie", *fields.removed]
-        keeps_headers = address == template.address and not fields.has_cookie
-        if answer.head.status not in _SAME_AGAIN:
+        drops_body = answer.head.status not in _SAME_AGAIN
+        if drops_body:
             method, body = "HEAD" if method == "HEAD" else "GET", NO_BODY
-            dropped += _OF_A_BODY
-            keeps_headers = keeps_headers and not (fields.is_chunked or b"content-" in fields.lines.lower())
-        if keeps_headers:
+        drops_headers = fields.has_cookie or (drops_body and (fields.is_chunked or b"content-" in fields.lines.lower()))
+        if address == template.address and not drops_headers:
             return self._encoder.assemble(method, url, address, target.encode(), fields), body
+        dropped = ["cookie", *fields.removed, *(_OF_A_BODY if drops_body else ())]
         sent = fields.headers.copy()
         if address != template.address:  # these were meant for the first server alone
             sent.discard("host")

@@ -273,10 +273,15 @@ class FastHttpSession(SessionState):
     def _tell(self, manner: Manner, times: tuple[int, int, int], response: Response) -> Any:
         """Record the request and return its response. With `catch_response`, it is recorded when its block ends."""
         recording, name, is_caught, context, _ = manner
-        is_final = not (is_caught or response._is_diverted or isinstance(response, StreamedResponse))
-        is_success = is_final and response.error is None
-        if is_success and recording and recording.count(name, *times, response.length, response._first_byte_ns):
-            return response
+        caught: Any = response
+        if recording and response.error is None and type(response) is Response and not response._is_diverted:
+            if not is_caught:
+                if recording.count(name, *times, response.length, response._first_byte_ns):
+                    return response
+            elif not context and recording.is_quiet:
+                caught.__class__ = ResponseContextManager
+                caught._unreported = recording, name, *times, response.length, self.user
+                return caught
         of_user = self.user.context
         if is_caught and recording is not None and not recording.is_quiet:
             of_user = dict(of_user()).copy  # as it is now: the with-block may change it
@@ -286,7 +291,6 @@ class FastHttpSession(SessionState):
         if not is_caught:
             report.send(response, response.error)
             return response
-        caught: Any = response
         if isinstance(response, StreamedResponse):
             caught.__class__ = StreamedContextManager
         elif type(response) is Response:

@@ -81,18 +81,22 @@ def parse_base(url: str) -> Base:
     return Base(bare.removesuffix(slash), place, credentials, slash)
 
 
-def join(url: str, location: str) -> str:
-    """Return what `urljoin` does, but without its cost in the usual cases. Raises BadUrl."""
+def follow(url: str, location: str) -> tuple[str, Address, str]:
+    """Return the URL that a redirect from `url` leads to, its server and its target. Raises BadUrl."""
+    # `urljoin` is slow, and in the usual cases it only concatenates.
     if ";" not in location:
-        if (origin := _SIMPLE_ORIGIN.match(location)) and is_plain_target(location, origin.end()):
-            return location
+        if (origin := _SIMPLE_ORIGIN.match(location)) and is_plain_target(target := location[origin.end() :]):
+            return location, _address(origin[0]), target
         is_path = is_plain_target(location) and not (location.startswith("//") or "/." in location)
         if is_path and (origin := _SIMPLE_ORIGIN.match(url)):
-            return origin[0] + location
+            return origin[0] + location, _address(origin[0]), location
     try:
-        return urljoin(url, location)
+        url = urljoin(url, location)
     except ValueError:
         raise BadUrl("redirected to a URL with a malformed host") from None
+    if not is_absolute(url):
+        raise BadUrl("redirected to a URL that is not HTTP")
+    return url, *locate(url)
 
 
 def locate(url: str) -> Place:

@@ -7,11 +7,13 @@ import threading
 from pathlib import Path
 from urllib.parse import urljoin
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from swarmproof.users.http import FastHttpUser
-from swarmproof.users.http.urls import join
+from swarmproof.users.http.failures import BadUrl
+from swarmproof.users.http.urls import follow, locate
 from tests.certificates import make_certificates
 from tests.load.in_process import in_process
 from tests.users.http.servers import Scripted, ok
@@ -27,7 +29,13 @@ PARTS = st.lists(st.sampled_from(["/", "/", "a", "b=1", ".", "..", "?", "#", ";"
 )
 def test_locations_are_joined_as_by_urljoin(url: str, start: str, parts: list[str]) -> None:
     location = start + "".join(parts)
-    assert join(url, location) == urljoin(url, location)
+    try:
+        expected = urljoin(url, location), *locate(urljoin(url, location))
+    except BadUrl:
+        with pytest.raises(BadUrl):
+            follow(url, location)
+    else:
+        assert follow(url, location) == expected
 
 
 def test_a_location_with_a_malformed_host_is_a_failure() -> None:

@@ -6,12 +6,14 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
+from pathlib import Path
 from socketserver import BaseRequestHandler, ThreadingTCPServer
 from typing import Any
 
 import gevent
 import pytest
 
+from swarmproof import run_plan
 from swarmproof.protocols._http2 import frames
 from swarmproof.records._distribution import Distribution
 from swarmproof.records._metrics import MetricRecorder
@@ -220,3 +222,32 @@ def test_pipelined_responses_have_their_own_first_bytes(taken: Any) -> None:
     assert (one.text, two.text) == ("one", "two")
     assert one.time_to_first_byte < one.elapsed
     assert 2 * PAUSE_S <= two.time_to_first_byte.total_seconds() < two.elapsed.total_seconds() - PAUSE_S / 2
+
+
+SCRIPT = """
+from locust import constant, task
+from swarmproof import FastHttpUser
+
+class Visitor(FastHttpUser):
+    wait_time = constant(0.02)
+
+    @task
+    def visit(self):
+        self.client.get("/", name="page")
+"""
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    ("answers", "verdict"), [([ok(b"fine")], "valid"), ([ok(b"fine"), None, None] * 200, "invalid")]
+)
+def test_a_limit_is_missed_if_some_requests_get_no_byte(
+    tmp_path: Path, answers: list[bytes | None], verdict: str
+) -> None:
+    (tmp_path / "locustfile.py").write_text(SCRIPT)
+    with Scripted(*answers) as server:
+        load = {"locustfile": str(tmp_path / "locustfile.py"), "host": server.url, "users": 1, "run_time": 3}
+        limits = {"p90{first byte GET page}": "< 2s", "fail_ratio": "< 90%"}
+        result = run_plan({"load": load, "thresholds": limits}, out=tmp_path / "runs", timeout=120)
+    assert result.verdict == verdict, result.reason
+    assert verdict == "valid" or "first byte" in result.reason
