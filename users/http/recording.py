@@ -52,7 +52,7 @@ class HttpRecording(Recording):
         return add
 
     def count(  # noqa: PLR0917  # keywords are slower
-        self, name: str, intended_ns: int, call_ns: int, return_ns: int, length: int, first_byte_ns: int
+        self, name: str, intended_ns: int, call_ns: int, return_ns: int, length: int, first_byte_ns: int = 0
     ) -> bool:
         """Add a success to its batch. False, with nothing recorded, if a listener needs Locust's event for it."""
         if self._listeners != self._locust_alone:
@@ -64,7 +64,7 @@ class HttpRecording(Recording):
         tally.intended.append(intended_ns)
         tally.call.append(call_ns)
         tally.returned.append(return_ns)
-        (self._first_bytes.get(name) or self.first_byte_of(name))(first_byte_ns)
+        (self._first_bytes.get(name) or self.first_byte_of(name))(first_byte_ns or return_ns - call_ns)
         return True
 
     def ended(
@@ -113,7 +113,7 @@ class HttpRecording(Recording):
         shown = f"{request_id:016x}" if isinstance(request_id, int) else request_id
         super().violation(kind, name, detail, request_id=shown, **others)
 
-    def raised(self, name: str, times: tuple[int, int, int], error: BaseException, first_byte_ns: int) -> None:
+    def raised(self, name: str, times: tuple[int, int, int], error: BaseException, first_byte_ns: int = 0) -> None:
         """A request that an exception in its task ended: its check has failed, or its user is stopped."""
         if first_byte_ns:  # otherwise it was stopped before it was sent
             self.first_byte_of(name)(first_byte_ns)

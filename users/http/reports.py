@@ -114,7 +114,7 @@ class RequestReport:
             if was_success:
                 recording.fail_afterwards(name, return_ns, failure)
 
-    def raised(self, error: BaseException, first_byte_ns: int) -> None:
+    def raised(self, error: BaseException, first_byte_ns: int = 0) -> None:
         """The block ended by an exception."""
         recording, self._recording = self._recording, None
         if recording is not None:

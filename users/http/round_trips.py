@@ -84,7 +84,7 @@ class Trip:
         if not connection.was_closed_idle:
             self.resends.append(DROPPED)
 
-    def note(self, connection: HttpConnection, call: Call, is_answered: bool) -> None:
+    def note(self, connection: HttpConnection, call: Call, is_answered: bool = True) -> None:
         """A request of it has ended."""
         self.call_ns = self.call_ns or call.call_ns
         self.first_byte_ns = call.first_byte_ns or (call.return_ns if is_answered else 0)

@@ -129,7 +129,7 @@ class TlsFilter:
         """The plain bytes that `data` completes, perhaps none."""
         incoming = self._incoming
         incoming.write(data)
-        pieces = []
+        pieces: list[bytes] = []
         try:
             # OpenSSL takes one record at a time. Reading on until it raises would cost more than decrypting does.
             while piece := self._records.read(_RECORD_BYTES):

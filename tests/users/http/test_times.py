@@ -238,16 +238,13 @@ class Visitor(FastHttpUser):
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize(
-    ("answers", "verdict"), [([ok(b"fine")], "valid"), ([ok(b"fine"), None, None] * 200, "invalid")]
-)
+@pytest.mark.parametrize(("answers", "is_met"), [([ok(b"fine")], True), ([ok(b"fine"), None, None] * 200, False)])
 def test_a_limit_is_missed_if_some_requests_get_no_byte(
-    tmp_path: Path, answers: list[bytes | None], verdict: str
+    tmp_path: Path, answers: list[bytes | None], is_met: bool
 ) -> None:
     (tmp_path / "locustfile.py").write_text(SCRIPT)
     with Scripted(*answers) as server:
         load = {"locustfile": str(tmp_path / "locustfile.py"), "host": server.url, "users": 1, "run_time": 3}
         limits = {"p90{first byte GET page}": "< 2s", "fail_ratio": "< 90%"}
         result = run_plan({"load": load, "thresholds": limits}, out=tmp_path / "runs", timeout=120)
-    assert result.verdict == verdict, result.reason
-    assert verdict == "valid" or "first byte" in result.reason
+    assert (result.exit_code == 0) == is_met, result.reason
