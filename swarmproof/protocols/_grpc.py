@@ -73,6 +73,7 @@ _RESERVED: Final = CONNECTION_FIELDS | {
 # -- requests -------------------------------------------------------------------------------------------------------
 
 
+@lru_cache(maxsize=256)  # an intercepted channel asks for every call
 def request_head(path: str, authority: str, *, is_tls: bool) -> bytes:
     """Return the header block that all calls of a method begin with. Raises ValueError."""
     if not _IS_PATH(path):

@@ -70,6 +70,8 @@ class LoadAccounts(Accounts):
         current = getcurrent()
         if (lane := self._lanes.get(current) or self._lane_of(current)) is not None:
             return lane.pace.intended()
+        if any(getattr(one, "greenlet", None) is current for one in getattr(current, "args", ())):
+            raise RuntimeError("this stub is on the channel of another user; make each user's stubs in its on_start")
         pace = next(filter(None, map(self._lanes.get, lineage(current))), self._first).pace
         return pace.intended() if isinstance(pace, OpenPace) else monotonic_ns()
 

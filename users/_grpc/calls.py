@@ -70,7 +70,7 @@ class Call(grpc.Call, grpc.Future):  # type: ignore[misc]
         if not self.add_callback(lambda: fn(self)):
             fn(self)
 
-    def exception(self, timeout: float | None = None) -> "CallError | None":
+    def exception(self, timeout: float | None = None) -> "RpcError | None":
         self._wait(timeout)
         if self.cancelled() and not self._rpc.server.is_abandoned:
             raise grpc.FutureCancelledError
@@ -84,7 +84,7 @@ class Call(grpc.Call, grpc.Future):  # type: ignore[misc]
     def traceback(self, timeout: float | None = None) -> TracebackType | None:
         try:
             self.result(timeout)
-        except CallError as error:
+        except RpcError as error:
             return error.__traceback__
         return None
 
@@ -100,16 +100,17 @@ class RpcError(Call, grpc.RpcError):  # type: ignore[misc]
 
 
 class CallError(RpcError, RescheduleTask):
-    """Its call is recorded already. So if the script does not catch it, Locust only ends the task."""
+    """Its call is recorded as a failure. So if the script does not catch it, Locust only ends the task."""
 
 
-def error_of(rpc: Rpc) -> CallError:
+def error_of(rpc: Rpc) -> RpcError:
     """Return the exception for a failed call, which the current greenlet is about to get."""
-    if isinstance(rpc.failure, Cancelled):
-        if rpc.server.is_abandoned:
-            raise gevent.GreenletExit
-    elif not rpc.is_expected:
-        note_loss(gevent.getcurrent(), monotonic_ns())
+    is_cancelled = isinstance(rpc.failure, Cancelled)
+    if is_cancelled and rpc.server.is_abandoned:
+        raise gevent.GreenletExit
+    if is_cancelled or rpc.is_expected:  # no record would show that this has ended a task
+        return RpcError(rpc)
+    note_loss(gevent.getcurrent(), monotonic_ns())
     return CallError(rpc)
 
 

@@ -13,7 +13,7 @@ from swarmproof.protocols._grpc import Code, frame_message, metadata_fields, req
 from swarmproof.protocols._http2.compression import encode_field
 from swarmproof.users._grpc.accounts import Accounts
 from swarmproof.users._grpc.background import BackgroundRpc
-from swarmproof.users._grpc.calls import Call, CallError, RunningCall, StreamingCall, error_of
+from swarmproof.users._grpc.calls import Call, RpcError, RunningCall, StreamingCall, error_of
 from swarmproof.users._grpc.failures import Cancelled
 from swarmproof.users._grpc.rpc import Method, Observer, Rpc
 from swarmproof.users._grpc.server import Server
@@ -100,7 +100,7 @@ class Channel(grpc.Channel):  # type: ignore[misc]
         self._expected[current] = before | wanted
         try:
             yield
-        except CallError as error:
+        except RpcError as error:
             if not (error._rpc.is_expected and Code[error.code().name] in wanted):
                 raise
         finally:

@@ -78,7 +78,8 @@ class _ReadAccounts(Accounts):
         rpc.run()
         client._note_grpc_call(writes=_writes(method), streams=False)
         code, details = status_of(rpc.failure)
-        if not (code in (Code.OK, Code.NOT_FOUND) or rpc.is_expected or isinstance(rpc.failure, Cancelled)):
+        is_absent = code is Code.NOT_FOUND and not rpc.received_bytes
+        if not (code is Code.OK or is_absent or rpc.is_expected or isinstance(rpc.failure, Cancelled)):
             client.error = ReadError(f"{method.path} failed: {code.name}: {details}", _LIKE_HTTP.get(code, 0))
 
     def life_of(self, rpc: Rpc) -> None:

@@ -62,6 +62,7 @@ class Listener:
 
     def _run(self) -> None:
         while True:
+            self._client.error = None
             try:
                 if self._login is not None:
                     self._login(self._client)

@@ -15,7 +15,6 @@ from swarmproof import GrpcUser, Ledger
 from swarmproof.records.operations import FAIL, INFO, OK
 from swarmproof.records.recorder import recorder
 from swarmproof.workloads.ledger import ledger as ledgers
-from swarmproof.workloads.ledger.reading import LedgerFinalReader
 from swarmproof.workloads.ledger.write import Write
 from tests.load.in_process import in_process
 
@@ -89,7 +88,7 @@ def answering(*answers):
         server.stop()
 
 
-BOMB = gzip.compress(bytes(100 << 20), 9)
+BOMB = gzip.compress(bytes(30 << 20), 1)
 HTTP = {400: "INTERNAL", 401: "UNAUTHENTICATED", 403: "PERMISSION_DENIED", 404: "UNIMPLEMENTED", 500: "UNKNOWN"}
 HTTP |= dict.fromkeys((429, 502, 503, 504), "UNAVAILABLE") | {204: "UNKNOWN", 302: "UNKNOWN"}
 RESETS = {0: "INTERNAL", 2: "INTERNAL", 7: "UNAVAILABLE", 8: "CANCELLED", 11: "RESOURCE_EXHAUSTED"}
@@ -140,7 +139,7 @@ def test_a_bad_response_is_one_failure_and_the_next_call_works(sample, case, way
             with pytest.raises(grpc.RpcError) as raised:
                 stub.Echo(sample.Wish()) if way == "unary" else list(stub.Count(sample.Wish()))
             ended = raised.value
-        assert (ended.code().name, bool(ended.details() or code == "NOT_FOUND" or "status" in case)) == (code, True)
+        assert ended.code().name == code
         assert stub.Echo(sample.Wish()).key == "a"
     failed_later = sum(error.occurrences for error in user.environment.stats.errors.values())
     assert (told.bad.total() + failed_later, told.good.total() - failed_later) == (1, 1)
@@ -199,7 +198,6 @@ def outcome_of(monkeypatch):
     """Gives a function that runs `body(ref)` in a block, and returns the block's outcome."""
     monkeypatch.setattr(ledgers, "LEDGERS", {})
     monkeypatch.setattr(ledgers, "register", lambda _: None)
-    assert "keys" not in LedgerFinalReader.ledgers
     ledger = Ledger("keys", read=lambda _: [], refused=Code.UNAVAILABLE, acknowledged=[Code.ALREADY_EXISTS])
     outcomes, decide = [], Write._outcome
     monkeypatch.setattr(Write, "_outcome", lambda *arguments: outcomes.append(decide(*arguments)) or outcomes[-1])

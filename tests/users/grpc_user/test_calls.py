@@ -13,6 +13,7 @@ import grpc
 import pytest
 from gevent.queue import Queue
 from grpc import StatusCode
+from locust.exception import RescheduleTask
 
 from swarmproof import GrpcUser
 from swarmproof.load.options import OptionMistake
@@ -65,6 +66,14 @@ def test_a_status_is_a_failure_unless_it_is_expected(server, sample):
         with raising(StatusCode.NOT_FOUND):
             stub.Echo(sample.Wish(code=5))
     assert (told.good, told.bad) == ({ECHO: 2}, {(ECHO, "status ABORTED: try N"): 1, (ECHO, "status NOT_FOUND"): 1})
+
+
+def test_only_a_recorded_failure_ends_its_task_quietly(server, sample):
+    with in_process(GrpcUser, server.host) as (user, _):
+        stub = sample.Stub(user.channel)
+        with user.expect_status(StatusCode.NOT_FOUND):
+            expected, failed = (stub.Echo.future(sample.Wish(code=code)) for code in (5, 6))
+        assert [isinstance(call.exception(), RescheduleTask) for call in (expected, failed)] == [False, True]
 
 
 def test_a_missing_server_is_never_expected_and_can_be_waited_for(stubs, sample, tmp_path):

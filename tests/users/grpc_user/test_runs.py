@@ -124,6 +124,19 @@ def test_lost_writes_are_found_and_a_caught_error_is_no_absence(run):
 
 
 @pytest.mark.extended
+def test_a_ledger_can_listen_to_a_stream(run):
+    script = """
+def watching(skipped):
+    return lambda client: (reply.key for reply in SampleStub(client.channel).WatchKeys(Wish(count=skipped)))
+
+Ledger("all", listen=watching(0), follows=keys, within="2s")
+Ledger("late", listen=watching(3), follows=keys, within="2s")
+"""
+    result = run(LEDGER + script)
+    assert (result.ledgers["all"].verdict, result.ledgers["late"].lost) == ("valid", 3), result.output
+
+
+@pytest.mark.extended
 @pytest.mark.parametrize("fault", [None, KILL, PAUSE], ids=["open", "cut", "stalled"])
 def test_a_stream_is_open_cut_or_stalled(run, fault):
     limits = {f"p50{{event gap {COUNT}}}": ["> 40ms", "< 200ms"]} if fault is None else {}
@@ -149,7 +162,7 @@ def test_a_rate_counts_calls_and_waiting_for_a_free_lane_counts_too(run):
 
 
 @pytest.mark.extended
-def test_a_pause_between_calls_is_no_response_time_and_a_failed_start_is_reported(run):
+def test_a_pause_between_calls_is_no_response_time_and_a_failed_start_or_shared_stub_is_reported(run):
     script = """
 class Caller(Base):
     @task
@@ -163,10 +176,15 @@ class Caller(Base):
 class Denied(Caller):
     def on_start(self):
         SampleStub(self.channel).Put(Wish(code=16))
+
+class Sharing(Caller):
+    def on_start(self):
+        Sharing.stub = getattr(Sharing, "stub", None) or SampleStub(self.channel)
+        self.stub.Echo(Wish())
 """
-    result = run(script)
+    result = run(script, users=6)
     assert 0 < result.requests[ECHO].percentiles.min_ms <= result.requests[ECHO].percentiles.p90_ms < 250
-    assert (result.verdict, result.checks["user code"].evidence["exceptions"]) == ("unknown", 2), result.output
+    assert (result.verdict, result.checks["user code"].evidence["exceptions"]) == ("unknown", 3), result.output
 
 
 ETCD = """
