@@ -132,7 +132,7 @@ class LoadAccounts(Accounts):
         return life
 
     def on_streaming(self, rpc: "BackgroundRpc") -> None:
-        self._recording.succeeded(rpc.method.path, rpc.intended_ns, rpc.call_ns, rpc.head_ns)
+        self._recording.succeeded(rpc.method.path, rpc.intended_ns, rpc.call_ns or rpc.sent_ns, rpc.head_ns)
 
     def _record_stream(self, rpc: "BackgroundRpc") -> None:
         life, failure, recording = rpc.life, rpc.failure, self._recording

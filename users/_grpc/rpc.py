@@ -23,7 +23,8 @@ from swarmproof.users._grpc.failures import BadStatus, CallFailure, Cancelled, M
 if TYPE_CHECKING:
     from swarmproof.users._grpc.server import Server
 
-_ONLY_OK: Final = [(b"grpc-status", b"0")]
+#: The usual trailers of a success.
+_OK: Final = ([(b"grpc-status", b"0")], [(b"grpc-status", b"0"), (b"grpc-message", b"")])
 _NO_STATUS: Final = "the response ended without a grpc-status"
 
 
@@ -109,8 +110,11 @@ class Rpc(Exchange):
         try:
             for moves in range(MAX_MOVES + 1):
                 self._begin()
-                while not self.is_over:
-                    self.wait()
+                try:
+                    while not self.is_over:
+                        self.wait()
+                finally:
+                    self.call_ns = self.call_ns or self.sent_ns  # only now: it may have left later, with others
                 if type(self.failure) is not Unprocessed or moves == MAX_MOVES or not self._can_repeat():
                     break
                 self.failure, self.is_over = None, False
@@ -139,7 +143,6 @@ class Rpc(Exchange):
             raise ReplyTimeout
         self.may_be_applied = True
         connection.begin(self, block, self.body, timeout_ns, ends=self._has_whole_request())
-        self.call_ns = self.call_ns or self.sent_ns
 
     def _default_timeout_ns(self) -> int:
         return self.server.timeout_ns
@@ -215,7 +218,7 @@ class Rpc(Exchange):
             trailers, self.head = self.head, None  # a response of trailers only
         self.trailers = trailers
         failure: RequestFailure | None = None
-        if trailers != _ONLY_OK:
+        if trailers not in _OK:
             found = status_in(trailers or [])
             if found is None:  # a proxy may end a stream like this when the server behind it dies
                 failure = CallFailure(Code.UNKNOWN, _NO_STATUS)

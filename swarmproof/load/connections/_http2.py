@@ -280,12 +280,15 @@ class Http2Connection(Connection):
     def _settle(self) -> None:
         """Let the notified greenlets go on, then send what they and the protocol have put out."""
         protocol, notified = self.protocol, self.notified
-        departures = self._departures
+        departures, is_flushed_later = self._departures, False
         if departures is not None:
             for exchange in notified:
                 if exchange.waiter is not None:
                     departures.woken.append(exchange.waiter)
                     exchange.waiter = None  # it must be switched to only once
+            if notified and protocol.output:  # such as the answer to a PING, which can leave with the next request
+                departures.unflushed.append(self)
+                is_flushed_later = True
             notified.clear()
             if not departures.is_due:
                 departures.soon()
@@ -300,7 +303,7 @@ class Http2Connection(Connection):
                         exchange.waiter.switch()
             finally:
                 self._corked = False
-        if protocol.output:
+        if protocol.output and not is_flushed_later:
             self.flush()
         if protocol.is_retired and not protocol.streams and self.is_open:
             self.close()
