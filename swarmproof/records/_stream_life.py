@@ -233,6 +233,8 @@ class StreamLife:
         name.total.add_unfinished(end_ns - self._due_ns, end_ns, is_lost=is_lost)
         if not is_awaited:
             return
+        if recorder.latency.stopped_ns is None:  # the load goes on, and shows whether the server recovers
+            outcome = BROKEN
         since_ns = self.partial_since_ns if self.partial_since_ns > self._event_ns else self._since_ns
         recorder.evidence.streams.add_wait(
             name.operation, end_ns - since_ns, end_ns, outcome, is_first=not self._has_data

@@ -10,7 +10,7 @@ from typing import Any, Final, NamedTuple
 
 from swarmproof.redaction import redact
 
-#: How a wait ended: with data, with a failure or the script's timeout, or when its user was stopped.
+#: How a wait ended: with data, without data while the load went on, or with the load.
 ANSWERED: Final = "answered"
 BROKEN: Final = "broken"
 STOPPED: Final = "stopped"

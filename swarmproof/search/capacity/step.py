@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from swarmproof.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_UNKNOWN
+from swarmproof.judge.checks._stream_limits import why_streams_are_missing
 from swarmproof.judge.checks.hidden_waits import why_undecided
 from swarmproof.judge.checks.limits import _why_inapplicable
 from swarmproof.records._run_info import Machine
@@ -123,7 +124,9 @@ def read_step(step: Step, goal: Goal, skipped_s: float, earlier: Sequence[Step])
         step.p50_s, step.p99_s = (time_us / 1e6 for time_us in times.percentiles_us((50, 99)))
     step.latency_s = window.measure(goal.latency_limit) if goal.latency_limit else step.p99_s
     for limit in goal.limits if not step.breaches else ():
-        if why := why_undecided(contents, limit):
+        if why := why_undecided(contents, limit) or why_streams_are_missing(
+            contents.latency, limit, [(start, window.until)]
+        ):
             step.breaches.append(Breach(name_of(limit), why))
     unfit = (f"{limit}: {why}" for limit in goal.limits if (why := _why_inapplicable(contents.latency, limit)))
     step.doubt = next(unfit, step.doubt)
