@@ -43,6 +43,11 @@ def wants_kernel_times(user: Any) -> bool:
     return who == "kernel" or (who == "auto" and has_pace)
 
 
+def _hurries(user: Any) -> bool:
+    """Whether this user runs at full throttle, so that its requests may leave with others (`load.timing.departures`)."""
+    return user.depth == 1 and open_load.of(user.environment) is None and never_thinks(type(user))
+
+
 class Busy(ServerRefused):
     """The server asked to be asked again later."""
 

@@ -113,7 +113,7 @@ class LoadAccounts(Accounts):
                 name, rpc.intended_ns, rpc.call_ns, answered_ns, length=rpc.received_bytes, response=rpc.response
             )
         elif isinstance(failure, Cancelled):
-            recording.cancelled(name, rpc.intended_ns, call_ns=rpc.call_ns)
+            recording.cancelled(name, rpc.unanswered_since_ns(), call_ns=rpc.call_ns)
         else:
             self._note_violation(rpc)
             recording.failed(name, rpc.intended_ns, rpc.call_ns, rpc.return_ns, failure)

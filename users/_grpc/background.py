@@ -44,6 +44,7 @@ class BackgroundRpc(Rpc):
         "_may_send",
         "_script",
         "_sender",
+        "_turn_ns",
         "_unread_bytes",
         "callbacks",
         "changed",
@@ -71,6 +72,8 @@ class BackgroundRpc(Rpc):
         self._has_sent_all = not method.streams_requests
         self._is_repeatable = True
         self._unread_bytes = 0
+        #: Since when it is the server's turn in a streamed request; 0 while it is the script's.
+        self._turn_ns = 0
         self._driver: Any = None
         self._sender: Any = None
 
@@ -131,6 +134,11 @@ class BackgroundRpc(Rpc):
             self.is_counted = True
             self._accounts.on_streaming(self)
 
+    def unanswered_since_ns(self) -> int:
+        if self.method.streams_requests and self.call_ns:
+            return self._turn_ns or monotonic_ns()
+        return self.intended_ns
+
     def _default_timeout_ns(self) -> int:
         return self.server.timeout_ns if self._has_sent_all and not self.method.streams_responses else 0
 
@@ -171,7 +179,7 @@ class BackgroundRpc(Rpc):
         self._has_sent_all = not data
         self.connection.protocol.send(self, data, self._has_sent_all)
         self.connection.flush()
-        if self._has_sent_all:
+        if self._has_sent_all or self.method.streams_responses:
             self._limit_silence()
 
     def _wait_for_credit(self) -> None:
@@ -189,10 +197,13 @@ class BackgroundRpc(Rpc):
             else:
                 if not self.expires_ns:
                     self.deadline_ns = 0
+                if not self.method.streams_responses:
+                    self._turn_ns = 0
                 return
 
     def _limit_silence(self) -> None:
         """The server's turn has come. A stream of responses may be quiet for any time, but not a single response."""
+        self._turn_ns = self._turn_ns or monotonic_ns()
         if not (self.deadline_ns or self.method.streams_responses):
             self.connection.set_deadline(self, monotonic_ns() + self.server.timeout_ns)
 
@@ -213,15 +224,20 @@ class BackgroundRpc(Rpc):
             self.notify()
 
     def on_data(self, data: bytes) -> None:
-        if self.life is not None:
-            self.life.progress(max(self.connection.heard_ns, self.life.last_ns))
+        if (life := self.life) is None:
+            super().on_data(data)
+            return
+        life.progress(max(self.connection.heard_ns, life.last_ns))
         super().on_data(data)
+        if self._reader.rest is not None and not life.partial_since_ns:
+            life.partial_since_ns = life.last_ns
 
     def _on_messages(self, messages: list[bytes]) -> None:
         if not self.method.streams_responses:
             super()._on_messages(messages)
             return
         if (life := self.life) is not None:
+            life.partial_since_ns = 0
             for _ in messages:
                 life.event(life.last_ns)
         self.messages += messages
@@ -236,6 +252,7 @@ class BackgroundRpc(Rpc):
         if not self.is_over and self.is_paused and self._unread_bytes <= MAX_UNREAD_BYTES // 2:
             self.connection.resume(self)
             if self.life is not None:
+                self.life.partial_since_ns = 0
                 self.life.listen(monotonic_ns())
         try:
             return self.parse(message)

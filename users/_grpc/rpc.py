@@ -103,6 +103,10 @@ class Rpc(Exchange):
             return Code.DEADLINE_EXCEEDED in self.expected and bool(self.expires_ns) and self.may_be_applied
         return isinstance(self.failure, BadStatus) and self.failure.code in self.expected
 
+    def unanswered_since_ns(self) -> int:
+        """Return since when a cancelled call had been waiting for the server."""
+        return self.intended_ns
+
     # -- in the calling greenlet ------------------------------------------------------------------------------------
 
     def run(self) -> None:

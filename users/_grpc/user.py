@@ -5,12 +5,10 @@ from contextlib import AbstractContextManager, suppress
 from typing import TYPE_CHECKING, Any, ClassVar, Self
 
 from swarmproof.load import options
-from swarmproof.load.client import BaseClient
+from swarmproof.load.client import BaseClient, _hurries
 from swarmproof.load.connections.transport import Endpoint
 from swarmproof.load.recording.failures import RequestFailure
-from swarmproof.load.timing import open_load
 from swarmproof.load.user import ProtocolUser
-from swarmproof.locust_adapter.users import never_thinks
 from swarmproof.protocols._grpc import MAX_MESSAGE_BYTES
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.host import Host
@@ -52,9 +50,14 @@ class GrpcClient(BaseClient):
     def __init__(self, user: Any, target: Host) -> None:
         super().__init__(user, Endpoint(*target.addresses[0]))
         parsed, on_stray = user.environment.parsed_options, self.recording.stray
-        hurries = user.depth == 1 and open_load.of(user.environment) is None and never_thinks(type(user))
         self._server = server_of(
-            user, target, parsed, self.timeout_s, on_stray=on_stray, kernel_times=self._kernel_times, hurries=hurries
+            user,
+            target,
+            parsed,
+            self.timeout_s,
+            on_stray=on_stray,
+            kernel_times=self._kernel_times,
+            hurries=_hurries(user),
         )
         self._accounts = LoadAccounts(self)
         self.channel = _channel_class()(self._server, self._accounts)

@@ -6,7 +6,6 @@ from typing import Any, Final
 
 from swarmproof.load.connections.call import Call
 from swarmproof.load.recording.requests import _EPOCH_OFFSET_S, Recording
-from swarmproof.locust_adapter._hidden_failures import fail_afterwards
 from swarmproof.locust_adapter.listeners import prepend_listener
 from swarmproof.records._metrics import TIME
 from swarmproof.records.latency import FAILED, OK
@@ -105,8 +104,7 @@ class HttpRecording(Recording):
 
     def fail_afterwards(self, name: str, return_ns: int, failure: Exception) -> None:
         """Turn a request that was counted as a success into a failure. Locust's event is not fired again."""
-        self.statistics.flush()  # the success may still be in a batch
-        fail_afterwards(self._environment.stats, self.request_type, name, return_ns, failure)
+        self._fail_afterwards(name, return_ns, failure)
 
     def violation(self, kind: str, name: str, detail: str, *, request_id: Any, **others: Any) -> None:
         """Its request is named by the digits that it went with, which are in the server's log too."""

@@ -19,14 +19,12 @@ from geventhttpclient.client import HTTPClientPool
 from locust.user.users import RestMixin
 
 from swarmproof.load import options
-from swarmproof.load.client import wants_kernel_times
+from swarmproof.load.client import _hurries, wants_kernel_times
 from swarmproof.load.connections.transport import client_context
 from swarmproof.load.engine.connection import EngineConnection
 from swarmproof.load.engine.loop import engine_of_this_thread
 from swarmproof.load.engine.turns import turns_of
-from swarmproof.load.timing import open_load
 from swarmproof.load.user import ProtocolUser
-from swarmproof.locust_adapter.users import never_thinks
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.host import BadHost
 from swarmproof.users.http._tls import context_from, factory_of
@@ -169,7 +167,7 @@ class FastHttpUser(ProtocolUser, RestMixin[Any]):
             context,
             proxy,
             wants_kernel_times(self),
-            hurries=self.depth == 1 and open_load.of(self.environment) is None and never_thinks(type(self)),
+            hurries=_hurries(self),
             http2=bool(self.http2),
         )
 

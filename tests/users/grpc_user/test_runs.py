@@ -61,8 +61,8 @@ class Watcher(Base):
             pass
 """
 PUT, COUNT, ECHO = (f"grpc /sample.Sample/{name}" for name in ("Put", "Count", "Echo"))
-KILL = {"kind": "kill", "target": "app", "at": "2s", "restart_after": "0.5s"}
-PAUSE = {"kind": "pause", "target": "app", "at": "2s", "for": "3s"}
+KILL = "kill app @2s restart 500ms"
+PAUSE = "pause app @2s for 3s"
 
 
 @pytest.fixture
@@ -75,10 +75,9 @@ def run(stubs, tmp_path):
             "target": [{"kind": "command", "name": "app", "command": command, "ready": "tcp:{port}"} | (target or {})],
             "load": {"locustfile": str(tmp_path / "script.py"), "users": 4, "spawn_rate": 100, "run_time": seconds}
             | load,
-            "fault": list(faults),
             "thresholds": thresholds or {},
         }
-        return run_plan(plan, out=tmp_path / "runs", timeout=200)
+        return run_plan(plan, faults=list(faults), out=tmp_path / "runs", timeout=200)
 
     run.logged = lambda start: sum(line.startswith(start) for line in (tmp_path / "calls.log").read_text().splitlines())
     return run
@@ -92,9 +91,9 @@ def run(stubs, tmp_path):
         pytest.param([], {"seconds": 2}, id="healthy"),
         pytest.param([KILL], {"seconds": 8, "workers": 2}, id="kill"),
         pytest.param([PAUSE], {"seconds": 9, "options": {"timeout": 1, "depth": 2}}, id="pause"),
-        pytest.param([{"kind": "rolling-restart", "target": "app", "at": "2s"}], {"seconds": 9}, id="restart"),
+        pytest.param(["rolling-restart app @2s"], {"seconds": 9}, id="restart"),
         pytest.param(
-            ["link app timeout=500ms @2s for 2s"],
+            ["link app drop @2s for 3s"],
             {"seconds": 9, "options": {"timeout": 1}},
             id="link",
         ),
@@ -150,6 +149,21 @@ def test_a_stream_is_open_cut_or_stalled(run, fault):
         assert (streams.count, streams.failed, run.logged("count ")) == (4, 0, 4)
     if fault is PAUSE:
         assert 2 <= result.outages[0].outage_s <= 5
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(("delay_s", "is_valid"), [(0, True), (100, False)], ids=["flowing", "unread"])
+def test_an_upload_that_is_open_at_the_end_is_unanswered_only_if_the_server_holds_it_up(run, delay_s, is_valid):
+    script = f"""
+class Uploader(Base):
+    @task
+    def upload(self):
+        self.stub.Sum(iter([Wish()]))
+        wishes = (gevent.sleep(0.05) or Wish(data=bytes(500_000), delay_s={delay_s}) for _ in range(1_000))
+        self.stub.Sum(wishes, timeout=60)
+"""
+    result = run(script, users=1, seconds=7, thresholds={"max": "< 2s"})
+    assert result.ok == is_valid, result.output
 
 
 @pytest.mark.extended
