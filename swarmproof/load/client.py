@@ -44,7 +44,7 @@ def wants_kernel_times(user: Any) -> bool:
 
 
 def _hurries(user: Any) -> bool:
-    """Whether this user runs at full throttle, so that its requests may leave with others (`load.timing.departures`)."""
+    """Whether this user runs at full throttle, where requests leave together (`load.timing.departures`)."""
     return user.depth == 1 and open_load.of(user.environment) is None and never_thinks(type(user))
 
 

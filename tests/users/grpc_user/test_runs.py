@@ -8,6 +8,7 @@ import pytest
 
 from swarmproof import run_plan
 from swarmproof.runtime.ports import free_ports
+from tests.certificates import make_certificates
 
 IMPORTS = """
 import itertools, os, gevent, grpc
@@ -120,6 +121,17 @@ def test_lost_writes_are_found_and_a_caught_error_is_no_absence(run):
     keys = result.ledgers["keys"]
     assert (result.verdict, result.ledgers["careless"].verdict) == ("invalid", "unknown"), result.output
     assert 0 < keys.acknowledged - run.logged("put ") <= keys.lost <= run.logged("echo ") // 7
+
+
+@pytest.mark.extended
+def test_a_plans_host_has_tls_and_a_link_for_the_users_and_the_reader(run, tmp_path):
+    files = make_certificates(tmp_path / "tls")
+    script = f"Base.tls_cert, Base.tls_key = '{files.client_cert}', '{files.client_key}'\n{LEDGER}"
+    server = f"--tls {files.ca} {files.server_cert} {files.server_key}"
+    load = {"host": "grpcs://127.0.0.1:{app.port}", "options": {"tls_ca": str(files.ca)}, "seconds": 6}
+    result = run(script, "link app latency=300ms @2s for 2s", server=server, **load)
+    assert (result.verdict, result.ledgers["keys"].found) == ("valid", run.logged("put ")), result.output
+    assert result.requests[PUT].percentiles.max_ms >= 300
 
 
 @pytest.mark.extended
