@@ -6,11 +6,11 @@ from typing import TYPE_CHECKING, Any, Final
 import gevent
 from gevent import getcurrent
 
-from swarmproof.fleet._recording.blocked_users import lineage
 from swarmproof.load.client import BaseClient
 from swarmproof.load.recording.failures import ConnectFailed
 from swarmproof.load.timing.open_load import OpenPace
 from swarmproof.load.timing.pace import REFUSED_PAUSE_S
+from swarmproof.records._lineage import lineage
 from swarmproof.records._stream_life import StreamLife
 from swarmproof.records.violations import SHAPE
 from swarmproof.users._grpc.failures import BadStatus, Cancelled, Malformed

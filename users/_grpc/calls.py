@@ -1,5 +1,6 @@
 """The objects that a script gets for a call, with the interfaces of grpcio's."""
 
+import sys
 from collections.abc import Callable
 from time import monotonic, monotonic_ns
 from types import TracebackType
@@ -84,8 +85,8 @@ class Call(grpc.Call, grpc.Future):  # type: ignore[misc]
     def traceback(self, timeout: float | None = None) -> TracebackType | None:
         try:
             self.result(timeout)
-        except RpcError as error:
-            return error.__traceback__
+        except RpcError:
+            return sys.exc_info()[2]
         return None
 
 
