@@ -466,8 +466,8 @@ ELSEWHERE = {
     "pip install uv": "downloads",
     "pip install '.[grpc]' grpcio-tools": "downloads; the lock installs it for the tests",
     "uv pip compile --generate-hashes --no-annotate --no-header --no-emit-index-url --universal --python-version 3.11 "
-    "--extra dev --extra controls --extra stores pyproject.toml -o requirements.lock": "asks a registry; that "
-    "the lock is complete is "
+    "--extra dev --extra controls --extra grpc --extra stores pyproject.toml -o requirements.lock": "asks a registry; "
+    "that the lock is complete is "
     "tests/test_deployment.py::test_every_locked_requirement_has_a_hash_and_every_dependency_is_locked",
     "make lint": ".ci/run does it before the tests",
     "swarmproof run raft-failover --web": "in a browser, with a plan of its own: "
