@@ -56,8 +56,11 @@ elif STREAMS:
             global opened, events
             response = self.client.get("/events", stream=True)
             opened += 1
-            for _ in response.iter_events():
-                events += 1
+            try:
+                for _ in response.iter_events():
+                    events += 1
+            finally:
+                os._exit(1)  # no stream ends while the server lives
 
     def _on_test_start(**_: Any) -> None:
         gevent.spawn(measure)

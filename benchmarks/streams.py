@@ -126,6 +126,7 @@ def main() -> None:
     for _ in range(options.rounds):
         for client, found in costs.items():
             found.append(measure(client, options.streams, options.rate, options.seconds))
+            print(client, found[-1], file=sys.stderr, flush=True)
     bare, ours = (Cost(*map(statistics.median, zip(*found, strict=True))) for found in costs.values())
     print(f"| {options.streams:,} streams | events/s | CPU per event | × bare | memory per stream |")
     print("|---|---|---|---|---|")
