@@ -8,6 +8,7 @@ chunks nor fields, and records nothing. Ours runs `iter_events()` in a recorded 
 
 import argparse
 import json
+import math
 import os
 import random
 import resource
@@ -76,7 +77,7 @@ def serve(listener: socket.socket, rate: int) -> None:
             peer.sendall(_HEAD)
             waiting.remove(peer)
             peers.append(peer)
-        for _ in range(min(len(peers) // 50, round(rate * _TICK_S))):
+        for _ in range(min(math.ceil(len(peers) / 50), round(rate * _TICK_S))):
             sent += 1
             peers[sent % len(peers)].sendall(chunks[sent % len(chunks)])
         due = max(due + _TICK_S, time.monotonic() - 0.1)
