@@ -129,9 +129,9 @@ def _prepare(folder: Path) -> None:
 def table(results: dict[str, list[Cost]]) -> str:
     """The median of each tool's rounds, their range, and the ratio to k6."""
     medians = {tool: median(one.cpu_us for one in costs) for tool, costs in results.items()}
-    lines = ["| tool | µs of CPU per call | range | calls a second | × k6 |", "|---|--:|--:|--:|--:|"]
+    lines = ["| tool | µs of CPU per call | range | calls a second | x k6 |", "|---|--:|--:|--:|--:|"]
     for tool, costs in results.items():
-        spread = f"{min(costs).cpu_us:.0f}–{max(costs).cpu_us:.0f}"
+        spread = f"{min(costs).cpu_us:.0f} to {max(costs).cpu_us:.0f}"
         ratio = f"{medians[tool] / medians['k6']:.2f}" if "k6" in medians else ""
         rate = median(one.per_second for one in costs)
         lines.append(f"| {TITLES[tool]} | {medians[tool]:.0f} | {spread} | {rate:,.0f} | {ratio} |")
