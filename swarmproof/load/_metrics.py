@@ -16,6 +16,7 @@ from gevent import Timeout, getcurrent
 
 from swarmproof.fleet import extension  # noqa: F401  (attaches itself, and records every test)
 from swarmproof.load.recording.requests import ends_a_user
+from swarmproof.locust_adapter._task_starts import lateness_ns
 from swarmproof.records._distribution import LARGEST
 from swarmproof.records._lineage import last_failure_ns
 from swarmproof.records._metrics import BUILT_IN, COMPLETE, FAILED, GROUP, METRIC, TIME, UNFINISHED
@@ -85,14 +86,14 @@ class group(contextlib.ContextDecorator):
     def __init__(self, name: str) -> None:
         self.name = _checked_name(name)
         recorder.metrics.of_script(name, TIME, GROUP)
-        #: By greenlet, when its open blocks began: users may share one object.
-        self._begun: dict[Any, list[int]] = {}
+        #: By greenlet, when its open blocks began and how late their task was: users may share one object.
+        self._begun: dict[Any, list[tuple[int, int]]] = {}
 
     def __enter__(self) -> None:
-        greenlet, now_ns = getcurrent(), monotonic_ns()
+        greenlet, start = getcurrent(), (monotonic_ns(), lateness_ns())
         begun = self._begun.setdefault(greenlet, [])
-        recorder.metrics.open_blocks[self, greenlet, len(begun)] = partial(self._record, greenlet, now_ns, UNFINISHED)
-        begun.append(now_ns)
+        recorder.metrics.open_blocks[self, greenlet, len(begun)] = partial(self._record, greenlet, start, UNFINISHED)
+        begun.append(start)
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
@@ -100,20 +101,20 @@ class group(contextlib.ContextDecorator):
         greenlet = getcurrent()
         if (begun := self._begun.get(greenlet)) is None:
             return  # an abandoned generator, closed by another greenlet; the end of the test records it
-        begin_ns = begun.pop()
+        start = begun.pop()
         if not begun:
             del self._begun[greenlet]
         if recorder.metrics.open_blocks.pop((self, greenlet, len(begun)), None):
             is_stopped = error is not None and ends_a_user(error) and not isinstance(error, Timeout)
-            self._record(greenlet, begin_ns, COMPLETE if error is None else UNFINISHED if is_stopped else FAILED)
+            self._record(greenlet, start, COMPLETE if error is None else UNFINISHED if is_stopped else FAILED)
 
-    def _record(self, greenlet: Any, begin_ns: int, outcome: int) -> None:
-        end_ns = monotonic_ns()
+    def _record(self, greenlet: Any, start: tuple[int, int], outcome: int) -> None:
+        (begin_ns, late_ns), end_ns = start, monotonic_ns()
         if outcome == UNFINISHED:  # how long it takes to stop the users is not the server's time
             end_ns = min(end_ns, recorder.latency.stopped_ns or end_ns)
         if last_failure_ns(greenlet) > begin_ns:
             outcome = FAILED
-        recorder.metrics.of_script(self.name, TIME, GROUP)[outcome].add(end_ns - begin_ns)
+        recorder.metrics.of_script(self.name, TIME, GROUP)[outcome].add(end_ns - begin_ns + late_ns)
 
 
 def _checked_name(name: object) -> str:

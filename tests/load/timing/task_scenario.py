@@ -14,8 +14,9 @@ QUERY = os.environ.get("TASK_QUERY", "")
 
 
 def visit(user):
-    user.client.get(f"/first?{QUERY}", name="first")
-    user.client.get("/second", name="second")
+    with swarmproof.group("visit"):
+        user.client.get(f"/first?{QUERY}", name="first")
+        user.client.get("/second", name="second")
 
 
 class Visitor:

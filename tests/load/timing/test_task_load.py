@@ -82,7 +82,7 @@ def test_a_freeze_is_in_the_response_times_of_first_requests(
     server: Server, monkeypatch: pytest.MonkeyPatch, options: tuple[str, ...]
 ) -> None:
     monkeypatch.setenv("TASK_QUERY", "freeze=0.2-2.2")
-    limit = ("--threshold", "p90{first}<1s")
+    limit = ("--threshold", "p90{visit}<1s" if "Plain" in options else "p90{first}<1s")
     seconds = 7 if "--processes" in options else 5
     result = server.load(*options, "--rate", "40 for 2.5s then 0", *limit, users=2, seconds=seconds)
     assert result.exit_code == 4, result.log
