@@ -83,6 +83,18 @@ def test_a_stock_locustfile_is_searched_by_users(tmp_path):
 
 
 @pytest.mark.extended
+def test_a_stock_locustfile_is_searched_by_a_rate_of_tasks(tmp_path):
+    write_locustfile(tmp_path, "locust")
+    with (tmp_path / "locustfile.py").open("a") as file:
+        file.write('        self.client.get("/second")\n')
+    write_plan(tmp_path, 60)
+    result = command(tmp_path, "capacity", "plan.toml", *THRESHOLD, "--by", "rate")
+    assert_found(result, 30)
+    assert (result["searched_by"], result["rate_counts"]) == ("rate", "tasks")
+    assert result["requests_per_s"] == pytest.approx(2 * result["capacity_per_s"], rel=0.05)
+
+
+@pytest.mark.extended
 def test_a_server_that_collapses_does_not_recover(tmp_path):
     write_locustfile(tmp_path)
     result = on_running_server(tmp_path, 40, "collapse")
