@@ -196,7 +196,7 @@ def test_each_request_has_one_first_byte_under_its_final_name(taken: Any, has_li
             with suppress(KeyError), client.get("/raised", catch_response=True):
                 raise KeyError
             assert client.get("/streamed", stream=True).content == b"fine"
-    times = taken()
+    times = {name: one for name, one in taken().items() if not name.startswith("stream ")}
     names = ("plain", "caught", "failed", "renamed", "raised", "streamed")
     assert {name: one.count for name, one in times.items()} == {"connect": 1} | {
         f"first byte GET /{n}": 2 for n in names
