@@ -168,6 +168,7 @@ def test_a_stream_that_is_dropped_or_open_at_the_end_is_no_failure(server, sampl
     assert (told.bad, user.environment.stats.errors, len(open_streams())) == ({}, {}, before)
 
 
+@pytest.mark.extended
 def test_a_killed_server_cuts_a_stream_and_a_restarting_one_fails_no_call_that_it_took(stubs, sample, tmp_path):
     with serving(stubs, tmp_path) as old, in_process(GrpcUser, old.host) as (user, told):
         stub, answered = sample.Stub(user.channel), []
@@ -219,6 +220,7 @@ def test_tls_checks_the_server_and_presents_a_certificate(stubs, sample, tmp_pat
         tls_context(str(files.ca), str(files.client_cert), str(files.server_key))
 
 
+@pytest.mark.extended
 def test_without_grpcio_the_user_says_what_to_install(tmp_path):
     script = tmp_path / "shop.py"
     script.write_text(
