@@ -55,6 +55,9 @@ def split(period: Period, line: Timeline, failures: Iterable[Trouble]) -> list[P
         failing = [series for part in failing for series in failure_series(line, *part, BY_CHANCE)]
         return _merged([*failing, *_exact_gaps(period, line)])
     begin, end = period
+    # Timeouts are dated when they were sent, and a longer wait that ended in the next second shows that it went on.
+    waited = [(stall.ended, took_s) for stall, took_s in line.stalls.items()]
+    failing = [(a, b + any(ended == b and took_s > b - a for ended, took_s in waited)) for a, b in failing]
     good = [at_s for at_s in range(int(begin), math.ceil(end)) if line.at(at_s).ok]
     silent = [(a + 1, b) for a, b in pairwise([int(begin) - 1, *good, math.ceil(end)]) if b > a + 1]
     # A silence reaches into the seconds on both sides of it, so the bounds of two outages may overlap.

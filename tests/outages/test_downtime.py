@@ -115,3 +115,12 @@ def test_each_election_is_reported_once(run: RunDirectory) -> None:
     contents = Contents(run, faults=load.faults, leaders=leaders)
     assert [further_elections(contents, fault) for fault in load.faults] == [[leaders[4]], []]
     assert "n3" in fault_summary(contents, load.faults[0])
+
+
+def test_a_pause_is_not_cut_short_by_the_timeouts_at_its_start(run: RunDirectory) -> None:
+    load, takes = Load(0, times=[(5.1, 6.7)]), blocked((5.1, 6.7))
+    for at_s in (number / 30 for number in range(600) if not 5.4 <= number / 30 < 6.7):
+        has_timed_out = takes(at_s) > 1 and round(at_s * 30) % 2
+        call_ns, return_ns = load.ns(at_s), load.ns(at_s + (1 if has_timed_out else takes(at_s)))
+        load.recorder.record("GET /", call_ns, call_ns, return_ns, latency.FAILED if has_timed_out else latency.OK)
+    assert 1.6 <= float(analysed(load, run).outages[0]["outage_s"]) <= 2
