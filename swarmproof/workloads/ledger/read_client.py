@@ -9,6 +9,7 @@ import traceback
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, Final
+from urllib.parse import urlsplit
 
 import gevent
 import locust  # noqa: F401  (it must patch ssl before requests imports it)
@@ -56,6 +57,14 @@ class _Response(requests.Response):
         raise ReadError(str(reason))
 
 
+def _use_prior_knowledge(session: requests.Session, url: str) -> None:
+    """Reach this host as users with `http2 = True` do. With TLS, a server can offer HTTP/1.1 beside it."""
+    if url.lower().startswith("http://"):
+        from swarmproof.users.http._requests_adapter import Http2Adapter  # importing it adds command-line options
+
+        session.mount(f"http://{urlsplit(url).netloc.rpartition('@')[2]}/", Http2Adapter())
+
+
 class ReadClient(requests.Session):
     """A session with a base URL, outside Locust's statistics, in which an error cannot pass for absence."""
 
@@ -68,6 +77,9 @@ class ReadClient(requests.Session):
         self.trust_env = False  # as in Locust's clients
         if host is None and any(getattr(user, "insecure", False) for user in users):
             self.verify = False
+        for user in users:
+            if getattr(user, "http2", False) is True:
+                _use_prior_knowledge(self, str(environment.host or user.host))
         #: The last error, even if the user's code caught it.
         self.error: ReadError | None = None
         self.last_response: requests.Response | None = None

@@ -88,9 +88,9 @@ class Auditor:
         """Take a message of an `Observer`."""
         ref = values["ref"]
         if "login" in values:
-            base_url, headers, query, verify, cert = values["login"]
+            base_url, headers, query, verify, cert, is_http2 = values["login"]
             cert = tuple(cert) if isinstance(cert, list) else cert
-            login = Login(base_url, tuple(map(tuple, headers)), tuple(map(tuple, query)), verify, cert)
+            login = Login(base_url, tuple(map(tuple, headers)), tuple(map(tuple, query)), verify, cert, is_http2)
             insort(self._logins[ref[:_USER_LENGTH]], (ref, login), key=lambda pair: pair[0])
         elif len(self._examples) < _MAX_PROOFS:
             self._examples.append((ref, values["scope"], json.loads(values["body"])))
@@ -112,7 +112,9 @@ class Auditor:
                 sent = client.prepare_request(requests.Request("GET", client.base_url + self.declared.routes.create))
                 headers = tuple((name.lower(), str(value)) for name, value in sent.headers.items())
                 query = tuple(dict(client.params).items())
-                self._given_login = Login(client.base_url, headers, query, client.verify or False, client.cert)
+                self._given_login = Login(
+                    client.base_url, headers, query, client.verify or False, client.cert, learned.is_http2
+                )
         return self._given_login
 
     def client(self, login: Login) -> ReadClient:

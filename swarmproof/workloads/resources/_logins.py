@@ -15,6 +15,7 @@ from locust.runners import MasterRunner, WorkerRunner
 
 from swarmproof.redaction.known import remember_secret
 from swarmproof.redaction.names import may_be_secret
+from swarmproof.workloads.ledger.read_client import _use_prior_knowledge
 from swarmproof.workloads.resources._clients import Call, covered
 from swarmproof.workloads.resources._turns import TURNS
 
@@ -38,6 +39,7 @@ class Login(NamedTuple):
     query: tuple[tuple[str, str], ...]
     verify: bool | str
     cert: Any
+    is_http2: bool = False
 
     @classmethod
     def of(cls, call: Call, response: Any, base_url: str) -> "Login":
@@ -56,10 +58,13 @@ class Login(NamedTuple):
                 headers.setdefault("cookie", "; ".join(f"{one.name}={one.value}" for one in cookies))
         kept = sorted(pair for pair in headers.items() if not _NOT_LOGIN.match(pair[0]))
         query = tuple(parse_qsl(urlsplit(str(url)).query)) if call.method in ("POST", "PUT") else ()
-        return cls(base_url, tuple(kept), query, verify if isinstance(verify, bool) else str(verify), cert)
+        verify = verify if isinstance(verify, bool) else str(verify)
+        return cls(base_url, tuple(kept), query, verify, cert, getattr(response, "http_version", "") == "HTTP/2")
 
     def session(self) -> "OwnSession":
         session = OwnSession()
+        if self.is_http2:
+            _use_prior_knowledge(session, self.base_url)
         session.headers.update(dict(self.headers))
         session.params, session.verify = dict(self.query), self.verify
         session.cert = tuple(self.cert) if isinstance(self.cert, list) else self.cert

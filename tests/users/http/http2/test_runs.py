@@ -6,7 +6,7 @@ import pytest
 
 from swarmproof import run_plan
 from tests.components import require
-from tests.users.http.http2.servers import NODE_SERVER, node_log
+from tests.users.http.http2.servers import NODE_SERVER, node, node_log
 
 USERS = 4
 SCRIPT = """
@@ -66,3 +66,34 @@ def test_the_counts_under_a_fault_equal_the_log(tmp_path, fault, outage_s, worke
     assert ledger.indeterminate <= USERS * (2 if "kill" in fault else 1), "GOAWAY leaves no write in doubt"
     assert (requests.failed > 0) == ("pause" not in fault)
     assert outage_s - 0.3 <= result.outages[0].outage_s < outage_s + 2.5
+
+
+READERS = """
+from locust import constant, task
+from swarmproof import FastHttpUser, Ledger, invariant
+
+orders = Ledger("orders", read=lambda client: client.get("/stored").json())
+
+@invariant
+def bodies_arrive(client):
+    assert client.post("/size", data=bytes(100_000)).text == "100000"
+    assert len(client.get("/large").content) == 9_000_000
+
+class Customer(FastHttpUser):
+    http2 = True
+    wait_time = constant(0.1)
+
+    @task
+    def order(self):
+        with orders.write() as ref:
+            self.client.post(f"/store?ref={ref}", name="store")
+"""
+
+
+@pytest.mark.extended
+def test_readers_reach_a_server_that_speaks_only_http2(tmp_path):
+    (tmp_path / "locustfile.py").write_text(READERS)
+    with node(tmp_path) as host:
+        result = run_plan(tmp_path / "locustfile.py", host=host, users=2, run_time=2, out=tmp_path / "runs")
+    assert (result.verdict, result.ledgers["orders"].found) == ("valid", len(node_log(tmp_path))), result.reason
+    assert result.checks["invariant bodies_arrive"].verdict == "valid"
