@@ -116,7 +116,12 @@ def _tracking_request(request: Callable[..., Any]) -> Callable[..., Any]:
         except (GreenletExit, Timeout) as error:
             if any(frame.f_code in _READING_BODY for frame, _ in traceback.walk_tb(error.__traceback__)):
                 observe_unfinished_body(sent.operation(), time.monotonic_ns() - sent.call_ns)
-            _cancel(greenlet)
+            if isinstance(error, Timeout):  # the script's own
+                now_ns = time.monotonic_ns()
+                note_loss(greenlet, now_ns)
+                record_request(sent.operation(), now_ns - sent.call_ns, now_ns, FAILED)
+            else:
+                _cancel(greenlet)
             raise
         finally:
             _in_flight.pop(greenlet, None)

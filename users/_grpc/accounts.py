@@ -7,13 +7,14 @@ import gevent
 from gevent import getcurrent
 
 from swarmproof.load.client import BaseClient
-from swarmproof.load.recording.failures import ConnectFailed
+from swarmproof.load.recording.failures import ConnectFailed, _GivenUp
 from swarmproof.load.timing.open_load import OpenPace
-from swarmproof.load.timing.pace import REFUSED_PAUSE_S
+from swarmproof.load.timing.pace import REFUSED_PAUSE_S, _end_wait
 from swarmproof.records._lineage import lineage
 from swarmproof.records._stream_life import StreamLife
+from swarmproof.records.recorder import recorder
 from swarmproof.records.violations import SHAPE
-from swarmproof.users._grpc.failures import BadStatus, Cancelled, Malformed
+from swarmproof.users._grpc.failures import BadStatus, Cancelled, GivenUp, Malformed
 from swarmproof.users._grpc.rpc import Rpc
 
 if TYPE_CHECKING:
@@ -76,6 +77,7 @@ class LoadAccounts(Accounts):
         return pace.intended() if isinstance(pace, OpenPace) else monotonic_ns()
 
     def after_start(self) -> None:
+        recorder._has_background_calls = True
         if (lane := self._lanes.get(getcurrent())) is not None:
             lane.pace.returned(monotonic_ns())
             lane.pace.has_yielded = False
@@ -112,6 +114,9 @@ class LoadAccounts(Accounts):
             recording.succeeded(
                 name, rpc.intended_ns, rpc.call_ns, answered_ns, length=rpc.received_bytes, response=rpc.response
             )
+        elif isinstance(failure, GivenUp):
+            _end_wait()
+            recording.failed(name, rpc.intended_ns, rpc.call_ns, rpc.return_ns, _GivenUp())
         elif isinstance(failure, Cancelled):
             recording.cancelled(name, rpc.unanswered_since_ns(), call_ns=rpc.call_ns)
         else:

@@ -14,7 +14,7 @@ from swarmproof.protocols._grpc import Code, Metadatum, metadata_in
 from swarmproof.records.evidence import note_loss
 from swarmproof.users._grpc.accounts import Accounts
 from swarmproof.users._grpc.background import BackgroundRpc
-from swarmproof.users._grpc.failures import CallFailure, Cancelled, status_of
+from swarmproof.users._grpc.failures import CallFailure, Cancelled, GivenUp, status_of
 from swarmproof.users._grpc.rpc import Rpc
 
 _STATUS_CODES: Final = {code: grpc.StatusCode[code.name] for code in Code}
@@ -135,14 +135,21 @@ class RunningCall(Call):
     def __init__(self, rpc: BackgroundRpc, accounts: Accounts) -> None:
         self._rpc = rpc
         self._accounts = accounts
+        #: Whether the script's latest wait for it ended by a timeout.
+        self._is_overdue = False
 
     def _wait_until(self, is_reached: Callable[[], object], timeout: float | None = None) -> None:
         rpc = self._rpc
         if not (rpc.is_done or is_reached()):
             give_up_s = None if timeout is None else monotonic() + timeout
-            while not (rpc.is_done or is_reached()):
-                if not rpc.await_change(None if give_up_s is None else max(0.0, give_up_s - monotonic())):
-                    raise grpc.FutureTimeoutError
+            try:
+                while not (rpc.is_done or is_reached()):
+                    if not rpc.await_change(None if give_up_s is None else max(0.0, give_up_s - monotonic())):
+                        raise grpc.FutureTimeoutError
+            except (grpc.FutureTimeoutError, gevent.Timeout):
+                self._is_overdue = True
+                raise
+            self._is_overdue = False
             self._accounts.after_wait(rpc, rpc.return_ns or rpc.connection.heard_ns)
         if rpc.ending is not None:
             ending, rpc.ending = rpc.ending, None
@@ -159,7 +166,10 @@ class RunningCall(Call):
         return self._rpc.is_done or self.cancelled()
 
     def cancel(self) -> bool:
-        return self._rpc.stop(Cancelled())
+        return self._rpc.stop(self._cancellation())
+
+    def _cancellation(self) -> Cancelled:
+        return GivenUp() if self._is_overdue else Cancelled()
 
     def add_callback(self, callback: Callable[[], None]) -> bool:
         if not self._rpc.is_done:
@@ -191,4 +201,4 @@ class StreamingCall(RunningCall):
     def __del__(self) -> None:
         rpc = self._rpc
         if not rpc.is_done:  # the garbage collector may run anywhere, so this is left to the event loop
-            gevent.get_hub().loop.run_callback(rpc.stop, Cancelled())
+            gevent.get_hub().loop.run_callback(rpc.stop, self._cancellation())

@@ -1,11 +1,19 @@
 """Why a call failed, and the status code that its caller sees for that."""
 
+from typing import Final
+
 from swarmproof.load.connections._http2 import StreamReset
 from swarmproof.load.recording.failures import CheckFailed, ReplyTimeout, RequestFailure, ServerRefused, UserCodeRaised
 from swarmproof.load.recording.servers_words import servers_words
 from swarmproof.protocols._grpc import CODE_OF_RESET, TOO_LARGE, Code
+from swarmproof.protocols._http2.compression import Decoder
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.records.violations import SHAPE
+from swarmproof.redaction.names import HIDDEN, may_be_secret
+
+_MIN_SECRET_BYTES: Final = 6
+#: A longer block might exceed the decoder's limit.
+_MAX_SEARCHED_BYTES: Final = 16_384
 
 
 class CallFailure(RequestFailure):
@@ -20,8 +28,13 @@ class CallFailure(RequestFailure):
 class BadStatus(CallFailure, ServerRefused):
     """The server has sent this status. The client's own codes, as for a lost connection, have other types."""
 
-    def __init__(self, code: Code, details: str) -> None:
-        words = servers_words(details[:1_000], "")
+    def __init__(self, code: Code, details: str, block: bytes = b"") -> None:
+        """`block` has the request's metadata, whose secrets the server may quote."""
+        shown = details
+        for name, value in Decoder().decode(block) if details and len(block) < _MAX_SEARCHED_BYTES else ():
+            if may_be_secret(name.decode()) and len(value) >= _MIN_SECRET_BYTES:
+                shown = shown.replace(value.decode("latin-1"), HIDDEN)
+        words = servers_words(shown[:1_000], "")
         super().__init__(code, details, f"status {code.name}: {words}" if words else f"status {code.name}")
 
 
@@ -30,6 +43,10 @@ class Cancelled(CallFailure):
 
     def __init__(self) -> None:
         super().__init__(Code.CANCELLED, "Locally cancelled by application!")
+
+
+class GivenUp(Cancelled):
+    """The script has cancelled the call after a timeout of its own, which is recorded as a failure."""
 
 
 class Malformed(CallFailure, CheckFailed):

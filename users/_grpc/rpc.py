@@ -5,6 +5,8 @@ from collections.abc import Callable
 from time import monotonic_ns
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
+from gevent import Timeout
+
 from swarmproof.load.connections._http2 import MAX_MOVES, Exchange, StreamRefused, StreamReset, Unprocessed
 from swarmproof.load.recording.failures import ReplyTimeout, RequestFailure
 from swarmproof.protocols._grpc import (
@@ -18,7 +20,7 @@ from swarmproof.protocols._grpc import (
 )
 from swarmproof.protocols._http2.compression import Field
 from swarmproof.protocols.errors import RemoteProtocolError
-from swarmproof.users._grpc.failures import BadStatus, CallFailure, Cancelled, Malformed, failure_for
+from swarmproof.users._grpc.failures import BadStatus, CallFailure, Cancelled, GivenUp, Malformed, failure_for
 
 if TYPE_CHECKING:
     from swarmproof.users._grpc.server import Server
@@ -98,9 +100,9 @@ class Rpc(Exchange):
 
     @property
     def is_expected(self) -> bool:
-        """Whether the script has declared how it failed. A lost connection is no status, although it has a code."""
+        """Whether the script has declared how it failed. A lost connection or a silent server gives no status."""
         if isinstance(self.failure, ReplyTimeout):
-            return Code.DEADLINE_EXCEEDED in self.expected and bool(self.expires_ns) and self.may_be_applied
+            return Code.DEADLINE_EXCEEDED in self.expected and bool(self.expires_ns) and self.head is not None
         return isinstance(self.failure, BadStatus) and self.failure.code in self.expected
 
     def unanswered_since_ns(self) -> int:
@@ -126,8 +128,8 @@ class Rpc(Exchange):
                 self._accept()
         except RequestFailure as failure:
             self.abort(failure.with_traceback(None))
-        except BaseException:
-            self.abort(Cancelled())
+        except BaseException as error:
+            self.abort(GivenUp() if isinstance(error, Timeout) else Cancelled())
             raise
         finally:
             if self.observer is not None:
@@ -198,7 +200,7 @@ class Rpc(Exchange):
             return
         if (found := status_in(fields)) and found[0] is not Code.OK:
             self.head, self.trailers = None, fields
-            self.abort(BadStatus(*found))
+            self.abort(BadStatus(*found, self.block))
         else:
             text = f"HTTP status {status}" if status != 200 else "the response's content-type is not application/grpc"
             self.abort(CallFailure(CODE_OF_HTTP_STATUS.get(status, Code.UNKNOWN), text))
@@ -227,7 +229,7 @@ class Rpc(Exchange):
             if found is None:  # a proxy may end a stream like this when the server behind it dies
                 failure = CallFailure(Code.UNKNOWN, _NO_STATUS)
             elif found[0] is not Code.OK:
-                failure = BadStatus(*found)
+                failure = BadStatus(*found, self.block)
         if failure is None and self._reader.rest is not None:
             failure = Malformed("the response ends inside a message")
         heard_ns = self.connection.heard_ns

@@ -111,13 +111,21 @@ class HttpRecording(Recording):
         shown = f"{request_id:016x}" if isinstance(request_id, int) else request_id
         super().violation(kind, name, detail, request_id=shown, **others)
 
-    def raised(self, name: str, times: tuple[int, int, int], error: BaseException, first_byte_ns: int = 0) -> None:
+    def raised(
+        self,
+        name: str,
+        times: tuple[int, int, int],
+        error: BaseException,
+        first_byte_ns: int = 0,
+        *,
+        is_answered: bool = False,
+    ) -> None:
         """A request that an exception in its task ended: its check has failed, or its user is stopped."""
         if first_byte_ns:  # otherwise it was stopped before it was sent
             self.first_byte_of(name)(first_byte_ns)
         call = Call()
         intended_ns, call.call_ns, call.return_ns = times
-        self.interrupted(name, intended_ns, call, error)
+        self.interrupted(name, intended_ns, call, error, is_answered=is_answered)
 
     @property
     def is_quiet(self) -> bool:

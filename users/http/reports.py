@@ -118,7 +118,7 @@ class RequestReport:
         """The block ended by an exception."""
         recording, self._recording = self._recording, None
         if recording is not None:
-            recording.raised(self._name, self._times, error, first_byte_ns)
+            recording.raised(self._name, self._times, error, first_byte_ns, is_answered=True)
 
 
 class CaughtResponse:

@@ -40,6 +40,13 @@ class ReplyTimeout(RequestFailure):
         super().__init__(f"{violations.MISSING}: nothing came within the timeout")
 
 
+class _GivenUp(ReplyTimeout):
+    """The script's own timeout, such as `gevent.Timeout`, ended the wait."""
+
+    def __init__(self) -> None:
+        RequestFailure.__init__(self, "the script's timeout ended the request")
+
+
 class ConnectionLost(RequestFailure):
     """The connection ended under the request: whether the server acted on it is unknown."""
 

@@ -20,13 +20,14 @@ from collections.abc import Callable
 from time import monotonic_ns
 from typing import Any, Final
 
-from gevent import getcurrent
+from gevent import Timeout, getcurrent
 
 from swarmproof.load.connections.call import Call
 from swarmproof.load.connections.session import Stray
 from swarmproof.load.recording.breakers import breaker_of
-from swarmproof.load.recording.failures import RequestFailure, UserCodeRaised
+from swarmproof.load.recording.failures import RequestFailure, UserCodeRaised, _GivenUp
 from swarmproof.load.recording.statistics import Statistics, Tally, statistics_of
+from swarmproof.load.timing.pace import _end_wait
 from swarmproof.locust_adapter._hidden_failures import fail_afterwards, observe_resend, observe_unfinished_body
 from swarmproof.locust_adapter.listeners import ENDINGS, feeds_statistics, listeners_of
 from swarmproof.records import violations
@@ -179,13 +180,24 @@ class Recording:
             intended_ns = waiting_since_ns(intended_ns, now_ns)
         recorder.latency.cancelled(self.operation(name), intended_ns, max(call_ns, intended_ns), now_ns)
 
-    def interrupted(self, name: str, intended_ns: int, call: Call, error: BaseException, *, call_ns: int = 0) -> None:
-        """A request that an exception ended which is no `RequestFailure`: its user was stopped, or its code raised.
+    def interrupted(
+        self,
+        name: str,
+        intended_ns: int,
+        call: Call,
+        error: BaseException,
+        *,
+        call_ns: int = 0,
+        is_answered: bool = False,
+    ) -> None:
+        """Record a request that ended because its user was stopped, or by the script's timeout or exception.
 
         `call_ns`: when it was sent first, if `call` does not know.
         """
         call_ns = call_ns or call.call_ns
-        if ends_a_user(error):
+        if isinstance(error, Timeout) and not is_answered:
+            self.failed(name, intended_ns, call_ns, _end_wait(), _GivenUp())
+        elif ends_a_user(error):
             if getattr(error, "was_in_body", False):
                 observe_unfinished_body(self.operation(name), monotonic_ns() - call_ns)
             self.cancelled(name, intended_ns, call_ns=call_ns)

@@ -82,6 +82,8 @@ class Pace:
         self._resumed_ns = _NOT_RUNNING
         if self._pause_end_ns:
             self._begin_anew()
+            if self._greenlet is None:  # so that `_end_wait` finds it for the first request too
+                self._follow(getcurrent())
         return self.ready_ns
 
     def pauses(self) -> None:
@@ -193,6 +195,14 @@ class Pace:
         self._pause_end_ns = 0
         self.has_yielded = False
         self._begin_work()
+
+
+def _end_wait() -> int:
+    """The current greenlet has given up a request, so its next one is not late by that wait. Returns the time."""
+    now_ns, pace = monotonic_ns(), getattr(getattr(getcurrent(), "switch_out", None), "__self__", None)
+    if isinstance(pace, Pace):
+        pace.returned(now_ns)
+    return now_ns
 
 
 def _measuring_think_time(locust_sleep: Sleep) -> Sleep:

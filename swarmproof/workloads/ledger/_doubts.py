@@ -51,7 +51,7 @@ _UNDECIDED: Final = {
         "call ref.acknowledge() if the first stores the write, and otherwise ref.refuse()",
     ),
     _UNOBSERVED: (
-        "the block used a client whose response swarmproof cannot see",
+        "swarmproof could not see the response to the write in its block",
         "check the response in the block, and call ref.acknowledge() or ref.unknown()",
     ),
 }

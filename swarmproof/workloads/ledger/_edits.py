@@ -1,13 +1,17 @@
 """The `with ledger.change(...)` and `with ledger.delete(...)` blocks. Their outcomes follow the rules of a write."""
 
 from collections.abc import Hashable, Sequence
+from typing import Final
 
+from swarmproof.protocols._grpc import Code
 from swarmproof.records._entry_values import Values
 from swarmproof.records.ledgers import _UNOBSERVED_EDIT, LedgerLog
 from swarmproof.records.operations import OK
-from swarmproof.workloads.ledger.attempts import Attempt
+from swarmproof.workloads.ledger.attempts import _GRPC_OK, Attempt
 from swarmproof.workloads.ledger.blocks import _OTHER_THREAD
 from swarmproof.workloads.ledger.write import Write, Writer
+
+_NOT_FOUND: Final = {404, 410, _GRPC_OK + Code.NOT_FOUND}
 
 
 class Edit(Write):
@@ -16,7 +20,7 @@ class Edit(Write):
     def __init__(self, writer: Writer, key: object, place: Hashable, values: Values | None) -> None:
         super().__init__(writer, key, place, values)
         # Other errors may follow a partial change. A deletion that found nothing must not excuse a lost write.
-        certain = {412} - set(writer.statuses.acknowledged) | (set() if values is not None else {404, 410})
+        certain = {412} - set(writer.statuses.acknowledged) | (set() if values is not None else _NOT_FOUND)
         self._statuses = writer.statuses._replace(refused={*writer.statuses.refused, *certain})
 
     def __str__(self) -> str:

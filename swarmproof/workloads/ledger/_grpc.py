@@ -41,6 +41,8 @@ class _CallObserver:
         # A copy, because a stream's messages may be taken after its blocks have ended and others have begun.
         self._scope = Scope(list(scope.blocks) if scope else [])
         self._attempt = scope.begin(_GRPC, method.path) if scope else None
+        if self._attempt is not None:
+            self._attempt._is_open = True
 
     def on_request(self, message: bytes) -> None:
         if self._attempt is not None:
@@ -52,6 +54,7 @@ class _CallObserver:
     def on_end(self, rpc: Rpc) -> None:
         if (attempt := self._attempt) is None:
             return
+        attempt._is_open = type(rpc.failure) is Cancelled
         if rpc.failure is None or isinstance(rpc.failure, BadStatus):
             attempt.status = _GRPC_OK + status_of(rpc.failure)[0]
             attempt.peer = _peer_of(rpc.connection._sock)

@@ -63,6 +63,8 @@ class Attempt:
     is_unobserved: bool = False
     #: The script called `failure()` on its response.
     _is_rejected: bool = False
+    #: A gRPC call that is still running, or that the script has left before its status.
+    _is_open: bool = False
 
     @property
     def writes(self) -> bool:

@@ -31,6 +31,7 @@ from swarmproof.workloads.ledger._opaque_clients import CALLS, imported_packages
 from swarmproof.workloads.ledger._read_times import note_block
 from swarmproof.workloads.ledger._wire import observe_sockets
 from swarmproof.workloads.ledger.attempts import (
+    _GRPC,
     _REPEATING,
     Attempt,
     Statuses,
@@ -287,6 +288,9 @@ class Write:
     def _writing(self, block: Block) -> list[Attempt]:
         """A write that was acknowledged on its own does not depend on the writes nested in its block."""
         writing = writing_attempts(block.attempts, self._ref)
+        for one in () if writing else block.attempts:
+            if one.method == _GRPC and self._ref in one.refs and one.is_2xx:  # it may only be named like a read
+                return [Attempt("", one.path, one.depth, {self._ref}, _is_open=True)]
         own = [one for one in writing if one.depth <= block.depth]
         if len(own) < len(writing) and self._identifies(own) and outcome(own, self._statuses) == OK:
             return own
@@ -294,7 +298,7 @@ class Write:
 
     def _cause(self, writing: list[Attempt], raised: type[BaseException] | None) -> str:
         is_stopped, statuses = raised is GreenletExit, self._statuses
-        if raised is None and any(one.is_unobserved for one in writing):
+        if raised is None and any(one.is_unobserved or one._is_open for one in writing):
             return _UNOBSERVED
         if is_stopped and writing and writing[-1].status is None:  # it was interrupted, and has not failed
             writing = writing[:-1]

@@ -230,3 +230,25 @@ def test_without_grpcio_the_user_says_what_to_install(tmp_path):
     command = [sys.executable, "-m", "locust", "-f", script, "--headless", "-t1", "-H", "grpc://127.0.0.1:1"]
     ended = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False, timeout=120)
     assert (ended.returncode, "swarmproof[grpc]" in ended.stderr, "Traceback" in ended.stderr) == (1, True, False)
+
+
+def test_a_call_that_the_script_gives_up_is_a_failure_and_a_plain_cancel_is_none(server, sample):
+    with in_process(GrpcUser, server.host) as (user, told):
+        stub, slow = sample.Stub(user.channel), sample.Wish(delay_s=2)
+        with gevent.Timeout(0.2, False):
+            stub.Echo(slow)
+        overdue, hedged = stub.Echo.future(slow), stub.Echo.future(slow)
+        with pytest.raises(grpc.FutureTimeoutError):
+            overdue.result(timeout=0.05)
+        assert (overdue.cancel(), hedged.cancel()) == (True, True)
+        with raising(StatusCode.DEADLINE_EXCEEDED), user.expect_status(StatusCode.DEADLINE_EXCEEDED):
+            stub.Echo(slow, timeout=0.1)
+    assert (told.good.total(), sorted(told.bad.values())) == (0, [1, 2])
+
+
+def test_a_secret_of_the_metadata_is_hidden_where_the_server_quotes_it(server, sample):
+    key = "correcthorsebattery"
+    with in_process(GrpcUser, server.host) as (user, told), raising(StatusCode.UNAUTHENTICATED):
+        sample.Stub(user.channel).Echo(sample.Wish(code=16, details=f"rejected {key}"), metadata=[("x-api-key", key)])
+    ((_, text),) = told.bad
+    assert ("rejected" in text, key in text) == (True, False)

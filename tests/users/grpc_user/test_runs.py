@@ -251,3 +251,36 @@ def test_a_ledger_on_etcd(run, data, verdict):
     assert (result.verdict, orders.lost > 0, orders.changes > 20) == (verdict, verdict == "invalid", True), (
         result.output
     )
+
+
+UNCONFIRMED = """
+def listed(client):
+    return (reply.key for reply in SampleStub(client.channel).ListKeys(Wish()))
+
+ledgers = {name: Ledger(name, read=listed) for name in ("left", "future", "named", "deleted")}
+
+class Writer(Base):
+    @task
+    def put(self):
+        for ledger in ledgers.values():
+            with ledger.write() as ref:
+                self.stub.Put(Wish(key=ref))
+        # The server confirms each of these, and stores none.
+        with ledgers["left"].write() as ref:
+            next(self.stub.Count(Wish(key=ref, count=2, delay_s=0.2)))
+        with ledgers["future"].write() as ref:
+            future = self.stub.Echo.future(Wish(key=ref, delay_s=0.05))
+        future.result()
+        with ledgers["named"].write() as ref:
+            list(self.stub.ListKeys(Wish(key=ref, count=1)))
+        with ledgers["deleted"].write() as ref:
+            self.stub.Echo(Wish(key=ref))
+        with ledgers["deleted"].delete(ref):
+            self.stub.Echo(Wish(key=ref, code=5))
+"""
+
+
+@pytest.mark.extended
+def test_no_confirmed_write_is_lost_under_a_valid_verdict(run):
+    verdicts = {name: one.verdict for name, one in run(UNCONFIRMED, users=1).ledgers.items()}
+    assert verdicts == {"left": "unknown", "future": "unknown", "named": "unknown", "deleted": "invalid"}

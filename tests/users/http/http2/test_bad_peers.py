@@ -1,9 +1,11 @@
 """A peer that breaks HTTP/2, stalls or leaves gives a named failure, and never a success."""
 
+import time
 from contextlib import contextmanager, suppress
 
 import gevent
 import pytest
+import requests
 from gevent.server import StreamServer
 
 from swarmproof.load.connections._http2 import MAX_MOVES
@@ -12,6 +14,7 @@ from swarmproof.protocols._http2.frames import DATA, END_HEADERS, END_STREAM, HE
 from swarmproof.records import violations
 from swarmproof.records.evidence import Evidence
 from swarmproof.records.recorder import recorder
+from swarmproof.users.http._requests_adapter import Http2Adapter
 from tests.load.in_process import in_process
 from tests.users.http.http2.servers import Http2User
 
@@ -168,3 +171,24 @@ def test_a_stopped_greenlet_leaves_the_connection_to_the_others():
             user.client.get("/")
         assert (user.client.get("/").status_code, len(set(asked))) == (200, 1)
     assert not recorder.violations.examples
+
+
+def test_a_timeout_of_the_script_fails_its_request_and_delays_no_other():
+    with peer(lambda _: [], fine) as (user, _):
+        events = []
+        user.environment.events.request.add_listener(lambda **event: events.append(event))
+        with gevent.Timeout(0.4, False):
+            user.client.get("/hangs")
+        began_s = time.monotonic()
+        user.client.get("/")
+        took_ms = 1000 * (time.monotonic() - began_s)
+    assert [(one["name"], one["exception"] is None) for one in events] == [("/hangs", False), ("/", True)]
+    assert events[1]["response_time"] < took_ms + 200 < events[0]["response_time"] + took_ms
+
+
+def test_a_reader_gets_an_error_for_a_cut_body():
+    with peer(lambda n: [head(n), frame(DATA, 0, n, b"[]"), CLOSE]) as (user, _), requests.Session() as session:
+        session.trust_env = False
+        session.mount("http://", Http2Adapter())
+        with pytest.raises(requests.RequestException):
+            session.get(user.client.base_url, timeout=5)
