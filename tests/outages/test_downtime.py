@@ -118,8 +118,9 @@ def test_each_election_is_reported_once(run: RunDirectory) -> None:
 
 
 def test_a_pause_is_not_cut_short_by_the_timeouts_at_its_start(run: RunDirectory) -> None:
-    load, takes = Load(0, times=[(5.1, 6.7)]), blocked((5.1, 6.7))
-    for at_s in (number / 30 for number in range(600) if not 5.4 <= number / 30 < 6.7):
+    begin_s = 6.1 - Load(0).start_s % 1  # so that it leaves no whole second without a success
+    load, takes = Load(0, times=[(begin_s, begin_s + 1.6)]), blocked((begin_s, begin_s + 1.6))
+    for at_s in (number / 30 for number in range(600) if not 0.3 <= number / 30 - begin_s < 1.6):
         has_timed_out = takes(at_s) > 1 and round(at_s * 30) % 2
         call_ns, return_ns = load.ns(at_s), load.ns(at_s + (1 if has_timed_out else takes(at_s)))
         load.recorder.record("GET /", call_ns, call_ns, return_ns, latency.FAILED if has_timed_out else latency.OK)
