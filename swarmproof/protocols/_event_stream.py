@@ -65,6 +65,14 @@ class EventParser:
             lines = self._whole_lines(data)
         else:
             lines = data.splitlines()
+            if (
+                len(lines) == 2
+                and not lines[1]
+                and data.startswith(b"data: ")
+                and self._data is None
+                and not self._type
+            ):
+                return [_new(Event, (lines[0][6:].decode("utf-8", "replace"), "message", self._id, self._retry))]
         events = []
         pending = self._data
         for line in lines:

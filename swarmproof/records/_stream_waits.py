@@ -68,10 +68,16 @@ class StreamWaits:
 
     def add_wait(self, name: str, waited_ns: int, end_ns: int, outcome: str, *, is_first: bool) -> None:
         """Record one wait."""
-        _limit(self.by_name.get(name))
         second, into_ns = divmod(end_ns, _NS_PER_S)
-        waited_s = waited_ns / _NS_PER_S
-        self._merge(name, WaitKey(second, is_first, outcome, class_of(waited_ns)), waited_s, waited_s, into_ns / 1e9)
+        waited_s, end_s, key = waited_ns / 1e9, into_ns / 1e9, (second, is_first, outcome, class_of(waited_ns))
+        table: Any = self.by_name.get(name)
+        if table is None or (waits := table.get(key)) is None:  # a plain tuple finds its WaitKey, and is made faster
+            _limit(table)
+            self._merge(name, WaitKey(*key), waited_s, waited_s, end_s)
+            return
+        waits.total_s += waited_s
+        waits.longest_s = waited_s if waited_s > waits.longest_s else waits.longest_s
+        waits.end_s = end_s if end_s > waits.end_s else waits.end_s
 
     def add_short(self, name: str, total_ns: int, second: int) -> None:
         """Record the sum of short waits that were answered in one second."""

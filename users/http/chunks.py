@@ -65,6 +65,9 @@ class ChunkedBody:
         """The bytes in `data` if it is nothing but whole chunks, none the last. They are not added to `size_bytes`."""
         if self._in_chunk or self._llhttp is not None:
             return None
+        size, _, rest = data.partition(b"\r\n")
+        if len(rest) > 2 and size == b"%x" % (len(rest) - 2) and rest.endswith(b"\r\n"):
+            return rest[:-2]
         at, pieces = 0, []
         while (line := _SIZE(data, at)) and line[1]:
             start = line.end()

@@ -14,6 +14,7 @@ from gevent import GreenletExit, get_hub, getcurrent
 from gevent.exceptions import ConcurrentObjectUseError
 
 from swarmproof.load.recording.failures import ReplyTimeout, RequestFailure
+from swarmproof.load.timing.pace import _pause_openly
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.records._stream_life import StreamLife
 from swarmproof.users.http.decoding import Decoder, cut_off, decoder_of, pieces
@@ -207,7 +208,7 @@ class Stream:
         if life is not None:
             life.is_awaited = True
         try:
-            self._hub.switch()
+            _pause_openly(self._reader, self._hub)
         except BaseException as error:
             if life is not None:
                 life.interrupt(error)

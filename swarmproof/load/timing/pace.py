@@ -26,6 +26,7 @@ from typing import Any, Final
 
 import gevent
 from gevent import getcurrent
+from greenlet import greenlet as _Greenlet
 
 from swarmproof.load.timing import due_sleep
 from swarmproof.load.timing.own_work import MIN_WORK_NS, work_clock
@@ -48,6 +49,7 @@ _FRAMES: Final = 6
 REFUSED_PAUSE_S: Final = 0.05
 
 _NS_PER_S: Final = 1_000_000_000
+_switch: Final = _Greenlet.switch
 
 
 def _sleep_s() -> float | None:
@@ -195,6 +197,15 @@ class Pace:
         self._pause_end_ns = 0
         self.has_yielded = False
         self._begin_work()
+
+
+def _pause_openly(current: Any, hub: Any) -> None:
+    """As `hub.switch()`, but a task that only waits for one event after another is not inspected each time."""
+    pace = getattr(getattr(current, "switch_out", None), "__self__", None)
+    if type(pace) is Pace and pace._pause_end_ns == _OPEN_END and pace._resumed_ns == _NOT_RUNNING:
+        _switch(hub)
+    else:
+        hub.switch()
 
 
 def _end_wait() -> int:
