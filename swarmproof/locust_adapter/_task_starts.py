@@ -1,25 +1,30 @@
 """Makes Locust's task sets wait for a scheduled start before each task, instead of thinking after it.
 
 Every task set, however nested, runs its tasks through `TaskSet.execute_next_task` and thinks in `TaskSet.wait`.
-Both are replaced while a rate counts tasks. The delay of a start stays on the greenlet until a request takes it.
+Both are replaced while a rate counts tasks. The delay of a start is added to the requests that the task begins before
+any of them has ended. The greenlets and executor jobs that a task starts are part of it.
 """
 
 from collections.abc import Callable
+from dataclasses import dataclass
+from time import monotonic_ns
 from typing import Any, Final
 
 from gevent import GreenletExit, getcurrent
 from locust.exception import StopTest, StopUser
 from locust.user.task import LOCUST_STATE_STOPPING, TaskSet
 
-#: How far the chain of spawning greenlets is followed from a request to its task.
-_ANCESTORS: Final = 4
+from swarmproof.records._lineage import inherit
+
+#: Scripts round response times to milliseconds, so consecutive requests can seem to overlap by this much.
+_ROUNDING_NS: Final = 1_000_000
 
 
 class GreenletSchedule:
     """One user's greenlet on a schedule. Subclasses decide when its tasks start."""
 
     def __init__(self) -> None:
-        #: How late the current task started, until a request has taken that.
+        #: How late the current task started.
         self.lateness_ns = 0
         #: It has entered a task set, whose first task belongs to the same start.
         self.holds_start = False
@@ -30,10 +35,39 @@ class GreenletSchedule:
         raise NotImplementedError
 
     def note_request(self) -> None:
-        """The current task has made a request."""
+        """A task has made its first request."""
+
+    def note_timed_request(self) -> None:
+        """A task has made a request whose response time can show its lateness."""
 
     def note_end(self) -> None:
         """The current task has ended."""
+
+
+@dataclass(slots=True)
+class _Task:
+    user: GreenletSchedule
+    lateness_ns: int
+    has_request: bool = False
+    #: When the first of its timed requests ended; 0 until then.
+    first_end_ns: int = 0
+
+
+@dataclass(slots=True)
+class _Part:
+    """One greenlet's part in a task."""
+
+    task: _Task
+    #: It was started before any request had ended. Its first one is late, even if a quicker one ends before it runs.
+    is_early: bool = False
+    has_ended_request: bool = False
+
+    def lateness_ns(self, began_ns: int) -> int:
+        task = self.task
+        if self.has_ended_request:
+            began_ns += _ROUNDING_NS
+        is_first = self.is_early and not self.has_ended_request
+        return task.lateness_ns if is_first or not task.first_end_ns or began_ns < task.first_end_ns else 0
 
 
 #: Returns None for a user that keeps its own pace.
@@ -49,6 +83,7 @@ def schedule_tasks(enrol: Enrol | None) -> None:
     if _replaced:
         owner.execute_next_task, owner.wait = _replaced.pop("execute"), _replaced.pop("wait")
     if enrol is not None:
+        inherit("task_part", lambda part: _Part(part.task, is_early=bool(part.lateness_ns(monotonic_ns()))))
         _replaced.update(execute=owner.execute_next_task, wait=owner.wait)
         owner.execute_next_task, owner.wait = _on_schedule(owner.execute_next_task, enrol), _unless_between(owner.wait)
 
@@ -65,12 +100,13 @@ def _on_schedule(execute: Callable[[Any], None], enrol: Enrol) -> Callable[[Any]
         try:
             if not user.holds_start:
                 user.wait_for_start()
+                state["task_part"] = _Part(_Task(user, user.lateness_ns))
             # A task set waits too: its `on_start` may send requests, and leave it before any task.
             user.holds_start = isinstance(task, type) and issubclass(task, TaskSet)
             user.is_between_tasks = False
             execute(self)
         except (GreenletExit, StopUser, StopTest):
-            state["scheduled_user"] = None  # the requests of `on_stop` belong to no task
+            state["scheduled_user"] = state["task_part"] = None  # the requests of `on_stop` belong to no task
             raise
         finally:
             user.holds_start, user.is_between_tasks = False, True
@@ -94,27 +130,37 @@ def _unless_between(think: Callable[[Any], None]) -> Callable[[Any], None]:
     return wait
 
 
-def _user_of(greenlet: Any) -> GreenletSchedule | None:
-    for _ in range(_ANCESTORS if _replaced else 0):
-        user: GreenletSchedule | None = getattr(greenlet, "scheduled_user", None)
-        spawner = getattr(greenlet, "spawning_greenlet", None)
-        if user is not None or spawner is None or (greenlet := spawner()) is None:
-            return user
-    return None
+def lateness_ns(began_ns: int = 0) -> int:
+    """Return how late a request of the current greenlet is that began at this time, by default now."""
+    part: _Part | None = getattr(getcurrent(), "task_part", None)
+    return 0 if part is None else part.lateness_ns(began_ns or monotonic_ns())
 
 
-def lateness_ns() -> int:
-    """Return what `take_lateness_ns` would, without taking it."""
-    user = _user_of(getcurrent())
-    return 0 if user is None else user.lateness_ns
-
-
-def take_lateness_ns(greenlet: Any, *, is_timed: bool = True) -> int:
-    """Note a request of this greenlet. Return how late its task started if it is the first timed request, or else 0."""
-    if (user := _user_of(greenlet)) is None:
+def note_request(greenlet: Any, began_ns: int | None) -> int:
+    """Note a request of this greenlet, and return how late it is. `began_ns` is None if it has no response time."""
+    part: _Part | None = getattr(greenlet, "task_part", None)
+    if part is None:
         return 0
-    user.note_request()
-    if not is_timed:
+    if not part.task.has_request:
+        part.task.has_request = True
+        part.task.user.note_request()
+    if began_ns is None:
         return 0
-    late_ns, user.lateness_ns = user.lateness_ns, 0
+    part.task.user.note_timed_request()
+    return part.lateness_ns(began_ns)
+
+
+def note_request_end(greenlet: Any, ended_ns: int) -> None:
+    """A timed request of this greenlet has ended, so those that its task begins afterwards are not late."""
+    part: _Part | None = getattr(greenlet, "task_part", None)
+    if part is not None and part.task.has_request:
+        part.has_ended_request = True
+        part.task.first_end_ns = min(ended_ns, part.task.first_end_ns or ended_ns)
+
+
+def take_lateness_ns(greenlet: Any, took_ns: int | None, ended_ns: int) -> int:
+    """Note a request that is reported after its end, and return how late it was."""
+    late_ns = note_request(greenlet, ended_ns - took_ns if took_ns else None)
+    if took_ns:
+        note_request_end(greenlet, ended_ns)
     return late_ns

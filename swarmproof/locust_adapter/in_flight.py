@@ -29,7 +29,7 @@ from swarmproof.locust_adapter._hidden_failures import (
     was_closed_while_idle,
 )
 from swarmproof.locust_adapter._stock_streams import StockStream, iter_events
-from swarmproof.locust_adapter._task_starts import lateness_ns, take_lateness_ns
+from swarmproof.locust_adapter._task_starts import lateness_ns, note_request, take_lateness_ns
 from swarmproof.records._stream_life import leave_all
 from swarmproof.records.evidence import note_loss
 from swarmproof.records.latency import CANCELLED, FAILED, OK
@@ -95,7 +95,7 @@ def _cancel(greenlet: Any) -> None:
     if request := _in_flight.pop(greenlet, None):
         operation = request.operation()
         recorder.evidence.heard.add(operation)
-        due_ns = request.call_ns - take_lateness_ns(greenlet)
+        due_ns = request.call_ns - note_request(greenlet, request.call_ns)
         recorder.latency.cancelled(operation, due_ns, request.call_ns, time.monotonic_ns())
 
 
@@ -224,9 +224,12 @@ def _record(response: Any, outcome: int, return_ns: int = 0) -> None:
     record_request(operation, int((event["response_time"] or 0) * 1e6), return_ns or time.monotonic_ns(), outcome)
 
 
-def record_request(operation: str, took_ns: int | None, return_ns: int, outcome: int, late_ns: int = 0) -> None:
+def record_request(
+    operation: str, took_ns: int | None, return_ns: int, outcome: int, late_ns: int | None = None
+) -> None:
     """Record a request of a client that does not record its own. `late_ns`: of its task, if that was taken earlier."""
-    late_ns += take_lateness_ns(getcurrent(), is_timed=bool(took_ns))
+    if late_ns is None:
+        late_ns = take_lateness_ns(getcurrent(), took_ns, return_ns)
     recorder.evidence.heard.add(operation)
     getcurrent().last_success = (operation, return_ns) if outcome == OK else None
     if took_ns is None:

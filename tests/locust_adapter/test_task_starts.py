@@ -1,9 +1,12 @@
 """What the schedule of tasks assumes of Locust's task sets."""
 
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from time import monotonic_ns
 from typing import Any
 
 import gevent
+import gevent.event
 import pytest
 from locust import SequentialTaskSet, TaskSet, User
 from locust.env import Environment
@@ -71,15 +74,46 @@ def test_a_wait_inside_a_task_remains() -> None:
     assert run([], 2, lambda user: user.wait()) == ["start", "think"] * 2
 
 
-def test_only_the_first_timed_request_is_late() -> None:
+def request(seen: list[Any], name: str, seconds: float = 0.002) -> None:
+    began_ns = monotonic_ns()
+    if seconds:
+        gevent.sleep(seconds)
+    ended_ns = monotonic_ns()
+    seen.append((name, take_lateness_ns(gevent.getcurrent(), ended_ns - began_ns, ended_ns)))
+
+
+def test_requests_that_begin_before_any_has_ended_are_late() -> None:
     seen: list[Any] = []
 
-    def request(*, is_timed: bool = True) -> None:
-        seen.append(take_lateness_ns(gevent.getcurrent(), is_timed=is_timed))
+    def visit(_: Any) -> None:
+        seen.append(("untimed", take_lateness_ns(gevent.getcurrent(), 0, monotonic_ns())))
+        spawned = [gevent.spawn(request, seen, "instant", 0), gevent.spawn(request, seen, "slow", 0.02)]
+        request(seen, "own")
+        gevent.joinall(spawned)
+        request(seen, "next")
+        gevent.spawn(request, seen, "spawned next").get()
+
+    wanted = {"untimed": 0, "instant": 7, "slow": 7, "own": 7, "next": 0, "spawned next": 0}
+    assert dict(run(seen, 1, visit)[1:]) == wanted
+
+
+def test_a_greenlet_of_an_earlier_task_takes_no_lateness() -> None:
+    seen: list[Any] = []
+    go, beats = gevent.event.Event(), []
 
     def visit(_: Any) -> None:
-        request(is_timed=False)
-        gevent.spawn(request).get()
-        request()
+        if beats:
+            go.set()
+            beats[0].get()
+        request(seen, "visit")
+        beats.append(gevent.spawn(lambda: (go.wait(), request(seen, "beat"))))
 
-    assert run(seen, 1, visit) == ["start", 0, 7, 0]
+    assert run(seen, 2, visit)[:5] == ["start", ("visit", 7), "start", ("beat", 0), ("visit", 7)]
+    gevent.joinall(beats)
+
+
+def test_a_job_belongs_to_the_task_that_submitted_it() -> None:
+    seen: list[Any] = []
+    with ThreadPoolExecutor(1) as executor:
+        run(seen, 2, lambda _: [executor.submit(request, seen, name).result() for name in ("first", "second")])
+    assert seen == ["start", ("first", 7), ("second", 0)] * 2

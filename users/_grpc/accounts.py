@@ -9,7 +9,8 @@ from gevent import getcurrent
 from swarmproof.load.client import BaseClient
 from swarmproof.load.recording.failures import ConnectFailed, _GivenUp
 from swarmproof.load.timing.open_load import OpenPace
-from swarmproof.load.timing.pace import REFUSED_PAUSE_S, _end_wait
+from swarmproof.load.timing.pace import REFUSED_PAUSE_S, Pace, _end_wait
+from swarmproof.locust_adapter._task_starts import note_request, note_request_end
 from swarmproof.records._lineage import lineage
 from swarmproof.records._stream_life import StreamLife
 from swarmproof.records.recorder import recorder
@@ -74,12 +75,15 @@ class LoadAccounts(Accounts):
         if any(getattr(one, "greenlet", None) is current for one in getattr(current, "args", ())):
             raise RuntimeError("this stub is on the channel of another user; make each user's stubs in its on_start")
         pace = next(filter(None, map(self._lanes.get, lineage(current))), self._first).pace
-        return pace.intended() if isinstance(pace, OpenPace) else monotonic_ns()
+        if isinstance(pace, OpenPace):
+            return pace.intended()
+        now_ns = monotonic_ns()
+        return now_ns - note_request(current, now_ns)
 
     def after_start(self) -> None:
         recorder._has_background_calls = True
         if (lane := self._lanes.get(getcurrent())) is not None:
-            lane.pace.returned(monotonic_ns())
+            Pace.returned(lane.pace, monotonic_ns())  # the caller goes on, but for a schedule the call has not ended
             lane.pace.has_yielded = False
 
     def after_wait(self, rpc: Rpc, arrived_ns: int) -> None:
@@ -90,8 +94,10 @@ class LoadAccounts(Accounts):
             pace.returned(arrived_ns if arrived_ns > pace.ready_ns else pace.ready_ns, current)
             if was_not_sent:
                 pace.refused()
-        elif was_not_sent:
-            gevent.sleep(REFUSED_PAUSE_S)
+        else:
+            note_request_end(current, arrived_ns or monotonic_ns())
+            if was_not_sent:
+                gevent.sleep(REFUSED_PAUSE_S)
 
     def perform(self, rpc: Rpc) -> None:
         recording = self._recording

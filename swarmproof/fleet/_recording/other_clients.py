@@ -14,7 +14,7 @@ from locust.runners import MasterRunner
 from swarmproof.fleet._recording.blocked_users import note_activity
 from swarmproof.fleet._recording.name_limit import renamed_error
 from swarmproof.locust_adapter._diversions import was_diverted
-from swarmproof.locust_adapter._task_starts import lateness_ns, take_lateness_ns
+from swarmproof.locust_adapter._task_starts import lateness_ns, note_request, take_lateness_ns
 from swarmproof.locust_adapter.frames import STATISTICS_LISTENER, caught_by_locust
 from swarmproof.locust_adapter.in_flight import mark_reported, record_request, track_stock_clients
 from swarmproof.locust_adapter.statistics import intercept_logging
@@ -72,7 +72,7 @@ class OthersRequests:
         if is_stopped and not in_on_stop and took_ns is not None and response is None:
             # Fired from a `finally`, as `events.request.measure` does: it looks like a success, but had no response.
             since_ns = waiting_since_ns(now_ns - took_ns, now_ns)
-            recorder.latency.cancelled(operation, since_ns - take_lateness_ns(getcurrent()), since_ns, now_ns)
+            recorder.latency.cancelled(operation, since_ns - note_request(getcurrent(), since_ns), since_ns, now_ns)
             recorder.latency.newest = None
             return
         note_loss(getcurrent(), now_ns if exception else None)
@@ -99,14 +99,14 @@ class LoggedRequests:
         method, name = recorder.names.row(method, name)
         caller = _recording_caller(sys._getframe(1))
         shown_ms = response_time
-        if caller in ("", STATISTICS_LISTENER) and (late_ns := lateness_ns()) and _ns(response_time, _NS_PER_MS):
+        took_ns, now_ns = _ns(response_time, _NS_PER_MS), time.monotonic_ns()
+        if caller in ("", STATISTICS_LISTENER) and took_ns and (late_ns := lateness_ns(now_ns - took_ns)):
             shown_ms = float(response_time) + late_ns / _NS_PER_MS  # scripts and the web UI read Locust's table
         self._log_request(method, name, shown_ms, content_length)
         if not caller:
             self._schedule()
-            took_ns = _ns(response_time, _NS_PER_MS)
-            late_ns = take_lateness_ns(getcurrent(), is_timed=bool(took_ns))
-            self._requests.append((f"{method} {name}", took_ns, time.monotonic_ns(), late_ns))
+            late_ns = take_lateness_ns(getcurrent(), took_ns, now_ns)
+            self._requests.append((f"{method} {name}", took_ns, now_ns, late_ns))
 
     def log_error(self, method: Any, name: Any, error: Any) -> None:
         method, row_name = recorder.names.row(method, name)
@@ -170,9 +170,16 @@ def _ns(value: Any, ns_per_unit: float) -> int | None:
     return int(float(value) * ns_per_unit) if is_time else None
 
 
+def _note_if_failed(exception: Any = None, **_: Any) -> None:
+    if exception:
+        note_failure(getcurrent(), time.monotonic_ns())
+
+
 def record_all_requests(environment: Any) -> None:
-    """Start recording the requests of other clients. Does nothing in a master, which has no users."""
-    if not isinstance(environment.runner, MasterRunner):
+    """Start recording the requests of other clients. A master has no users, and only notes failures for groups."""
+    if isinstance(environment.runner, MasterRunner):
+        environment.events.request.add_listener(_note_if_failed)
+    else:
         environment.events.request.add_listener(OthersRequests())
         LoggedRequests(environment.stats)
         track_stock_clients(environment)

@@ -15,7 +15,7 @@ from gevent import get_hub, getcurrent
 from swarmproof.load.timing.arrivals import Arrivals
 from swarmproof.load.timing.open_load import MAX_PER_TURN, OpenLoad, Turn
 from swarmproof.load.timing.pace import Pace
-from swarmproof.locust_adapter._task_starts import GreenletSchedule, take_lateness_ns
+from swarmproof.locust_adapter._task_starts import GreenletSchedule, note_request, note_request_end
 from swarmproof.locust_adapter.users import wait_interruptibly
 from swarmproof.records.evidence import (
     _LATE_UNMEASURED,
@@ -131,22 +131,22 @@ class _Member(GreenletSchedule):
         super().__init__()
         self._load, self._group, self._user = load, group, user
         self._started_ns = 0  # 0 between tasks
-        self._lacks_request = False
 
     def wait(self) -> int:
         return self._load.wait_in(self._group)
 
     def wait_for_start(self) -> None:
         due_ns = wait_interruptibly(self._user, self)
-        self._started_ns, self._lacks_request = monotonic_ns(), True
+        self._started_ns = monotonic_ns()
         self.lateness_ns = self._started_ns - due_ns
         self._group.late_starts += self.lateness_ns > LATE_NS
         recorder.evidence.count_activity(_TASKS_STARTED, 1)
 
     def note_request(self) -> None:
-        if self._lacks_request:
-            self._lacks_request, self._group.has_requests = False, True
-            recorder.evidence.count_activity(_TASKS_WITH_REQUEST, 1)
+        recorder.evidence.count_activity(_TASKS_WITH_REQUEST, 1)
+
+    def note_timed_request(self) -> None:
+        self._group.has_requests = True
 
     def note_end(self) -> None:
         if self._started_ns:
@@ -156,14 +156,18 @@ class _Member(GreenletSchedule):
 
 
 class _TaskPace(Pace):
-    """For swarmproof's clients: a task's first request is as late as the task, and the others follow their replies."""
+    """For swarmproof's clients: a task's first requests are as late as the task, and later ones follow replies."""
 
     __slots__ = ()
 
     def intended(self) -> int:
-        ready_ns = super().intended()
-        late_ns = take_lateness_ns(getcurrent())
-        return monotonic_ns() - late_ns if late_ns else ready_ns
+        ready_ns, now_ns = super().intended(), monotonic_ns()
+        late_ns = note_request(getcurrent(), now_ns)
+        return now_ns - late_ns if late_ns else ready_ns
+
+    def returned(self, return_ns: int, greenlet: Any = None) -> None:
+        note_request_end(getcurrent(), return_ns)
+        super().returned(return_ns, greenlet)
 
     def refused(self) -> None:
         gevent.sleep(0)  # the usual pause would keep the user from its next start

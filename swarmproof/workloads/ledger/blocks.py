@@ -4,12 +4,13 @@ import functools
 import json
 import re
 from collections.abc import Callable
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import Future
 from typing import Any, Final
 from urllib.parse import quote, quote_plus
 
 from gevent import Greenlet, GreenletExit, getcurrent
 
+from swarmproof.records._lineage import Job, Submit, intercept_jobs
 from swarmproof.workloads.ledger.attempts import _MAX_BODY_BYTES, Attempt
 
 #: A shorter ref could occur in an unrelated request by chance.
@@ -155,35 +156,31 @@ def _on_spawn(greenlet: Any) -> None:
             block.greenlets.append(greenlet)
 
 
-def _inheriting(submit: Callable[..., Future[Any]]) -> Callable[..., Future[Any]]:
-    @functools.wraps(submit)
-    def submit_in_blocks(executor: Any, function: Any, /, *arguments: Any, **named: Any) -> Future[Any]:
-        # Removed meanwhile: a thread that the executor starts now will also run the jobs of others.
-        scope = SCOPES.pop(getcurrent(), None)
-        if scope is None:
-            return submit(executor, function, *arguments, **named)
-        blocks = list(scope.blocks)
+def _submit_in_blocks(submit: Submit, function: Job) -> Future[Any]:
+    # Removed meanwhile: a thread that the executor starts now will also run the jobs of others.
+    scope = SCOPES.pop(getcurrent(), None)
+    if scope is None:
+        return submit(function)
+    blocks = list(scope.blocks)
 
-        def run() -> Any:
-            SCOPES[getcurrent()] = Scope(blocks)
-            try:
-                return function(*arguments, **named)
-            finally:
-                SCOPES.pop(getcurrent(), None)
-
+    def run() -> Any:
+        SCOPES[getcurrent()] = Scope(blocks)
         try:
-            job = submit(executor, run)
+            return function()
         finally:
-            SCOPES[getcurrent()] = scope
-        for block in scope.blocks:
-            block.jobs.append(job)
-        return job
+            SCOPES.pop(getcurrent(), None)
 
-    return submit_in_blocks
+    try:
+        job = submit(run)
+    finally:
+        SCOPES[getcurrent()] = scope
+    for block in scope.blocks:
+        block.jobs.append(job)
+    return job
 
 
 @functools.cache
 def follow_spawned_work() -> None:
     """From now on, in this process."""
     Greenlet.add_spawn_callback(_on_spawn)
-    ThreadPoolExecutor.submit = _inheriting(ThreadPoolExecutor.submit)  # type: ignore[method-assign]
+    intercept_jobs(_submit_in_blocks)
