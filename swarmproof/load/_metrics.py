@@ -4,23 +4,30 @@ Importing this module gives a test under plain `locust` a run directory, since i
 """
 
 import contextlib
+import inspect
 import numbers
 import re
+from collections.abc import Callable
 from decimal import Decimal
-from functools import partial
+from functools import cache, partial
 from time import monotonic_ns
 from types import TracebackType
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
-from gevent import Timeout, getcurrent
+from gevent import GreenletExit, getcurrent
+from locust.exception import InterruptTaskSet, StopTest, StopUser
 
 from swarmproof.fleet import extension  # noqa: F401  (attaches itself, and records every test)
-from swarmproof.load.recording.requests import ends_a_user
 from swarmproof.locust_adapter._task_starts import lateness_ns
+from swarmproof.locust_adapter.caught_responses import note_marked_failures
+from swarmproof.locust_adapter.users import note_stopped_users, was_told_to_stop
 from swarmproof.records._distribution import LARGEST
-from swarmproof.records._lineage import last_failure_ns
+from swarmproof.records._group_blocks import CLOCKS, BlockClock
+from swarmproof.records._lineage import inherit, last_failure_ns, lineage
 from swarmproof.records._metrics import BUILT_IN, COMPLETE, FAILED, GROUP, METRIC, TIME, UNFINISHED
 from swarmproof.records.recorder import recorder
+
+_Function = TypeVar("_Function", bound=Callable[..., Any])
 
 _NS_PER_UNIT: Final = {"ns": 1.0, "us": 1e3, "ms": 1e6, "s": 1e9, "min": 60e9, "h": 3600e9}
 #: Names and units are cells of tables and labels of Prometheus.
@@ -79,42 +86,79 @@ class group(contextlib.ContextDecorator):
             self.client.post("/cart")
             self.client.post("/pay")
 
-    The block has failed if it raises, or if a request of its user fails meanwhile. It is unfinished if its user or task
-    is stopped. Neither shortens the group's times. Errors: TypeError or ValueError for an unusable name.
+    The block has failed if it raises, if the script abandons it, or if a request of its user fails meanwhile. It is
+    unfinished if the load ends or ramps down. Neither shortens the group's times. Errors: TypeError or ValueError for
+    an unusable name; TypeError if it decorates a generator or an `async def`.
     """
 
     def __init__(self, name: str) -> None:
         self.name = _checked_name(name)
         recorder.metrics.of_script(name, TIME, GROUP)
-        #: By greenlet, when its open blocks began and how late their task was: users may share one object.
-        self._begun: dict[Any, list[tuple[int, int]]] = {}
+        _observe_scripts()
+        #: By greenlet, its open blocks: users may share one object.
+        self._blocks: dict[Any, list[_Block]] = {}
+
+    def __call__(self, function: _Function) -> _Function:
+        kinds = (inspect.isgeneratorfunction, inspect.iscoroutinefunction, inspect.isasyncgenfunction)
+        if any(is_kind(one) for is_kind in kinds for one in (function, inspect.unwrap(function))):
+            raise TypeError(
+                f"@group cannot time a generator or an async function, whose call returns at once; "
+                f"write `with group({self.name!r}):` in its body"
+            )
+        return super().__call__(function)
 
     def __enter__(self) -> None:
-        greenlet, start = getcurrent(), (monotonic_ns(), lateness_ns())
-        begun = self._begun.setdefault(greenlet, [])
-        recorder.metrics.open_blocks[self, greenlet, len(begun)] = partial(self._record, greenlet, start, UNFINISHED)
-        begun.append(start)
+        self._blocks.setdefault(getcurrent(), []).append(_Block(self.name))
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
-        greenlet = getcurrent()
-        if (begun := self._begun.get(greenlet)) is None:
+        if (blocks := self._blocks.get(getcurrent())) is None:
             return  # an abandoned generator, closed by another greenlet; the end of the test records it
-        start = begun.pop()
-        if not begun:
-            del self._begun[greenlet]
-        if recorder.metrics.open_blocks.pop((self, greenlet, len(begun)), None):
-            is_stopped = error is not None and ends_a_user(error) and not isinstance(error, Timeout)
-            self._record(greenlet, start, COMPLETE if error is None else UNFINISHED if is_stopped else FAILED)
+        block = blocks.pop()
+        if not blocks:
+            del self._blocks[getcurrent()]
+        block.end(error)
 
-    def _record(self, greenlet: Any, start: tuple[int, int], outcome: int) -> None:
-        (begin_ns, late_ns), end_ns = start, monotonic_ns()
+
+class _Block:
+    """One execution of a group."""
+
+    __slots__ = ("_clock", "_lineage", "_name")
+
+    def __init__(self, name: str) -> None:
+        self._name = name
+        self._lineage = tuple(lineage(getcurrent()))  # now, because a spawned greenlet may outlive its user
+        self._clock = BlockClock(lateness_ns())
+        recorder.metrics.open_blocks[self] = partial(self._record, UNFINISHED)
+
+    def end(self, error: BaseException | None) -> None:
+        if recorder.metrics.open_blocks.pop(self, None):
+            self._record(self._outcome(error))
+
+    def _outcome(self, error: BaseException | None) -> int:
+        if error is None or isinstance(error, InterruptTaskSet):  # `interrupt()` is how a task set returns
+            return COMPLETE
+        if isinstance(error, StopTest | SystemExit | KeyboardInterrupt):
+            return UNFINISHED
+        is_stopping = recorder.latency.stopped_ns is not None or any(map(was_told_to_stop, self._lineage))
+        return UNFINISHED if is_stopping and isinstance(error, GreenletExit | StopUser | GeneratorExit) else FAILED
+
+    def _record(self, outcome: int) -> None:
+        end_ns = monotonic_ns()
         if outcome == UNFINISHED:  # how long it takes to stop the users is not the server's time
             end_ns = min(end_ns, recorder.latency.stopped_ns or end_ns)
-        if last_failure_ns(greenlet) > begin_ns:
+        if last_failure_ns(self._lineage[0]) > self._clock.begin_ns:
             outcome = FAILED
-        recorder.metrics.of_script(self.name, TIME, GROUP)[outcome].add(end_ns - begin_ns + late_ns)
+        recorder.metrics.of_script(self._name, TIME, GROUP)[outcome].add(self._clock.close(end_ns))
+
+
+@cache
+def _observe_scripts() -> None:
+    """From the first group on, in this process."""
+    inherit(CLOCKS)
+    note_stopped_users()
+    note_marked_failures()
 
 
 def _checked_name(name: object) -> str:

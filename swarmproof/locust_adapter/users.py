@@ -1,8 +1,11 @@
 """The state, task set and think time of a Locust user."""
 
+import functools
 from collections.abc import Callable
 from typing import Any, Final
 
+from gevent import getcurrent
+from locust import User
 from locust.user.task import LOCUST_STATE_RUNNING, LOCUST_STATE_STOPPING, LOCUST_STATE_WAITING, TaskSet
 
 #: `User.stop` kills a waiting user at once. A running one becomes stopping, and may finish its task.
@@ -20,6 +23,23 @@ def state_of(user: Any) -> str | None:
 
 def set_state(user: Any, state: str) -> None:
     user._state = state
+
+
+def note_stopped_users() -> None:
+    """Mark the greenlets of users that are stopped from outside, as in a ramp-down. Call it once in a process."""
+    stop = User.stop
+
+    @functools.wraps(stop)
+    def noting_stop(self: Any, force: bool = False) -> Any:
+        if self._greenlet not in (None, getcurrent()):
+            self._greenlet.was_told_to_stop = True
+        return stop(self, force)
+
+    User.stop = noting_stop  # type: ignore[method-assign]
+
+
+def was_told_to_stop(greenlet: Any) -> bool:
+    return getattr(greenlet, "was_told_to_stop", False)
 
 
 def wait_interruptibly(user: Any, source: Any) -> Any:

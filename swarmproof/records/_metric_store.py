@@ -19,10 +19,13 @@ from swarmproof.records._metrics import (
     TIME,
     UNFINISHED,
 )
+from swarmproof.records.evidence import BLOCKED_AFTER_S
 from swarmproof.records.latency_pages import Pages, Row
 from swarmproof.redaction import redact
 
 _NOTHING: Final = Distribution().pack()
+#: A healthy block that the end of the load interrupts has hardly ever run for this multiple of the group's p99.
+_HUNG_FACTOR: Final = 2
 _KINDS: Final = (*OF_SCRIPT, *BUILT_IN)
 
 
@@ -67,6 +70,12 @@ class MetricInfo:
     def is_time(self) -> bool:
         return self.unit == TIME
 
+    def hung(self) -> Distribution:
+        """Return the times of the unfinished blocks that had run for much longer than complete ones take."""
+        complete = self.totals[COMPLETE].distribution()
+        usual_s = _HUNG_FACTOR * complete.percentile(99) if complete.count else 0.0
+        return self.totals[UNFINISHED].distribution().above(max(BLOCKED_AFTER_S, usual_s))
+
     def values(self) -> Values:
         """Return those of the whole run."""
         complete, *others = (total.distribution() for total in self.totals)
@@ -83,12 +92,15 @@ class MetricStore:
         self._pages = Pages()
         #: By kind, the values whose names were beyond the limit. Groups count as METRIC.
         self.dropped: Counter[str] = Counter()
+        #: Names that thresholds mention, and of which values were dropped.
+        self.incomplete: set[str] = set()
         #: The seconds [first, end) that have values; None without any.
         self.extent: tuple[int, int] | None = None
 
     def add(self, taken: Mapping[str, Any], shift_s: int = 0) -> None:
         """Add one process's values, whose clock is `shift_s` behind. Errors: ValueError or TypeError if damaged."""
         self.dropped.update({str(kind): int(count) for kind, count in taken.get("dropped", {}).items()})
+        self.incomplete.update(map(str, taken.get("incomplete", ())))
         for name, unit, kind, outcome, seconds in taken.get("series", ()):
             if not (isinstance(name, str) and isinstance(unit, str) and kind in _KINDS and outcome in range(3)):
                 raise ValueError("a metric has an invalid name, unit, kind or outcome")

@@ -37,6 +37,9 @@ UNFINISHED: Final = 2
 MAX_METRICS: Final = 100
 MAX_BUILT_IN_NAMES: Final = 50
 
+#: Names beyond the limit that are remembered until the next `take`: `test_start` comes before the thresholds are known.
+_MAX_REFUSED_NAMES: Final = 10_000
+
 #: Values that wait until they are counted: enough for numpy to pay, and too few to pause the users noticeably.
 _BATCH: Final = 4096
 #: If nobody takes the values of a series, as outside a test, its oldest seconds are merged.
@@ -105,6 +108,7 @@ class MetricRecorder:
         self._names_by_kind: Counter[str] = Counter()
         self._overflows = {kind: _Overflow(kind) for kind in (*BUILT_IN, METRIC)}
         self._taken: list[list[Any]] = []
+        self._refused: set[str] = set()
         #: For each group's block that is running, the function that records it as unfinished.
         self.open_blocks: dict[object, Callable[[], None]] = {}
 
@@ -118,6 +122,8 @@ class MetricRecorder:
         if found is None:
             outcomes = (COMPLETE, FAILED, UNFINISHED) if kind == GROUP else (COMPLETE,)
             if len(self._of_script) >= MAX_METRICS and not self._is_protected(name):
+                if len(self._refused) < _MAX_REFUSED_NAMES:
+                    self._refused.add(name)
                 return (self._overflows[METRIC],) * len(outcomes)
             found = self._of_script[name] = tuple(Series(name, unit, kind, outcome) for outcome in outcomes)
         elif found[0].kind != kind or found[0].unit != unit:
@@ -145,7 +151,10 @@ class MetricRecorder:
         dropped = {kind: overflow.dropped for kind, overflow in self._overflows.items() if overflow.dropped}
         for kind in dropped:
             self._overflows[kind].dropped = 0
-        return {"series": series, "dropped": dropped} if series or dropped else {}
+        refused, self._refused = self._refused, set()
+        incomplete = [redact(name) for name in refused if self._is_protected(name)] if METRIC in dropped else []
+        taken = {"series": series, "dropped": dropped} | ({"incomplete": incomplete} if incomplete else {})
+        return taken if series or dropped else {}
 
     def _register(self, name: str, unit: str) -> Series:
         kind = next((kind for kind in BUILT_IN if name == kind or name.startswith(f"{kind} ")), METRIC)

@@ -89,7 +89,6 @@ class Recorder:
         self.run.prepare()
         self.keep_events(self.run, process)
         self.latency.reset()
-        self.metrics.take()
         self.evidence = Evidence()
         self.offered.set(0, 0, 0)
         self.think_ns = 0

@@ -57,9 +57,12 @@ def compared_metrics(a: LatencyStore, b: LatencyStore) -> tuple[list[MetricPair]
         ours, theirs = info.values(), other.values()
         figures = []
         for name in _OF_TIMES if info.is_time else _OF_NUMBERS:
-            first, second = (values.figure(PERCENTILES.get(name, name)) for values in (ours, theirs))
+            # As for an upper limit: a group whose slow blocks now fail has not become faster.
+            first, second = (
+                values.figure(PERCENTILES.get(name, name), is_upper_limit=True) for values in (ours, theirs)
+            )
             ratio = round(second / first, 4) if first is not None and second is not None and first > 0 else None
-            says = _ranked(*(metric_stretches(store, info.name, name) for store in (a, b)))
+            says = _ranked(*(metric_stretches(store, info.name, name, is_upper_limit=True) for store in (a, b)))
             figures.append(Figure(name, first, second, ratio, says))
         counts, failed = [ours.complete.count, theirs.complete.count], [ours.failed, theirs.failed]
         pairs.append(MetricPair(info.name, label(info), info.is_time, info.name in brief, counts, failed, figures))

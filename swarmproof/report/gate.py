@@ -17,7 +17,7 @@ from typing import Any, Final
 
 from swarmproof.exit_codes import EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.judge._rules import FAILED_REQUESTS, NOTED
-from swarmproof.judge.checks._limit_names import find_metric, why_unusable
+from swarmproof.judge.checks._limit_names import find_metric, why_hangs_may_fail, why_unusable
 from swarmproof.judge.checks.limits import (
     PERCENTILES,
     RECOVERY,
@@ -235,7 +235,12 @@ def _judge_metric(change: Change, wanted: str, stores: Sequence[LatencyStore]) -
     if change.metric in PERCENTILES and sizes[1] < least:
         whole[1] = None
     needed = f"each run needs {LEAST_STRETCHES} intervals of {LEAST_STRETCH_S} s with {some(least, 'value')} each"
-    return _decide(change, whole, parts, needed, sizes=sizes, is_time=infos[0].is_time)
+    found = _decide(change, whole, parts, needed, sizes=sizes, is_time=infos[0].is_time)
+    if found.outcome == KEPT and change.metric == "fail_ratio":
+        base = found.base or 0.0
+        if why := why_hangs_may_fail(infos[1], infos[1].values(), lambda share: not change.exceeded(base, share)):
+            return replace(found, outcome=UNKNOWN, text=f"{found.text}; {why}")
+    return found
 
 
 def _decide(

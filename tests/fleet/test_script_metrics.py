@@ -171,6 +171,7 @@ class Worker(locust.User):
 def test_a_block_that_hangs_or_raises_passes_no_limit(tmp_path: Path) -> None:
     (script := tmp_path / "hangs.py").write_text(HANGS)
     wanted = {"p95{job} < 1s": None, "max{job} < 1s": False, "p95{raises} < 1s": False, "max{background} < 9s": False}
+    wanted |= {"fail_ratio{job} < 0.1%": None, "fail_ratio{job} < 1%": True, "fail_ratio{raises} < 1%": False}
     code, output = locust(tmp_path, "-u", "1", "-t", "4s", "--threshold", ";".join(wanted), script=script)
     assert code != 0, output
     assert outcomes(latest(tmp_path)) == wanted
@@ -231,3 +232,61 @@ def test_the_live_page_prometheus_and_the_report_show_metrics(tmp_path: Path, ho
     assert samples["swarmproof_metric_count", "", MARKUP] == len(logged[MARKUP])
     assert samples["swarmproof_metric_sum", "queue wait", "seconds"] == pytest.approx(sum(logged["queue wait"]) / 1000)
     assert samples["swarmproof_group_blocks_total", "failed", "search"] == len(logged["search failed"])
+
+
+LISTENERS = """
+import gevent, locust
+from swarmproof import Metric
+
+@locust.events.test_start.add_listener
+def start(environment, **_):
+    Metric("start").add(999)
+    environment.events.test_stop.add_listener(lambda **_: Metric("stop").add(999))
+    if not isinstance(environment.runner, locust.runners.WorkerRunner):
+        gevent.spawn_later(0.2, Metric("depth").add, 999)
+
+class Visitor(locust.HttpUser):
+    wait_time = locust.constant(0.2)
+
+    @locust.task
+    def visit(self):
+        self.client.get("/slow")
+        Metric("depth").add(1)
+"""
+
+
+@extended
+@pytest.mark.parametrize("workers", [0, 2])
+def test_values_of_the_master_and_of_listeners_count(tmp_path: Path, host: str, workers: int) -> None:
+    (script := tmp_path / "listeners.py").write_text(LISTENERS)
+    processes = ("--processes", str(workers)) if workers else ()
+    load = ("-H", host, "-u", "2", "-r", "2", "-t", "2s", "--threshold", "max{depth} < 10", *processes)
+    _, output = locust(tmp_path, *load, script=script)
+    assert outcomes(latest(tmp_path)) == {"max{depth} < 10": False}, output
+    counts = {info.name: info.counts[0] for info in read_contents(latest(tmp_path)).latency.metrics.all()}
+    assert (counts["start"], counts["stop"]) == (workers + 1, workers + 1)
+
+
+PACED = """
+import gevent, locust
+from swarmproof import FastHttpUser, group
+
+class Visitor(FastHttpUser):
+    @locust.task
+    def visit(self):
+        with group("visit"):
+            self.client.get("/slow")
+            self.client.get("/slow")
+            gevent.joinall([gevent.spawn(self.client.get, "/slow") for _ in range(2)])
+"""
+
+
+@extended
+@pytest.mark.parametrize(("rate", "holds"), [("2", True), ("2000", False)])
+def test_a_group_has_the_lateness_of_requests_but_not_the_waits_for_them(
+    tmp_path: Path, host: str, rate: str, holds: bool
+) -> None:
+    (script := tmp_path / "paced.py").write_text(PACED)
+    limit = "max{visit} < 700ms"
+    _, output = locust(tmp_path, "-H", host, "-u", "1", "-t", "4s", "--rate", rate, "--threshold", limit, script=script)
+    assert outcomes(latest(tmp_path)) == {limit: holds}, output

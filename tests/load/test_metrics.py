@@ -1,15 +1,23 @@
 """What `Metric` and `group` accept and refuse."""
 
+import contextlib
 import math
+from concurrent.futures import ThreadPoolExecutor
 from decimal import Decimal
 from fractions import Fraction
+from time import monotonic_ns
 from typing import Any
 
 import gevent
+import gevent.pool
 import numpy as np
 import pytest
-from locust.exception import RescheduleTask, StopUser
+from locust import User
+from locust.clients import HttpSession
+from locust.env import Environment
+from locust.exception import InterruptTaskSet, RescheduleTask, StopTest, StopUser
 
+from swarmproof.records._lineage import note_failure
 from swarmproof.records._metric_store import MetricStore
 from swarmproof.records._metrics import MetricRecorder
 from swarmproof.records.recorder import recorder
@@ -21,6 +29,7 @@ def api(monkeypatch: pytest.MonkeyPatch) -> Any:
 
     monkeypatch.setattr(claims, "_records_every_test", claims._records_every_test)  # the import sets it
     monkeypatch.setattr(recorder, "metrics", MetricRecorder())
+    monkeypatch.setattr(recorder.latency, "stopped_ns", None)
     from swarmproof.load import _metrics
 
     return _metrics
@@ -57,9 +66,11 @@ def test_an_unusable_name_is_refused(api: Any, name: Any) -> None:
     [
         (AssertionError, [0, 1, 0]),
         (gevent.Timeout, [0, 1, 0]),
-        (gevent.GreenletExit, [0, 0, 1]),
-        (StopUser, [0, 0, 1]),
-        (RescheduleTask, [0, 0, 1]),
+        (gevent.GreenletExit, [0, 1, 0]),
+        (StopUser, [0, 1, 0]),
+        (RescheduleTask, [0, 1, 0]),
+        (InterruptTaskSet, [1, 0, 0]),
+        (StopTest, [0, 0, 1]),
     ],
 )
 def test_an_exception_passes_through_and_decides_the_outcome(api: Any, error: Any, wanted: list[int]) -> None:
@@ -67,3 +78,75 @@ def test_an_exception_passes_through_and_decides_the_outcome(api: Any, error: An
         raise error
     assert counts() == {"outer": [1, 0, 0], "inner": wanted}
     assert not recorder.metrics.open_blocks
+
+
+def test_a_ramp_down_leaves_blocks_unfinished(api: Any) -> None:
+    entered = gevent.pool.Group()
+
+    @api.group("waits")
+    def wait() -> None:
+        gevent.sleep(100)
+
+    class Visitor(User):
+        tasks = (lambda _: (entered.spawn(wait), wait()),)
+
+        def on_stop(self) -> None:
+            entered.kill()
+
+    user = Visitor(Environment())
+    user.start(gevent.pool.Group())
+    with gevent.Timeout(10):
+        while len(recorder.metrics.open_blocks) < 2:
+            gevent.sleep(0)
+    user.stop(force=True)
+    assert counts() == {"waits": [0, 0, 2]}
+
+
+def test_a_function_that_returns_before_its_work_is_refused(api: Any) -> None:
+    def generator() -> Any:
+        yield
+
+    async def coroutine() -> None:
+        pass
+
+    async def both() -> Any:
+        yield
+
+    for function in (generator, coroutine, both, contextlib.contextmanager(generator)):
+        with pytest.raises(TypeError):
+            api.group("x")(function)
+
+
+def test_a_shared_executor_fails_the_group_that_submitted_the_job(api: Any) -> None:
+    with ThreadPoolExecutor(1) as executor:
+
+        @api.group("bad")
+        def bad() -> None:
+            executor.submit(lambda: note_failure(gevent.getcurrent(), monotonic_ns())).result()
+
+        @api.group("good")
+        def good() -> None:
+            executor.submit(int).result()  # starts the thread
+            other.get()
+
+        first, other = gevent.spawn(good), gevent.spawn(bad)
+        first.get(timeout=10)
+    assert counts() == {"good": [1, 0, 0], "bad": [0, 1, 0]}
+
+
+def test_a_group_inside_a_caught_response_sees_its_failure(api: Any) -> None:
+    session = HttpSession("http://127.0.0.1:0", Environment().events.request, None)
+    with session.get("/", catch_response=True) as response, api.group("check"):
+        response.failure("wrong")
+    assert counts() == {"check": [0, 1, 0]}
+
+
+def test_values_that_were_dropped_before_the_thresholds_were_known_are_reported(api: Any) -> None:
+    protected: list[str] = []
+    recorder.metrics = MetricRecorder(protected.__contains__)
+    for number in range(102):
+        api.Metric(f"m{number}").add(1)
+    protected += ["m0", "m101"]
+    store = MetricStore()
+    store.add(recorder.metrics.take())
+    assert store.incomplete == {"m101"}

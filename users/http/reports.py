@@ -4,9 +4,10 @@ from collections.abc import Callable
 from time import monotonic_ns
 from typing import Any
 
-from gevent import GreenletExit
+from gevent import GreenletExit, getcurrent
 from locust.exception import CatchResponseError, LocustError, ResponseError, StopUser
 
+from swarmproof.records._lineage import note_failure
 from swarmproof.records._stream_life import StreamLife
 from swarmproof.records.recorder import recorder
 from swarmproof.users.http.recording import HttpRecording, epoch_s
@@ -191,6 +192,7 @@ class CaughtResponse:
         if not self._entered:
             raise LocustError(_WITHOUT_BLOCK.format("failure(...)"))
         self._manual_result = exc if isinstance(exc, Exception) else CatchResponseError(exc)
+        note_failure(getcurrent(), monotonic_ns())  # for a group inside the block
 
     def raise_for_status(self) -> None:
         """Raise the exception set by `failure`, or else `error`, unless `success` was called."""

@@ -11,7 +11,6 @@ import socket
 import sys
 import time
 from collections.abc import Iterator
-from functools import partial
 from typing import Any, Final
 
 import gevent
@@ -29,10 +28,10 @@ from swarmproof.fleet._recording.pending_checks import PendingChecks
 from swarmproof.fleet._recording.script_exceptions import watch_user_code
 from swarmproof.fleet._recording.user_records import Loading
 from swarmproof.locust_adapter.in_flight import cancel_remaining
-from swarmproof.locust_adapter.listeners import prepend_listener
+from swarmproof.locust_adapter.listeners import listeners_of, prepend_listener
 from swarmproof.locust_adapter.runners import send_report
 from swarmproof.records.clock import read_clock
-from swarmproof.records.latency import LatencyLog
+from swarmproof.records.latency import Delta, LatencyLog
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run_directory import RunDirectory
 
@@ -57,6 +56,7 @@ class RunExtension:
         self._blocked = BlockedUsers(environment.runner)
         self._pending_checks = PendingChecks()
         self._observes_users = self._is_exiting = False
+        self._recorded_run: RunDirectory | None = None
         #: Whether the current test is recorded; a plain load test is not.
         self.is_recording = False
 
@@ -75,7 +75,7 @@ class RunExtension:
         if self.loading:
             StopFromTask(self.environment.runner)
         # This runs first, so that exceptions in other listeners count for the new test and not for the previous one.
-        prepend_listener(events.test_start, lambda **_: listener_errors.write_to(None))
+        prepend_listener(events.test_start, self._before_test_start)
         events.test_start.add_listener(self._on_test_start)
         events.test_stopping.add_listener(self._on_test_stopping)
         events.test_stop.add_listener(self._on_test_stop)
@@ -94,6 +94,9 @@ class RunExtension:
         """Do one second's work, in parts (see `time_slices`). If it is abandoned, the next tick does the rest."""
         raise NotImplementedError
 
+    def _add(self, delta: Delta) -> None:
+        """Add records of this process to the live figures, if it keeps any."""
+
     def _end(self) -> None:
         """Finish the test, after its last tick."""
 
@@ -101,6 +104,15 @@ class RunExtension:
         """Clean up before the process exits."""
 
     # Locust's events.
+
+    def _before_test_start(self, **_: Any) -> None:
+        listener_errors.write_to(None)
+        recorder.metrics.take()  # added between tests; those of the script's `test_start` listeners count
+        recorder.latency.stopped_ns = None
+
+    def _after_test_stop(self, **_: Any) -> None:
+        """Listeners that the script added after ours may have added values."""
+        self._write_metrics()
 
     def _on_test_start(self, **_: Any) -> None:
         take_pauses_now()
@@ -112,12 +124,15 @@ class RunExtension:
                 recorder.warming_up = self._is_warming_up
                 self._blocked = BlockedUsers(self.environment.runner)
                 self._inspector = gevent.spawn(self._inspect_forever)
-            if run := recorder.run or getattr(self, "run", None):
-                listener_errors.write_to(partial(self._write_evidence, run))
+        self._recorded_run = (recorder.run or getattr(self, "run", None)) if self.is_recording else None
+        if run := self._recorded_run:
+            listener_errors.write_to(lambda evidence: self._write_apart(run, {"evidence": evidence}))
 
     def _on_test_stopping(self, **_: Any) -> None:
         """Mark the end of the load when the users are told to stop, however long they then take."""
         background_errors.forgive_recent()
+        listeners = listeners_of(self.environment.events.test_stop)
+        listeners[:] = [*(one for one in listeners if one != self._after_test_stop), self._after_test_stop]
         if self.loading:
             self.loading.stopping(time.monotonic_ns())
         if self._inspector is not None:
@@ -143,8 +158,8 @@ class RunExtension:
         if self.loading:
             self.loading.busy_poll.stop()
             cancel_remaining()
-            recorder.metrics.end_blocks()
             self._blocked.finish()
+        recorder.metrics.end_blocks()
         at_once(self._tick())  # no replies are left to read, and a shutdown must not interrupt this
         if self.loading:
             self.loading.stop()
@@ -170,14 +185,21 @@ class RunExtension:
             with contextlib.suppress(RPCError):  # the master is gone, or will count this worker as lost
                 send_report(self.environment.runner)
 
-    def _write_evidence(self, run: RunDirectory, evidence: dict[str, Any]) -> None:
+    def _write_metrics(self) -> None:
+        """Write the script's values while the recorder is not running, which in a master it never is."""
+        if self._recorded_run and not recorder.run and (metrics := recorder.metrics.take()):
+            self._write_apart(self._recorded_run, {"metrics": metrics, "warm_up": self._is_warming_up})
+
+    def _write_apart(self, run: RunDirectory, entries: dict[str, Any]) -> None:
         """Add to the records of a run without the recorder."""
         if not run.latency_dir.is_dir():
             return  # a remote worker has removed its temporary directory
         process = f"listeners-{socket.gethostname()}-{os.getpid()}"
         log = LatencyLog(run.latency_dir / f"{process}.msgpack", process)
-        log.append({"clock": read_clock(), "operations": {}, "evidence": evidence})
+        log.append(delta := {"clock": read_clock(), "operations": {}} | entries)
         log.close()
+        if "metrics" in delta:
+            self._add(delta)
         self._report()
 
     def _on_reset_stats(self, **_: Any) -> None:
@@ -193,6 +215,7 @@ class RunExtension:
 
     def _on_spawned(self, **_: Any) -> None:
         """End the warm-up. Its records are marked but kept, because the correctness checks need them."""
+        self._write_metrics()
         if self.loading and recorder.warming_up:
             recorder.gather()
             self.loading.flush()

@@ -203,6 +203,7 @@ class Commander(RunExtension):
             self.health.add("standalone", self.loading.probe.take())
             self.offered.add(recorder.offered.take())
             yield
+        self._write_metrics()
         if self._progress:
             line = yield from progress_line(
                 self.environment.runner,

@@ -56,8 +56,7 @@ class NameLimit:
         limit, protected = int(own_option(options, "max_names", MAX_NAMES)), getattr(options, "run_protected_names", ())
         if isinstance(runner, MasterRunner):
             self._of_fleet = RequestNames(FLEET_FACTOR * limit, protected, _warn)
-        else:
-            recorder.names = RequestNames(limit, protected, _warn)
+        recorder.names = RequestNames(limit, protected, _warn)
 
     def _on_worker_report(self, data: dict[str, Any], **_: Any) -> None:
         if not self._environment.swarmproof.is_recording:

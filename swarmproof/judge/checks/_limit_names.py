@@ -1,9 +1,9 @@
 """What the name in a limit's braces refers to: a request, or a metric or group. `compare --fail-if` uses it too."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Final
 
-from swarmproof.records._metric_store import MetricInfo
+from swarmproof.records._metric_store import MetricInfo, Values
 from swarmproof.records._metrics import BUILT_IN, GROUP
 from swarmproof.records.latency import LatencyStore
 
@@ -37,6 +37,15 @@ def find_metric(store: LatencyStore, wanted: str | None) -> MetricInfo | None:
     return None if is_shadowed else info
 
 
+def why_hangs_may_fail(info: MetricInfo, values: Values, holds: Callable[[float], bool]) -> str:
+    """Return why a group's `fail_ratio` is unknown: it would miss its limit if the hanging blocks failed; else ""."""
+    hung = info.hung()
+    count = min(hung.count, values.unfinished)
+    if not count or holds((values.failed + count) / (values.complete.count + values.failed + count)):
+        return ""
+    return f"{count} of its blocks had neither completed nor failed after up to {hung.maximum:.1f} s"
+
+
 def why_unusable(store: LatencyStore, wanted: str, info: MetricInfo, figure: str) -> str:
     """Return why this figure of the metric that `wanted` names cannot be evaluated, with a remedy; "" if it can."""
     if request := find_operation(store.operations(), wanted):
@@ -44,6 +53,8 @@ def why_unusable(store: LatencyStore, wanted: str, info: MetricInfo, figure: str
             f"{wanted} names both a {info.kind} and the request {request}; "
             f"write {{{METRIC_PREFIX}{wanted}}} or {{{REQUEST_PREFIX}{wanted}}}"
         )
+    if info.name in store.metrics.incomplete:
+        return f"values of {info.name} were dropped, because the script has too many metrics; use fewer names"
     if info.is_mixed:
         return f"{info.name} was recorded with different units or kinds"
     if figure == "unknown_ratio" or (figure == "fail_ratio" and info.kind != GROUP):

@@ -111,10 +111,19 @@ class Limit:
 
     def show(self, measured: float, store: LatencyStore | None = None) -> str:
         """Describe the measured value beside the limit. `store` tells whether it is that of a metric."""
-        value = f"{measured / _UNITS[self.unit]:.4g}{self.unit or ''}"
+        value = f"{self._rounded(measured)}{self.unit or ''}"
         is_time = self.metric not in _NOT_TIMES and not (store and find_metric(store, self.operation))
         seconds = " (in seconds)" if self.unit is None and is_time else ""
         return f"{self.left} is {value}, the limit is {self.right}{seconds}"
+
+    def _rounded(self, measured: float) -> str:
+        """Return four digits in the limit's unit, or as many as show on which side of the limit the value is."""
+        number, bound = (float(f"{one / _UNITS[self.unit]:.15g}") for one in (measured, self.value))
+        candidates = (float(f"{number:.{digits}g}") for digits in range(4, 16))
+        shown = next(
+            (one for one in candidates if (one < bound, one > bound) == (number < bound, number > bound)), number
+        )
+        return f"{shown:.15g}"
 
     def __str__(self) -> str:
         return f"{self.left} {self.right}"
@@ -142,8 +151,12 @@ def _misfit(limit: Limit) -> str:
             other = "'fail_ratio < 5%' limits a share" if limit.unit == "%" else "'p99 < 100ms' limits a time"
             return f"rate is in requests per second; write it as {number:g}/s ({other})"
     elif limit.unit in ("%", "/s"):
-        of_metric = f", or as {number:g} for a metric that is not a time" if limit.operation else ""
-        return f"{limit.metric} is a time; write it as {number:g}ms or {number:g}s{of_metric}"
+        if limit.operation:
+            return (
+                f"this limit cannot be in {limit.unit}; write {number:g} for a metric, whatever its unit's label, "
+                f"or {number:g}ms or {number:g}s for a time"
+            )
+        return f"{limit.metric} is a time; write it as {number:g}ms or {number:g}s"
     return ""
 
 

@@ -33,7 +33,8 @@ def check(case: Case) -> Check | None:
         by_kind[kind] = by_kind.get(kind, 0) + count
     broken = {kind: count for kind, count in by_kind.items() if kind not in INFORMATIONAL and count}
     told = {kind: count for kind, count in by_kind.items() if kind in INFORMATIONAL and count}
-    checked, failed, accepted, of_others = _answered(case)
+    checked, failed, (accepted, rejected, unknown) = _answered(case)
+    of_others = accepted + rejected + unknown
     unanswered, waited = _waiting(case)
     # Each violation is of a reply that came, but for those that are of one that did not.
     came = checked + sum(count for kind, count in by_kind.items() if kind != MISSING)
@@ -75,29 +76,28 @@ def check(case: Case) -> Check | None:
     said = [f"{grouped(checked)} replies matched their requests{late}{besides}"] if checked else []
     if accepted:
         said.append(f"{grouped(accepted)} responses passed their clients' checks")
-        if of_others > accepted:
-            said.append(f"{plural(of_others - accepted, 'request')} failed, which is not a protocol violation")
+        if rejected:
+            said.append(f"{plural(rejected, 'request')} failed, which is not a protocol violation")
     return answer(VALID, f"{'; '.join(said)}{waited}", evidence)
 
 
-def _answered(case: Case) -> tuple[int, int, int, int]:
+def _answered(case: Case) -> tuple[int, int, list[int]]:
     """How many replies were parsed and compared and were right, and how many such requests failed; how many requests
-    others' clients took for good, of how many.
+    of other clients succeeded, failed and have an unknown outcome.
 
     A connection that was made is no reply, and neither is a message that could be sent.
     """
     latency = case.latency
     from_history = int(np.count_nonzero((case.history.status == STATUS_OK) & ~case.history.final))
     if latency is None:
-        return from_history, 0, 0, 0
+        return from_history, 0, [0, 0, 0]
     known = latency.evidence
     names = [name for name in latency.operations() if name in known.heard or not name.endswith(_CONNECT)]
     ended = {name: latency.outcomes(name) for name in names}
     others = [ended[name] for name in ended if name in known.heard]
     own = [outcomes for name, outcomes in ended.items() if name not in known.heard | known.one_way]
     checked, failed = (sum(outcomes[which] for outcomes in own) for which in (0, 1))
-    good, asked = sum(good for good, *_ in others), sum(sum(three) for *three, _ in others)
-    return max(checked, from_history), failed, good, asked
+    return max(checked, from_history), failed, [sum(outcomes[which] for outcomes in others) for which in range(3)]
 
 
 def _waiting(case: Case) -> tuple[int, str]:

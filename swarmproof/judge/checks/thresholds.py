@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 from swarmproof.judge._rules import WEAK_THRESHOLD
-from swarmproof.judge.checks._limit_names import find_metric
+from swarmproof.judge.checks._limit_names import bare_name, find_metric, why_hangs_may_fail
 from swarmproof.judge.checks._stream_limits import why_streams_are_missing
 from swarmproof.judge.checks._weak_limits import allows_any_share, why_weak
 from swarmproof.judge.checks.hidden_waits import hidden_wait, why_undecided
@@ -100,6 +100,12 @@ def _why_unknown(case: "Case", limit: Limit, *, holds: bool) -> str:
     if holds and limit.metric == RECOVERY:
         return _why_recovery_is_unknown(case, limit)
     samples = _samples(case, limit)
+    info = find_metric(samples[0], limit.operation) if samples else None
+    if holds and info and samples and limit.metric == "fail_ratio":
+        store, stretches = samples
+        if limit.window_s:  # hanging blocks are recorded when the load ends
+            stretches = [(max(start, int(store.span().end_s) - limit.window_s), end) for start, end in stretches]
+        return why_hangs_may_fail(info, store.metrics.values(info.name, stretches), limit.holds)
     if holds:
         return why_undecided(case, limit) or (why_streams_are_missing(samples[0], limit, samples[1]) if samples else "")
     return _why_inapplicable(samples[0], limit) if samples else ""
@@ -134,9 +140,18 @@ def _evaluate(case: "Case", limit: Limit) -> tuple[float | None, bool, str]:
         return _recovery(case, limit)
     measured = _measure(case, limit)
     if measured is None:
-        return None, False, f"{limit.left} was not measured{_incomplete(case, limit)}"
+        return None, False, f"{limit.left} was not measured{_incomplete(case, limit)}{_who_measures(case, limit)}"
     remark = _left_out(case, limit) + _incomplete(case, limit)
     return measured, limit.holds(measured), limit.show(measured, case.latency) + remark
+
+
+def _who_measures(case: "Case", limit: Limit) -> str:
+    """Say that Locust's clients lack the built-in metric that the limit names, if they sent requests."""
+    name = bare_name(limit.operation or "")
+    is_of_our_client = name in ("connect", "tls") or name.startswith("first byte ")
+    if not (is_of_our_client and case.latency and case.latency.evidence.heard):
+        return ""
+    return " (Locust's own clients do not record it; use swarmproof's FastHttpUser)"
 
 
 def _incomplete(case: "Case", limit: Limit) -> str:

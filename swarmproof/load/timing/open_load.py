@@ -23,6 +23,7 @@ from swarmproof.load.timing.due_timer import DueTimer
 from swarmproof.load.timing.own_work import MIN_WORK_NS
 from swarmproof.load.timing.pace import Pace
 from swarmproof.locust_adapter.users import wait_interruptibly
+from swarmproof.records._group_blocks import current_clocks
 from swarmproof.records.rates import parse_stages
 from swarmproof.records.recorder import recorder
 
@@ -41,6 +42,9 @@ _NS_PER_S: Final = 1_000_000_000
 
 _OPTIONS: Final = ("rate", "rate_counts", "arrivals", "max_lateness", "arrivals_seed")
 options.offer(*_OPTIONS)
+
+#: Empty unless a script's group is running, so that other requests pay nothing for groups.
+_open_blocks: Final = recorder.metrics.open_blocks
 
 #: What one who waits is called with: the time that its request is due.
 Go = Callable[[int], None]
@@ -193,7 +197,16 @@ class OpenPace(Pace):
             self._end_work()
         due_ns = self._held_ns or self._next()
         self._held_ns = 0
+        if _open_blocks:
+            for clock in current_clocks():
+                clock.note_request(due_ns)
         return due_ns
+
+    def returned(self, return_ns: int, greenlet: Any = None) -> None:
+        if _open_blocks:
+            for clock in current_clocks():
+                clock.note_reply()
+        Pace.returned(self, return_ns, greenlet)
 
     def pauses(self) -> None:
         if self._held_ns:  # without an arrival there is nothing that a pause could change
@@ -222,7 +235,14 @@ class OpenPace(Pace):
         taken = self._load.take()
         if taken:
             return taken[0]
-        due_ns: int = wait_interruptibly(self._user, self._load)
+        clocks = current_clocks() if _open_blocks else ()
+        for clock in clocks:
+            clock.note_wait()
+        try:
+            due_ns: int = wait_interruptibly(self._user, self._load)
+        finally:
+            for clock in clocks:
+                clock.note_wait_end()
         return due_ns
 
 

@@ -15,6 +15,7 @@ from swarmproof.records._metrics import COMPLETE, FAILED, GROUP, METRIC, TIME, U
 from swarmproof.records.latency import LatencyRecorder, LatencyStore
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report import gate
+from swarmproof.report._compared_metrics import compared_metrics
 from swarmproof.report._metrics import metric_lines
 from swarmproof.report.comparing import compare
 from swarmproof.report.contents import Contents
@@ -173,3 +174,18 @@ def test_capacity_takes_limits_on_numbers() -> None:
     assert broken == [[], ["mean{x} > 20"], ["max{metric:x} < 100"]]
     with pytest.raises(PlanError, match="metric:x"):
         _limits([], ["max{x} < 100"])
+
+
+@pytest.mark.parametrize(
+    ("text", "value", "shown"),
+    [("max{x} <= 100000", 100004, "100004"), ("p5{x} >= 1", 0.99996, "0.99996"), ("p99 < 5ms", 0.0123456, "12.35ms")],
+)
+def test_rounding_does_not_hide_a_miss(text: str, value: float, shown: str) -> None:
+    assert f" {shown}," in limit(text).show(value)
+
+
+def test_slow_failures_do_not_make_a_group_look_faster() -> None:
+    base = add(run(), "g", [1] * 50 + [3] * 50, (TIME, GROUP, COMPLETE))
+    worse = add(add(run(), "g", [1] * 50, (TIME, GROUP, COMPLETE)), "g", [9] * 50, (TIME, GROUP, FAILED))
+    (pair,), _ = compared_metrics(base, worse)
+    assert (pair.figures[0].a, pair.figures[0].b) == (2, 5)
