@@ -29,7 +29,7 @@ def lineage(greenlet: Any) -> Iterator[Any]:
 
 def intercept_jobs(interceptor: Callable[[Submit, Job], Future[Any]]) -> None:
     """Pass each job of a `ThreadPoolExecutor` through a function that submits it, or another in its place."""
-    submit = ThreadPoolExecutor.submit
+    submit: Any = ThreadPoolExecutor.submit
 
     @functools.wraps(submit)
     def intercepted(executor: Any, function: Any, /, *arguments: Any, **named: Any) -> Future[Any]:
