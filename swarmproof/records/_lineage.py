@@ -19,10 +19,10 @@ _inherited: dict[str, Callable[[Any], Any]] = {}
 
 
 def lineage(greenlet: Any) -> Iterator[Any]:
-    """Yield a greenlet, the one that spawned it, and so on, up to `_ANCESTORS` greenlets."""
+    """Yield a greenlet, the one that spawned it or submitted its job, and so on, up to `_ANCESTORS` greenlets."""
     for _ in range(_ANCESTORS):
         yield greenlet
-        spawner = getattr(greenlet, "spawning_greenlet", None)
+        spawner = getattr(greenlet, "job_submitter", None) or getattr(greenlet, "spawning_greenlet", None)
         if spawner is None or (greenlet := spawner()) is None:
             return
 
@@ -57,10 +57,10 @@ def _on_spawn(greenlet: Any) -> None:
 
 def _submit_for_current(submit: Submit, job: Job) -> Future[Any]:
     """An executor's thread works for whoever submitted its current job, not for the greenlet that caused its start."""
-    state = _inheritance() | {"spawning_greenlet": weakref.ref(getcurrent())}
+    state = _inheritance() | {"job_submitter": weakref.ref(getcurrent())}
 
     def adopt(values: dict[str, Any]) -> None:
-        for name in (*_inherited, "spawning_greenlet"):
+        for name in (*_inherited, "job_submitter"):
             setattr(getcurrent(), name, values.get(name))
 
     def run() -> Any:

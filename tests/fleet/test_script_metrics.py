@@ -290,3 +290,35 @@ def test_a_group_has_the_lateness_of_requests_but_not_the_waits_for_them(
     limit = "max{visit} < 700ms"
     _, output = locust(tmp_path, "-H", host, "-u", "1", "-t", "4s", "--rate", rate, "--threshold", limit, script=script)
     assert outcomes(latest(tmp_path)) == {limit: holds}, output
+
+
+SHARED_EXECUTOR = """
+from concurrent.futures import ThreadPoolExecutor
+import gevent, locust
+from swarmproof import group
+
+EXECUTOR = ThreadPoolExecutor(1)
+
+class Good(locust.HttpUser):
+    @locust.task
+    def visit(self):
+        with group("good"):
+            EXECUTOR.submit(self.client.get, "/slow").result()
+            gevent.sleep(0.2)
+
+class Bad(locust.HttpUser):
+    @locust.task
+    def visit(self):
+        gevent.sleep(0.1)  # the other user starts the thread
+        with group("bad"):
+            EXECUTOR.submit(self.client.get, "/missing").result()
+"""
+
+
+def test_a_shared_executor_works_for_the_group_that_submitted_the_job(tmp_path: Path, host: str) -> None:
+    """In Locust, unlike in this process, an executor's threads are greenlets."""
+    (script := tmp_path / "executor.py").write_text(SHARED_EXECUTOR)
+    wanted = {"fail_ratio{good} < 1%": True, "fail_ratio{bad} < 99%": False}
+    load = ("-H", host, "-u", "2", "-r", "2", "-t", "2s", "--threshold", ";".join(wanted))
+    _, output = locust(tmp_path, *load, script=script)
+    assert outcomes(latest(tmp_path)) == wanted, output
