@@ -46,7 +46,7 @@ class ReadAhead:
                 self._queue.put((piece, now_ns - held_ns))
                 if is_held and life is not None:
                     life.listen(monotonic_ns())
-                    held_ns += monotonic_ns() - now_ns
+                    life.held_ns = held_ns = held_ns + monotonic_ns() - now_ns
         except Exception as error:
             self._queue.put((error, 0))
         else:

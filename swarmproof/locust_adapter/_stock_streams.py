@@ -19,7 +19,7 @@ from swarmproof.locust_adapter._hidden_failures import fail_afterwards
 from swarmproof.locust_adapter._read_ahead import ReadAhead
 from swarmproof.protocols._event_stream import Event, EventParser, check_response
 from swarmproof.protocols.errors import RemoteProtocolError
-from swarmproof.records._stream_life import StreamLife
+from swarmproof.records._stream_life import StreamLife, fails_block
 from swarmproof.records._timed_events import ALREADY_READ, timed_events
 
 
@@ -38,6 +38,8 @@ class StockStream:
         self._is_swallowed = False
         self.head_ns = monotonic_ns()
         self.life = StreamLife(operation, due_ns, self.head_ns) if response.status_code < 400 else None
+        if self.life is not None:
+            self.life.is_in_block = is_caught
         #: Whether `iter_events` has taken over the reading.
         self.is_read_ahead = False
         response._streamed = self
@@ -115,13 +117,20 @@ class StockStream:
             method, _, name = operation.partition(" ")
             fail_afterwards(self.stats, method, name, return_ns, error)
 
-    def before_exit(self, response: Any) -> None:
+    def before_exit(self, response: Any, raised: BaseException | None) -> None:
         """Its `with` block is ending. Have Locust report a failure of the body, whoever handles the exception."""
         result = response._manual_result
         if self._failure is not None and (result is None or (result is True and self._is_swallowed)):
             response._manual_result = self._failure
-        if self.life is not None and not self.is_read_ahead:
-            self.life.leave()
+        if (life := self.life) is None:
+            return
+        life.end_block(has_failed=fails_block(response._manual_result, response.request_meta["exception"], raised))
+        if self.is_read_ahead:
+            return
+        if raised is None:  # the script may read on, and the garbage collector may take long to show that it does not
+            life.is_set_aside = True
+        else:
+            life.leave()
 
     def reported(self) -> None:
         """The current greenlet has just fired the request's event."""

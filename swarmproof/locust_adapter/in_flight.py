@@ -20,6 +20,7 @@ from locust import clients
 from locust.contrib import fasthttp
 from locust.exception import StopUser
 from requests import PreparedRequest, RequestException, Response
+from requests import Timeout as RequestsTimeout
 from urllib3 import Retry
 
 from swarmproof.locust_adapter._hidden_failures import (
@@ -30,7 +31,7 @@ from swarmproof.locust_adapter._hidden_failures import (
 )
 from swarmproof.locust_adapter._stock_streams import StockStream, iter_events
 from swarmproof.locust_adapter._task_starts import lateness_ns, note_request, take_lateness_ns
-from swarmproof.records._stream_life import leave_all
+from swarmproof.records._stream_life import leave_all, never_began
 from swarmproof.records.evidence import note_loss
 from swarmproof.records.latency import CANCELLED, FAILED, OK
 from swarmproof.records.recorder import recorder
@@ -112,6 +113,8 @@ def _tracking_request(request: Callable[..., Any]) -> Callable[..., Any]:
             response = request(self, method, url, *arguments, **named)
             if is_streamed and response.status_code:
                 StockStream(response, sent.operation(), due_ns, is_caught=bool(named.get("catch_response")))
+            if is_streamed and not 0 < (response.status_code or 0) < 400:
+                never_began(sent.operation(), due_ns, time.monotonic_ns(), is_timeout=_has_timed_out(response))
             return response
         except (GreenletExit, Timeout) as error:
             if any(frame.f_code in _READING_BODY for frame, _ in traceback.walk_tb(error.__traceback__)):
@@ -120,6 +123,8 @@ def _tracking_request(request: Callable[..., Any]) -> Callable[..., Any]:
                 now_ns = time.monotonic_ns()
                 note_loss(greenlet, now_ns)
                 record_request(sent.operation(), now_ns - sent.call_ns, now_ns, FAILED)
+                if is_streamed:
+                    never_began(sent.operation(), due_ns, now_ns, is_timeout=True)
             else:
                 _cancel(greenlet)
             raise
@@ -132,6 +137,12 @@ def _tracking_request(request: Callable[..., Any]) -> Callable[..., Any]:
                     observe_resend(sent.operation(), why)
 
     return tracked
+
+
+def _has_timed_out(response: Any) -> bool:
+    error = getattr(response, "error", None)
+    cause = getattr(error, "original", error)  # geventhttpclient wraps it in RetriesExceeded
+    return isinstance(cause, TimeoutError | Timeout | RequestsTimeout)
 
 
 def _tracking_release(release: Callable[..., Any]) -> Callable[..., Any]:
@@ -181,7 +192,7 @@ def _tracking_exit(leave: Callable[..., Any]) -> Callable[..., Any]:
     @functools.wraps(leave)
     def tracked(self: Any, kind: Any, error: Any, trace: Any) -> Any:
         if streamed := vars(self).get("_streamed"):
-            streamed.before_exit(self)
+            streamed.before_exit(self, error)
         is_handled = leave(self, kind, error, trace)
         is_unreported = error is not None and not is_handled and self._manual_result is None
         if streamed and not is_unreported:

@@ -208,8 +208,8 @@ def _troubles(
 
 
 def _stalled_streams(latency: LatencyStore, around: Surroundings) -> Iterator[Incident]:
-    for name, table in latency.evidence.streams.by_name.items():
-        for begin_s, end_s, has_resumed, proof in find_stalls(table):
+    for name in latency.evidence.streams.by_name:
+        for begin_s, end_s, has_resumed, proof in find_stalls(latency.evidence.streams, name):
             if not around.was_late(int(begin_s), int(end_s)):
                 symptom = IDLE if proof is Proof.IDLE else STALLED
                 yield Incident(name, symptom, begin_s, end_s, has_resumed, is_suspicion=proof is Proof.SUSPECT)

@@ -2,10 +2,13 @@
 
 What is usual follows from the name's other waits, weighted by their length: a stream that sends a burst every five
 seconds spends its time in waits of five seconds, however many short ones it has.
+
+Heartbeats end a wait for data, but not one for an event. A subscription may be quiet, so a long wait for an event is
+only a stall if the name's events otherwise come regularly.
 """
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from enum import Enum, auto
 from typing import Final, NamedTuple
 
@@ -13,7 +16,7 @@ from swarmproof.outages._detection import RELAPSE_S
 from swarmproof.outages._onsets import HANG_FACTOR
 from swarmproof.outages._periods import Period
 from swarmproof.outages._timeline import STALL_FACTOR
-from swarmproof.records._stream_waits import ANSWERED, STOPPED, WaitKey, Waits
+from swarmproof.records._stream_waits import ANSWERED, HEARTBEAT, STOPPED, StreamWaits, WaitKey, Waits
 
 #: No shorter wait is a stall. One that the end of the load interrupts may come from the shutdown, and needs more.
 _LEAST_S: Final = 1.0
@@ -24,6 +27,10 @@ _ENOUGH_S: Final = 0.5
 _ENOUGH_FIRST_S: Final = 1e-6
 #: A wait that never ended is remarkable if it lasted this many times as long as any that did.
 _BEYOND_LONGEST: Final = 1.5
+#: Slow events are regular if they came in so many different seconds. All users may get the same ones.
+_REGULAR_SECONDS: Final = 5
+#: The waits for data and for an event that one pause causes differ by less than this.
+_SAME_S: Final = 0.5
 
 
 class Proof(Enum):
@@ -63,6 +70,11 @@ class _Usual:
             self._total_s[key.length_class] += waits.total_s
             self._longest_s[key.length_class] = max(self._longest_s[key.length_class], waits.longest_s)
 
+    @property
+    def is_regular(self) -> bool:
+        """Whether there were too many waits for their lengths to be chance."""
+        return self._total_s.get(0, 0.0) >= _ENOUGH_S or len(self._long) > _REGULAR_SECONDS
+
     def median_and_p99_s(self, without_second: int | None) -> tuple[float, float] | None:
         """Leave out the long waits that ended about then, since they had the same cause. None without enough others."""
         spent = dict(sorted(self._total_s.items()))
@@ -80,10 +92,29 @@ class _Usual:
         return max(self._longest_s.values())
 
 
-def find_stalls(table: Mapping[WaitKey, Waits], disturbed: Sequence[Period] = ()) -> list[StreamStall]:
+def find_stalls(streams: StreamWaits, name: str, disturbed: Sequence[Period] = ()) -> list[StreamStall]:
     """Return the stalls of one request name, in order. No wait in a `disturbed` period counts as usual."""
+    table = streams.by_name.get(name, {})
+    of_data = _joined(_stalls(table, disturbed, for_events=False))
+    of_events = _joined(_stalls(_event_waits(streams.for_events.get(name, {}), table), disturbed, for_events=True))
+    return _joined([*of_data, *(one for one in of_events if not any(_explains(known, one) for known in of_data))])
+
+
+def _event_waits(recorded: Mapping[WaitKey, Waits], for_data: Mapping[WaitKey, Waits]) -> Mapping[WaitKey, Waits]:
+    """Complete the waits for events with those from before the first heartbeat."""
+    since = min((key.second for key in recorded if key.outcome == HEARTBEAT), default=0)
+    earlier = {key: one for key, one in for_data.items() if key.second < since and (key.length_class or key.is_first)}
+    return {**earlier, **recorded}
+
+
+def _explains(known: StreamStall, stall: StreamStall) -> bool:
+    is_as_sure = known.proof is Proof.UNUSUAL or stall.proof is Proof.SUSPECT
+    return is_as_sure and known.begin_s - _SAME_S <= stall.begin_s and stall.end_s <= known.end_s + _SAME_S
+
+
+def _joined(stalls: Iterable[StreamStall]) -> list[StreamStall]:
     joined: list[StreamStall] = []
-    for stall in sorted(_stalls(table, disturbed), key=lambda one: (one.proof.value, one.has_ended, one.begin_s)):
+    for stall in sorted(stalls, key=lambda one: (one.proof.value, one.has_ended, one.begin_s)):
         if joined and joined[-1][2:] == stall[2:] and stall.begin_s <= joined[-1].end_s:
             joined[-1] = joined[-1]._replace(end_s=max(joined[-1].end_s, stall.end_s))
         else:
@@ -91,7 +122,7 @@ def find_stalls(table: Mapping[WaitKey, Waits], disturbed: Sequence[Period] = ()
     return sorted(joined, key=lambda one: one.begin_s)
 
 
-def _stalls(table: Mapping[WaitKey, Waits], disturbed: Sequence[Period]) -> Iterator[StreamStall]:
+def _stalls(table: Mapping[WaitKey, Waits], disturbed: Sequence[Period], *, for_events: bool) -> Iterator[StreamStall]:
     first, later = (_Usual(table, disturbed, is_first=is_first) for is_first in (True, False))
     longest_s = max((waits.longest_s for key, waits in table.items() if key.outcome == ANSWERED), default=0.0)
     for key, waits in table.items():
@@ -104,10 +135,12 @@ def _stalls(table: Mapping[WaitKey, Waits], disturbed: Sequence[Period]) -> Iter
         if key.is_first:
             of_first, of_later = first.median_and_p99_s(apart), usual or (0.0, 0.0)
             usual = of_first and (max(of_first[0], of_later[0]), max(of_first[1], of_later[1]))
+        if for_events and not usual:
+            continue
         proof = None
         if usual and length_s >= STALL_FACTOR * usual[1]:
-            proof = Proof.UNUSUAL
-        elif key.outcome != ANSWERED and length_s >= max(RELAPSE_S, _BEYOND_LONGEST * longest_s):
+            proof = Proof.UNUSUAL if later.is_regular or not for_events else Proof.SUSPECT
+        elif not for_events and key.outcome != ANSWERED and length_s >= max(RELAPSE_S, _BEYOND_LONGEST * longest_s):
             proof = Proof.IDLE if is_open else Proof.SUSPECT
         elif usual and length_s >= HANG_FACTOR * usual[0]:
             proof = Proof.SUSPECT

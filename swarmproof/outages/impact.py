@@ -139,7 +139,7 @@ def impacts_of(
         for silence in own:
             if not silence.has_ended:
                 _add_final_silence(silence, impacts, bound_s)
-        for stall in find_stalls(latency.evidence.streams.by_name.get(name, {}), disturbed):
+        for stall in find_stalls(latency.evidence.streams, name, disturbed):
             _add_stall(name, stall, impacts, bound_s)
         pause()
     for impact in impacts:

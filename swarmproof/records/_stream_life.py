@@ -7,6 +7,7 @@ to a `StreamLife`, from which come stalls, the evidence of service and three met
     life.expect_events()                            # if the stream consists of events or messages
     life.progress(now_ns)                           # whenever data arrives; may be called in the event loop
     life.event(arrived_ns)                          # for each whole event: "first event NAME", "event gap NAME"
+    life.heartbeat(arrived_ns)                      # for data that is no part of an event
 
     life.is_awaited = True                          # around each wait of the script for more
     try: wait()
@@ -19,6 +20,7 @@ to a `StreamLife`, from which come stalls, the evidence of service and three met
 
 The first of the last three counts, and `leave_all` ends the rest with the test. A client that stops taking data
 (flow control) calls `listen` when it goes on, so that the pause is not the server's. All times are `monotonic_ns()`.
+A request that fails before it has a stream is passed to `never_began`.
 """
 
 import math
@@ -32,7 +34,7 @@ from greenlet import GreenletExit, getcurrent
 
 from swarmproof.records._load_kinds import CUT_RESPONSE
 from swarmproof.records._metrics import TIME
-from swarmproof.records._stream_waits import ANSWERED, BROKEN, SHORT_NS, STOPPED
+from swarmproof.records._stream_waits import ANSWERED, BROKEN, HEARTBEAT, SHORT_NS, STOPPED
 from swarmproof.records.evidence import note_loss
 from swarmproof.records.recorder import recorder
 
@@ -60,14 +62,20 @@ class _Times:
         is_value = 0 < self.longest_ns < passed_ns and passed_ns >= _NS_PER_S
         if is_value:
             self.series.add(passed_ns)
-        if self.series.name and (is_lost or not is_value):
-            recorder.evidence.streams.add_missing(self.series.name, math.inf if is_lost else passed_ns, now_ns)
+        if is_lost or not is_value:
+            self.add_missing(math.inf if is_lost else passed_ns, now_ns)
+        if self.series.name and not is_lost:
+            recorder.evidence.streams.add_unended(self.series.name, passed_ns, now_ns)
+
+    def add_missing(self, at_least_ns: float, now_ns: int) -> None:
+        if self.series.name:
+            recorder.evidence.streams.add_missing(self.series.name, at_least_ns, now_ns)
 
 
 class _Name:
     """What the streams of one request name share. Short waits are added up here, which is all that most events cost."""
 
-    __slots__ = ("first", "gaps", "operation", "total", "until_ns", "waited_ns")
+    __slots__ = ("first", "gaps", "has_heartbeats", "operation", "total", "until_ns", "waited_ns")
 
     def __init__(self, operation: str) -> None:
         self.operation = operation
@@ -75,6 +83,8 @@ class _Name:
             _Times(f"{kind} {operation}") for kind in ("first event", "event gap", "stream")
         )
         self.waited_ns = self.until_ns = 0
+        #: Without them, the waits for events are those for data, and are not recorded twice.
+        self.has_heartbeats = False
 
     def hand_on(self) -> None:
         if self.until_ns:
@@ -117,10 +127,16 @@ class StreamLife:
         "_expects_events",
         "_has_data",
         "_interrupted",
+        "_is_left",
+        "_listens_ns",
         "_name",
         "_since_ns",
+        "_steady_ns",
+        "held_ns",
         "is_awaited",
+        "is_in_block",
         "is_open",
+        "is_set_aside",
         "last_ns",
         "partial_since_ns",
         "reader",
@@ -130,8 +146,15 @@ class StreamLife:
         self._name = _streams.name(operation)
         self._due_ns = due_ns
         #: When data last arrived.
-        self.last_ns = self._since_ns = head_ns
-        self._event_ns = 0
+        self.last_ns = self._since_ns = self._listens_ns = head_ns
+        #: The latest event, and the first of those that have followed each other closely up to it.
+        self._event_ns = self._steady_ns = 0
+        #: For how long the client has taken no data, which it leaves out of the times of events.
+        self.held_ns = 0
+        #: Whether the script may still fail the request. The client then calls `end_block`.
+        self.is_in_block = self._is_left = False
+        #: Whether the script seems done with it, although it could read on.
+        self.is_set_aside = False
         #: Since when an event has been arriving. If it never ends, its bytes were no progress.
         self.partial_since_ns = 0
         self._has_data = self._expects_events = False
@@ -161,7 +184,8 @@ class StreamLife:
 
     def listen(self, now_ns: int) -> None:
         """The client takes data again. The time since the last data was no wait for the server."""
-        self._since_ns = now_ns
+        self._since_ns = self._listens_ns = now_ns
+        self.is_set_aside = False
 
     def expect_events(self) -> None:
         """From now on, a stream that ends without an event leaves a value of "first event" missing."""
@@ -175,8 +199,33 @@ class StreamLife:
             if gap_ns > gaps.longest_ns:  # noqa: PLR1730  # `_Times.add`, without its calls
                 gaps.longest_ns = gap_ns
             gaps.series.add(gap_ns)
+            if gap_ns < SHORT_NS:
+                return
+            if before_ns != self._steady_ns:
+                self._add_steady_events(before_ns)
         else:
             self._name.first.add(arrived_ns - self._due_ns)
+        self._steady_ns = arrived_ns
+        if self._name.has_heartbeats:
+            self._add_event_wait(before_ns, arrived_ns + self.held_ns, ANSWERED)
+
+    def heartbeat(self, arrived_ns: int) -> None:
+        """Data that belongs to no event had arrived at this time. It only shows that the connection lives."""
+        if not (name := self._name).has_heartbeats:
+            name.has_heartbeats = True
+            waits = recorder.evidence.streams
+            waits.add_wait(name.operation, 0, arrived_ns + self.held_ns, HEARTBEAT, is_first=False, for_event=True)
+
+    def _add_steady_events(self, last_ns: int) -> None:
+        """Record a series of short gaps at once. A burst, such as a snapshot, does not show that more are due."""
+        if (took_ns := last_ns - self._steady_ns) >= SHORT_NS:
+            second = (last_ns + self.held_ns) // _NS_PER_S
+            recorder.evidence.streams.add_short(self._name.operation, took_ns, second, for_event=True)
+
+    def _add_event_wait(self, after_ns: int, end_ns: int, outcome: str) -> None:
+        waited_ns = max(0, end_ns - (after_ns + self.held_ns if after_ns else self._listens_ns))
+        waits = recorder.evidence.streams
+        waits.add_wait(self._name.operation, waited_ns, end_ns, outcome, is_first=not after_ns, for_event=True)
 
     def interrupt(self, error: BaseException) -> None:
         """An exception has ended the script's wait: its user is stopped, or it has a timeout of its own."""
@@ -194,6 +243,8 @@ class StreamLife:
             self.progress(arrived_ns)
         if self._close():
             self._name.total.add(arrived_ns - self._due_ns)
+            if self._expects_events and self._name.has_heartbeats:
+                self._add_event_wait(self._event_ns, arrived_ns, ANSWERED)
             if self._expects_events and not self._event_ns:
                 self._name.first.add_unfinished(arrived_ns - self._due_ns, arrived_ns, is_lost=True)
 
@@ -214,17 +265,32 @@ class StreamLife:
         if not self._close():
             return
         now_ns, stopped_ns = monotonic_ns(), recorder.latency.stopped_ns
+        is_stopped = isinstance(sys.exception(), GreenletExit) or now_ns >= (stopped_ns or math.inf)
         if self._interrupted is not None and self._interrupted[0] >= self.last_ns and not self.is_awaited:
             self._unfinished(*self._interrupted, is_awaited=True)
-        elif self.is_awaited or isinstance(sys.exception(), GreenletExit) or now_ns >= (stopped_ns or math.inf):
+        elif self.is_awaited or (is_stopped and not self.is_set_aside):
             self._interrupted = now_ns, STOPPED
             self._unfinished(now_ns if self.is_awaited else self.last_ns, STOPPED, is_awaited=self.is_awaited)
+        elif self.is_in_block:
+            self._is_left = True
         elif self._has_data:
+            self._name.total.add(self.last_ns - self._due_ns)
+
+    def end_block(self, *, has_failed: bool) -> None:
+        """The script has judged the request. A stream that it has failed before its end has no total time."""
+        if has_failed:
+            self.leave()
+        is_left, self._is_left, self.is_in_block = self._is_left, False, False
+        if is_left and has_failed:
+            self._unfinished(self.last_ns, BROKEN, is_awaited=False)
+        elif is_left and self._has_data:
             self._name.total.add(self.last_ns - self._due_ns)
 
     def _close(self) -> bool:
         was_open, self.is_open = self.is_open, False
         _streams.open.discard(self)
+        if was_open:
+            self._add_steady_events(self._event_ns)
         return was_open
 
     def _unfinished(self, end_ns: int, outcome: str, *, is_awaited: bool) -> None:
@@ -239,10 +305,26 @@ class StreamLife:
         recorder.evidence.streams.add_wait(
             name.operation, end_ns - since_ns, end_ns, outcome, is_first=not self._has_data
         )
+        if self._expects_events and name.has_heartbeats:
+            self._add_event_wait(self._event_ns, end_ns, outcome)
         if self._event_ns:
-            name.gaps.add_unfinished(end_ns - self._event_ns, end_ns, is_lost=is_lost)
+            name.gaps.add_unfinished(end_ns - self._event_ns - self.held_ns, end_ns, is_lost=is_lost)
         elif self._expects_events:
             name.first.add_unfinished(end_ns - self._due_ns, end_ns, is_lost=is_lost)
+
+
+def fails_block(manual_result: object, error: object, raised: BaseException | None) -> bool:
+    """Whether a `catch_response` block ends as a failure, by the script's decision, its error or an exception."""
+    if manual_result is not None:
+        return manual_result is not True
+    return bool(error) or not isinstance(raised, GreenletExit | None)
+
+
+def never_began(operation: str, due_ns: int, end_ns: int, *, is_timeout: bool) -> None:
+    """A request for a stream has failed without one. A prompt refusal only counts against limits below its time."""
+    name, waited_ns = _streams.name(operation), end_ns - due_ns
+    for times in (name.first, name.total):
+        times.add_missing(math.inf if is_timeout or waited_ns >= SHORT_NS else waited_ns, end_ns)
 
 
 def waiting_since_ns(sent_ns: int, now_ns: int) -> int:

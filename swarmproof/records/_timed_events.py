@@ -47,6 +47,8 @@ def timed_events(source: EventSource, close: Callable[[], None]) -> Iterator[Eve
             begun_ns = (begun_ns or arrived_ns) if parser.is_inside_event else 0
             if life is not None:
                 life.partial_since_ns = begun_ns
+                if not begun_ns:
+                    life.heartbeat(arrived_ns)
             if begun_ns and arrived_ns - begun_ns > (timeout_s := source.timeout_s or _DEFAULT_TIMEOUT_S) * 1e9:
                 raise RemoteProtocolError(f"an event did not end within {timeout_s:g} s")
         if parser.is_inside_event and not has_event:  # the standard drops it, but this is no empty stream

@@ -3,6 +3,7 @@
 import os
 import time
 
+import gevent
 import locust
 
 import swarmproof
@@ -41,6 +42,10 @@ class Reader(CLIENTS[os.environ["CLIENT"]]):
             self.events()
         except Exception:
             time.sleep(0.01)
+
+    def impatiently(self) -> None:
+        with gevent.Timeout(0.8, False):
+            self.events()
 
     def leaves(self) -> None:
         response = self.client.get(URL, name="/chat", stream=True)

@@ -1,7 +1,8 @@
 """A server of event streams that logs what it did: python stream_server.py PORT LOG [drain]
 
 The query says what to send: `events` events, `first` s after the request and `gap` s apart, in bursts of `burst`.
-Every `every`th stream then does `then`: cut, stall or trickle. With `drain`, SIGTERM lets open streams finish.
+Every `every`th stream then does `then`: cut, stall, trickle, ping (only comments) or mute (not even a head).
+With `drain`, SIGTERM lets open streams finish.
 """
 
 import asyncio
@@ -32,6 +33,9 @@ def chunk(data: bytes) -> bytes:
 async def stream(query: dict[str, str], writer: asyncio.StreamWriter) -> None:
     number, began = next(numbers), time.monotonic()
     then = query.get("then", "") if number % int(query.get("every", 1)) == 0 else ""
+    if then == "mute":
+        log(then, number)
+        await asyncio.sleep(60)
     log("head", number)
     writer.write(HEAD)
     sent: list[float] = []
@@ -44,9 +48,9 @@ async def stream(query: dict[str, str], writer: asyncio.StreamWriter) -> None:
     log(then or "end", number, sent=sent)
     if not then:
         writer.write(b"0\r\n\r\n")
-    while then in ("stall", "trickle"):
+    while then in ("stall", "trickle", "ping"):
         await asyncio.sleep(0.05)
-        writer.write(chunk(b"data: more\n") if then == "trickle" else b"")
+        writer.write(b"" if then == "stall" else chunk(b": ping\n\n" if then == "ping" else b"data: more\n"))
         await writer.drain()
 
 

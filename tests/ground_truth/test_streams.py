@@ -96,6 +96,8 @@ def test_counts_and_times_are_those_of_the_server(tmp_path: Path, client: str, s
         ("events_without_block", "events=100&gap=3.2"),
         ("events", "events=1000&burst=20&gap=2"),
         ("events", "events=30&first=2&gap=0.02"),
+        ("events", "events=0&then=ping"),
+        ("events", "events=200&burst=200&then=ping"),
         ("page_then_events", ENDLESS),
         ("leaves", "events=2&gap=0&then=stall"),
     ],
@@ -134,6 +136,24 @@ def test_a_stream_that_stalls_for_good_does_not_pass(tmp_path: Path, client: str
     found = run(tmp_path, client, "events", query, 5)
     assert found.logged("stall") or found.logged("trickle")
     assert (found.result.exit_code, found.observed) == (2, {"open outage"}), found.result.output
+
+
+@pytest.mark.parametrize("client", CLIENTS)
+def test_heartbeats_do_not_hide_a_dead_feed(tmp_path: Path, client: str) -> None:
+    gap = f"p95{{event gap {NAME}}}"
+    found = run(tmp_path, client, "events", "events=30&gap=0.03&then=ping", 5, thresholds={gap: "< 500ms"})
+    assert len(found.logged("ping")) == USERS
+    assert (found.result.exit_code, found.observed) == (2, {"open outage"}), found.result.output
+    assert (found.limits[gap]["measured"] < 0.5, found.limits[gap]["holds"]) == (True, None)
+
+
+@pytest.mark.parametrize("client", CLIENTS)
+def test_requests_that_get_no_head_leave_limits_undecided(tmp_path: Path, client: str) -> None:
+    query = "events=3&gap=0.02&then=mute&every=4"
+    found = run(tmp_path, client, "impatiently", query, 3, thresholds=limits("p95", "2s"))
+    assert 0 < found.counts[1] <= len(found.logged("mute")), found.result.output
+    holds = {left.partition("{")[2].removesuffix(f" {NAME}}}"): one["holds"] for left, one in found.limits.items()}
+    assert holds == {"first event": None, "event gap": True, "stream": None}
 
 
 @pytest.mark.parametrize("client", CLIENTS)

@@ -2,11 +2,14 @@
 
 import random
 from collections.abc import Iterable
+from itertools import accumulate
 
 import pytest
 
 from swarmproof.outages._stalls import Proof, find_stalls
+from swarmproof.records._stream_life import StreamLife, _streams
 from swarmproof.records._stream_waits import ANSWERED, BROKEN, STOPPED, StreamWaits
+from swarmproof.records.recorder import recorder
 
 TOKENS = [0.05] * 100
 
@@ -19,7 +22,7 @@ def stalls(gaps: Iterable[float], last: str = ANSWERED, disturbed: tuple = ()) -
         outcome = last if index == len(gaps) - 1 else ANSWERED
         sent.add_wait("GET /", round(gap_s * 1e9), round(at_s * 1e9), outcome, is_first=not index)
         received.add(sent.take(), 0)
-    found = find_stalls(received.by_name["GET /"], disturbed)
+    found = find_stalls(received, "GET /", disturbed)
     return [(round(one.end_s - one.begin_s, 1), one.has_ended, one.proof) for one in found]
 
 
@@ -49,3 +52,42 @@ def test_two_pauses_do_not_excuse_each_other() -> None:
 def test_a_silence_until_the_end_without_a_standard_is_not_decided() -> None:
     assert stalls([4], STOPPED) == [(4, False, Proof.IDLE)]
     assert stalls([2.5], STOPPED) == []
+
+
+@pytest.mark.parametrize(
+    ("gaps", "expected"),
+    [
+        ([*TOKENS, 5, *TOKENS], [(5, Proof.UNUSUAL)]),
+        ([*[1] * 9, 7, 1], [(7, Proof.UNUSUAL)]),
+        ([*[1] * 9, 40, 1], [(40, Proof.UNUSUAL)]),
+        ([0.1, 0.7, 9], [(9, Proof.SUSPECT)]),
+        ([30], []),
+        ([0.1, 30], []),
+        ([0.1, *[0.001] * 200, 30], []),
+        ([15] * 9, []),
+        ([*[0.001] * 50, 5] * 4, []),
+    ],
+)
+@pytest.mark.parametrize("heartbeat_s", [0.2, 2])
+def test_heartbeats_hide_no_pause_of_regular_events(
+    gaps: list[float], expected: list[tuple[float, Proof]], heartbeat_s: float, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Ten streams get the same events, and a heartbeat whenever they have been quiet for `heartbeat_s`."""
+    monkeypatch.setattr(recorder.evidence, "streams", StreamWaits())
+    monkeypatch.setattr(_streams, "_names", {})
+    start_ns = 10**12
+    lives = [StreamLife("GET /", start_ns, start_ns) for _ in range(10)]
+    for gap_s, at_s in zip(gaps, accumulate(gaps), strict=True):
+        beats_s = [at_s - gap_s + heartbeat_s * count for count in range(1, int(gap_s / heartbeat_s - 0.01) + 1)]
+        for arrived_s in (*beats_s, at_s):
+            for life in lives:
+                life.expect_events()
+                life.progress(now_ns := start_ns + round(arrived_s * 1e9))
+                (life.event if arrived_s == at_s else life.heartbeat)(now_ns)
+    for life in lives:
+        life.complete(life.last_ns)
+    recorder.gather()
+    received = StreamWaits()
+    received.add(recorder.evidence.streams.take(), 0)
+    found = [(round(one.end_s - one.begin_s), one.proof) for one in find_stalls(received, "GET /")]
+    assert max(found, default=None, key=lambda one: one[0]) == max(expected, default=None)

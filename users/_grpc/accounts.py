@@ -7,12 +7,12 @@ import gevent
 from gevent import getcurrent
 
 from swarmproof.load.client import BaseClient
-from swarmproof.load.recording.failures import ConnectFailed, _GivenUp
+from swarmproof.load.recording.failures import ConnectFailed, ReplyTimeout, _GivenUp
 from swarmproof.load.timing.open_load import OpenPace
 from swarmproof.load.timing.pace import REFUSED_PAUSE_S, Pace, _end_wait
 from swarmproof.locust_adapter._task_starts import note_request, note_request_end
 from swarmproof.records._lineage import lineage
-from swarmproof.records._stream_life import StreamLife
+from swarmproof.records._stream_life import StreamLife, never_began
 from swarmproof.records.recorder import recorder
 from swarmproof.records.violations import SHAPE
 from swarmproof.users._grpc.failures import BadStatus, Cancelled, GivenUp, Malformed
@@ -147,10 +147,15 @@ class LoadAccounts(Accounts):
 
     def _record_stream(self, rpc: "BackgroundRpc") -> None:
         life, failure, recording = rpc.life, rpc.failure, self._recording
+        has_failed = not (failure is None or rpc.is_expected or isinstance(failure, Cancelled))
         if life is None:
             self._record(rpc, rpc.return_ns)
+            if failure is None:  # a response of trailers only
+                self.life_of(rpc).complete(rpc.return_ns)
+            elif has_failed or isinstance(failure, GivenUp):
+                is_timeout = isinstance(failure, ReplyTimeout | GivenUp)
+                never_began(recording.operation(rpc.method.path), rpc.intended_ns, rpc.return_ns, is_timeout=is_timeout)
             return
-        has_failed = not (failure is None or rpc.is_expected or isinstance(failure, Cancelled))
         if not rpc.is_counted:
             if has_failed:
                 self._record(rpc, rpc.return_ns)

@@ -38,6 +38,13 @@ class BadStatus(CallFailure, ServerRefused):
         super().__init__(code, details, f"status {code.name}: {words}" if words else f"status {code.name}")
 
 
+class DeadlineExceeded(ReplyTimeout):
+    """The call's `timeout` has passed, whichever side noticed that first, and whatever had arrived."""
+
+    def __init__(self) -> None:
+        RequestFailure.__init__(self, "DEADLINE_EXCEEDED: the call did not end within its timeout")
+
+
 class Cancelled(CallFailure):
     """The script has cancelled the call, or its user has ended."""
 

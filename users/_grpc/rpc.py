@@ -20,7 +20,15 @@ from swarmproof.protocols._grpc import (
 )
 from swarmproof.protocols._http2.compression import Field
 from swarmproof.protocols.errors import RemoteProtocolError
-from swarmproof.users._grpc.failures import BadStatus, CallFailure, Cancelled, GivenUp, Malformed, failure_for
+from swarmproof.users._grpc.failures import (
+    BadStatus,
+    CallFailure,
+    Cancelled,
+    DeadlineExceeded,
+    GivenUp,
+    Malformed,
+    failure_for,
+)
 
 if TYPE_CHECKING:
     from swarmproof.users._grpc.server import Server
@@ -28,6 +36,8 @@ if TYPE_CHECKING:
 #: The usual trailers of a success.
 _OK: Final = ([(b"grpc-status", b"0")], [(b"grpc-status", b"0"), (b"grpc-message", b"")])
 _NO_STATUS: Final = "the response ended without a grpc-status"
+#: A server rounds the deadline and has a coarse clock, so it may report it this much too early.
+_DEADLINE_SLACK_NS: Final = 20_000_000
 
 
 class Method(NamedTuple):
@@ -101,8 +111,8 @@ class Rpc(Exchange):
     @property
     def is_expected(self) -> bool:
         """Whether the script has declared how it failed. A lost connection or a silent server gives no status."""
-        if isinstance(self.failure, ReplyTimeout):
-            return Code.DEADLINE_EXCEEDED in self.expected and bool(self.expires_ns) and self.head is not None
+        if isinstance(self.failure, DeadlineExceeded):
+            return Code.DEADLINE_EXCEEDED in self.expected and self.head is not None
         return isinstance(self.failure, BadStatus) and self.failure.code in self.expected
 
     def unanswered_since_ns(self) -> int:
@@ -182,6 +192,7 @@ class Rpc(Exchange):
     def abort(self, failure: RequestFailure) -> None:
         """End the call with this failure, also if the server has reported success. Does not block."""
         self.messages.clear()
+        failure = self._named(failure)
         if self.is_over:
             self.failure = failure
         elif self.may_be_applied:
@@ -189,6 +200,19 @@ class Rpc(Exchange):
             self._end(failure, monotonic_ns())
         else:
             self.failure, self.is_over, self.return_ns = failure, True, monotonic_ns()
+
+    def _named(self, failure: RequestFailure) -> RequestFailure:
+        """The call's deadline shows as our timer, or as the server's status or reset. All are one failure."""
+        if not self.expires_ns:
+            return failure
+        left_ns = self.expires_ns - monotonic_ns()
+        if isinstance(failure, BadStatus):
+            is_deadline = failure.code is Code.DEADLINE_EXCEEDED and left_ns <= _DEADLINE_SLACK_NS
+        elif isinstance(failure, StreamReset) and not isinstance(failure, StreamRefused):
+            is_deadline = left_ns <= 0
+        else:
+            is_deadline = isinstance(failure, ReplyTimeout)
+        return DeadlineExceeded() if is_deadline else failure
 
     # -- in the event loop ------------------------------------------------------------------------------------------
 
@@ -236,12 +260,9 @@ class Rpc(Exchange):
         self._end(failure, heard_ns if heard_ns > self.sent_ns else self.sent_ns)  # the kernel's clock may differ
 
     def on_failure(self, failure: RequestFailure) -> None:
-        now_ns = monotonic_ns()
         if isinstance(failure, StreamRefused):
             self.may_be_applied = False
-        elif isinstance(failure, StreamReset) and 0 < self.expires_ns <= now_ns:
-            failure = ReplyTimeout()  # the server has noticed the deadline first
-        self._end(failure, now_ns)
+        self._end(failure, monotonic_ns())
 
     def violation(self, error: RemoteProtocolError) -> RequestFailure:
         return failure_for(error)
@@ -251,5 +272,5 @@ class Rpc(Exchange):
         self.connection._loop.run_callback(self.connection._settle)
 
     def _end(self, failure: RequestFailure | None, return_ns: int) -> None:
-        self.failure, self.is_over, self.return_ns = failure, True, return_ns
+        self.failure, self.is_over, self.return_ns = failure and self._named(failure), True, return_ns
         self.connection.notified.append(self)

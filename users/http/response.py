@@ -21,6 +21,7 @@ from swarmproof.load.recording.failures import RequestFailure
 from swarmproof.protocols._event_stream import Event, check_response
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.json_text import load_as_stdlib
+from swarmproof.records._stream_life import fails_block
 from swarmproof.records._timed_events import ALREADY_READ, timed_events
 from swarmproof.users.http.cookies import cookies_of
 from swarmproof.users.http.encoder import NO_BODY, Body, Template
@@ -413,3 +414,15 @@ class ResponseContextManager(CaughtResponse, Response):
 
 class StreamedContextManager(CaughtResponse, StreamedResponse):
     """The response with both `catch_response=True` and `stream=True`."""
+
+    def __enter__(self) -> Any:
+        if (life := self._stream.life) is not None:
+            life.is_in_block = True
+        return super().__enter__()
+
+    def __exit__(self, exc: Any, value: Any, traceback: Any) -> bool:
+        if (life := self._stream.life) is not None:
+            life.end_block(
+                has_failed=fails_block(self._manual_result, self.error or self._full_report().exception, value)
+            )
+        return super().__exit__(exc, value, traceback)

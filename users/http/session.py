@@ -9,12 +9,14 @@ from functools import partial
 from time import monotonic_ns
 from typing import Any, Final, NamedTuple
 
+from gevent import Timeout
 from geventhttpclient.header import Headers
 
 from swarmproof.load.connections.call import Call
-from swarmproof.load.recording.failures import ConnectFailed, ConnectionLost, RequestFailure
+from swarmproof.load.recording.failures import ConnectFailed, ConnectionLost, ReplyTimeout, RequestFailure
 from swarmproof.locust_adapter._diversions import is_diverted
 from swarmproof.locust_adapter._hidden_failures import observe_resend
+from swarmproof.records._stream_life import never_began
 from swarmproof.users.http.checks import judge
 from swarmproof.users.http.connecting import unfinished_ns
 from swarmproof.users.http.connection import NotTaken
@@ -237,6 +239,8 @@ class FastHttpSession(SessionState):
         except BaseException as error:
             times = intended_ns, trip.call_ns, trip.return_ns
             recording.raised(manner.name, times, error, self._first_byte_ns(trip, error))
+            if trip.streams and isinstance(error, Timeout):
+                never_began(recording.operation(manner.name), intended_ns, monotonic_ns(), is_timeout=True)
             raise
         finally:
             for why in trip.resends:
@@ -262,6 +266,9 @@ class FastHttpSession(SessionState):
             response.error = judge(recording, manner.name, response, trip, manner.expect)
             if trip.answer and (trip.history or trip.answer.head.location):
                 response._is_diverted = is_diverted(trip.template.url, trip.answer.head.location or response.url)
+        if trip.streams and response.error is not None and not (response._is_streamed and response.ok):
+            is_timeout = isinstance(failure, ReplyTimeout)
+            never_began(recording.operation(manner.name), intended_ns, return_ns, is_timeout=is_timeout)
         return self._tell(manner, (intended_ns, trip.call_ns or intended_ns, return_ns), response)
 
     def _first_byte_ns(self, sent: Call | Trip, error: BaseException) -> int:

@@ -224,6 +224,7 @@ class Stream:
         self._is_held, self._heard_ns = False, now_ns
         if self.life is not None:
             self.life.listen(now_ns)
+            self.life.held_ns = self._held_ns
         self.on_flow(True)
 
     def _read_end(self) -> tuple[bytes, int]:

@@ -10,6 +10,7 @@ from swarmproof.records._distribution import Distribution
 from swarmproof.records._load_info import LoadInfo
 from swarmproof.records._metric_store import MetricInfo
 from swarmproof.records._metrics import BUILT_IN, GROUP, METRIC, UNFINISHED
+from swarmproof.records._stream_waits import lower_bound_s
 from swarmproof.records.evidence import BLOCKED_AFTER_S, Evidence
 from swarmproof.records.latency import LatencyStore
 from swarmproof.records.offered import TASKS
@@ -49,6 +50,8 @@ def why_undecided(case: Measured, limit: Limit) -> str:
             return _why_group_is_undecided(case, store, limit, info)
         if not info.is_time:
             return ""
+        if why := _why_streams_are_undecided(case, store, limit, info):
+            return why
         # A request that hangs adds no value at all. Which requests a script's metric depends on is not known.
         wanted = info.name.removeprefix(info.kind).strip() if info.kind in BUILT_IN else None
     # The request that such a user waits for has no name yet; it is not one of our own clients'.
@@ -83,6 +86,22 @@ def _why_group_is_undecided(case: Measured, store: LatencyStore, limit: Limit, i
     return (
         f"{plural(waits.count, 'block')} had not ended after up to {waits.maximum:.1f} s, "
         "and the waiting users began no further ones"
+    )
+
+
+def _why_streams_are_undecided(case: Measured, store: LatencyStore, limit: Limit, info: MetricInfo) -> str:
+    """Likewise for the streams that were waiting at the end."""
+    waits = [
+        (count, waited_s)
+        for (_, length_class), count in store.evidence.streams.unended.get(info.name, {}).items()
+        if (waited_s := lower_bound_s(length_class)) > max(limit.value, BLOCKED_AFTER_S)
+    ]
+    span = store.measured().span()
+    if sum(count * waited_s for count, waited_s in waits) <= _tolerated_s(case, limit, span.end_s - span.begin_s):
+        return ""
+    return (
+        f"{plural(sum(count for count, _ in waits), 'stream')} had waited for up to "
+        f"{max(waited_s for _, waited_s in waits):.1f} s when the load ended, and added no further values meanwhile"
     )
 
 

@@ -18,6 +18,8 @@ from locust.exception import RescheduleTask
 from swarmproof import GrpcUser
 from swarmproof.load.options import OptionMistake
 from swarmproof.records._stream_life import open_streams
+from swarmproof.records._stream_waits import StreamWaits
+from swarmproof.records.recorder import recorder
 from swarmproof.runtime.ports import free_ports
 from swarmproof.users._grpc.server import tls_context
 from tests.certificates import make_certificates
@@ -252,3 +254,34 @@ def test_a_secret_of_the_metadata_is_hidden_where_the_server_quotes_it(server, s
         sample.Stub(user.channel).Echo(sample.Wish(code=16, details=f"rejected {key}"), metadata=[("x-api-key", key)])
     ((_, text),) = told.bad
     assert ("rejected" in text, key in text) == (True, False)
+
+
+def test_a_deadline_has_one_text_and_an_earlier_status_keeps_its_own(server, sample):
+    with in_process(GrpcUser, server.host) as (user, told):
+        stub = sample.Stub(user.channel)
+        calls = [stub.Echo.future(sample.Wish(delay_s=0.4), timeout=0.1 + number / 997) for number in range(20)]
+        assert {call.code() for call in calls} == {StatusCode.DEADLINE_EXCEEDED}
+        flowing = stub.Count(sample.Wish(count=100, delay_s=0.02), timeout=0.3)
+        with raising(StatusCode.DEADLINE_EXCEEDED):
+            list(flowing)
+        with raising(StatusCode.DEADLINE_EXCEEDED):
+            stub.Echo(sample.Wish(code=4), timeout=60)
+    own = flowing._rpc.failure.text
+    assert own.startswith("DEADLINE_EXCEEDED")
+    assert {text: count for (name, text), count in told.bad.items() if name == ECHO} == {
+        own: 20,
+        "status DEADLINE_EXCEEDED": 1,
+    }
+
+
+def test_a_stream_without_a_head_leaves_values_missing(server, sample, monkeypatch):
+    def missing(call):
+        monkeypatch.setattr(recorder.evidence, "streams", StreamWaits())
+        call.code()
+        return sorted(name.partition(" grpc")[0] for name in recorder.evidence.streams.missing)
+
+    with in_process(GrpcUser, server.host) as (user, _):
+        stub = sample.Stub(user.channel)
+        assert missing(stub.Count(sample.Wish(count=1))) == []
+        assert missing(stub.Count(sample.Wish(count=0))) == ["first event"]
+        assert missing(stub.Chat(iter(Queue().get, None), timeout=0.1)) == ["first event", "stream"]

@@ -7,6 +7,7 @@ const [port, log] = process.argv.slice(2);
 const note = (what, ref) => fs.appendFileSync(log, JSON.stringify([what, ref ?? null]) + "\n");
 const server = http2.createServer({ settings: { maxConcurrentStreams: 4 } });
 const sessions = new Set();
+let feeds = 0;
 
 server.on("session", (session) => {
   sessions.add(session);
@@ -36,6 +37,19 @@ server.on("stream", (stream, headers) => {
     } else if (url.pathname === "/stored") {
       const rows = fs.readFileSync(log, "utf8").trim().split("\n").filter(Boolean).map(JSON.parse);
       answer(JSON.stringify(rows.filter(([what]) => what === "stored").map(([, one]) => one)));
+    } else if (url.pathname === "/events") {
+      // Five events, 100 ms apart. Every third stream is reset in place of its last one.
+      const isCut = ++feeds % 3 === 0;
+      let sent = 0;
+      stream.respond({ ":status": 200, "content-type": "text/event-stream" });
+      const timer = setInterval(() => {
+        if (++sent < 5) return stream.write(`data: ${sent}\n\n`);
+        clearInterval(timer);
+        note(isCut ? "cut" : "ended");
+        if (isCut) stream.destroy(new Error("cut"));
+        else stream.end(`data: ${sent}\n\n`);
+      }, 100);
+      stream.on("close", () => clearInterval(timer));
     } else if (url.pathname === "/large") {
       answer(Buffer.alloc(9_000_000, "a"));
     } else {

@@ -29,16 +29,34 @@ class Customer(FastHttpUser):
             with orders.write() as ref:
                 self.client.post(f"{{path}}?ref={{ref}}", name=path)
 """
+LISTENER = """
+from contextlib import suppress
+from locust import task
+from swarmproof import FastHttpUser
+
+class Listener(FastHttpUser):
+    http2 = True
+
+    @task
+    def listen(self):
+        with self.client.get("/events", stream=True, catch_response=True) as response:
+            data = []
+            with suppress(Exception):
+                data += (event.data for event in response.iter_events())
+            assert (response.http_version, data) == ("HTTP/2", list("1234" if response.error else "12345"))
+"""
 
 
-def run(folder, paths, seconds, **more):
+def run(folder, paths, seconds, script=SCRIPT, thresholds=None, **more):
     log = folder / "node.log"
     log.touch()
-    (folder / "locustfile.py").write_text(SCRIPT.format(log=str(log), paths=paths))
+    (folder / "locustfile.py").write_text(script.format(log=str(log), paths=paths))
     command = [require("node"), str(NODE_SERVER), "{port}", str(log)]
     target = {"kind": "command", "name": "app", "command": command, "host": "http://127.0.0.1:{port}", "ready": "tcp"}
     load = {"locustfile": str(folder / "locustfile.py"), "users": USERS, "run_time": seconds}
-    return run_plan({"target": [target], "load": load}, out=folder / "runs", timeout=120, **more)
+    return run_plan(
+        {"target": [target], "load": load, "thresholds": thresholds or {}}, out=folder / "runs", timeout=120, **more
+    )
 
 
 @pytest.mark.slow
@@ -97,3 +115,16 @@ def test_readers_reach_a_server_that_speaks_only_http2(tmp_path):
         result = run_plan(tmp_path / "locustfile.py", host=host, users=2, run_time=2, out=tmp_path / "runs")
     assert (result.verdict, result.ledgers["orders"].found) == ("valid", len(node_log(tmp_path))), result.reason
     assert result.checks["invariant bodies_arrive"].verdict == "valid"
+
+
+@pytest.mark.extended
+def test_events_are_counted_and_timed_as_the_server_sent_them(tmp_path):
+    kinds = {"first event": 0.1, "event gap": 0.1, "stream": 0.5}
+    thresholds = {f"p50{{{kind} GET /events}}": "< 1s" for kind in kinds} | {"max{stream GET /events}": "< 9s"}
+    result = run(tmp_path, [], 4, LISTENER, thresholds=thresholds)
+    log, requests = Counter(what for what, _ in node_log(tmp_path)), result.requests["GET /events"]
+    assert 0 < log["cut"] - USERS <= requests.failed <= log["cut"], result.output
+    assert abs(requests.count - log.total()) <= USERS
+    *medians, longest = result.checks["thresholds"].evidence["results"]
+    assert [one["measured"] for one in medians] == pytest.approx(list(kinds.values()), abs=0.08)
+    assert [one["holds"] for one in (*medians, longest)] == [True, True, True, None]
