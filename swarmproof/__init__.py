@@ -1,7 +1,8 @@
 """Load testing with fault injection and correctness checks, built on Locust.
 
 Running plans
-    run_plan       runs a plan and returns a RunResult, with CheckResult, RequestStats, Percentiles and Outage
+    run_plan       runs a plan and returns a RunResult, with CheckResult, RequestStats, Percentiles, MetricStats
+                   and Outage
     PlanError, OverrideError, RunError, RunTimeout  its errors
 
 Custom protocols
@@ -14,11 +15,14 @@ Built-in protocols
     EnvelopeUser, F00DUser, RaftKvUser, WebSocketEchoUser, WebSocketRpcUser, WebSocketToolsUser
     StoreUser      your own replicated store, through its client library; its methods raise NotDone when an operation
                    had no effect and can be retried
+    GrpcUser       gRPC, with generated stubs; it needs the extra `grpc`
     FastHttpUser   HTTP, API-compatible with Locust's class; FixedRequest is for its engine mode
 
 Load
     Feed           the rows of a CSV or JSON lines file, each given to one user across all workers (any Locust user)
     FeedUsedUp     raised when no row is left; it stops the user that asked
+    Metric         a series of numbers that a script measures, with percentiles and thresholds (any Locust user)
+    group          times a block of several requests
     RateShape      a load shape whose stages are request rates
 
 Applications
@@ -49,6 +53,7 @@ if TYPE_CHECKING:
     from swarmproof.api.result import (
         CheckResult,
         LedgerResult,
+        MetricStats,
         Outage,
         Percentiles,
         RequestStats,
@@ -57,6 +62,7 @@ if TYPE_CHECKING:
     )
     from swarmproof.api.runner import run_plan
     from swarmproof.judge import check_history
+    from swarmproof.load._metrics import Metric, group
     from swarmproof.load.feeds.errors import FeedUsedUp
     from swarmproof.load.feeds.feed import Feed
     from swarmproof.load.timing.rate_shape import RateShape
@@ -64,6 +70,7 @@ if TYPE_CHECKING:
     from swarmproof.records.jsonl import read_jsonl
     from swarmproof.records.operations import Operation
     from swarmproof.stores.store import NotDone
+    from swarmproof.users._grpc.user import GrpcUser
     from swarmproof.users.envelope.user import EnvelopeUser
     from swarmproof.users.f00d.user import F00DUser
     from swarmproof.users.framed import FramedUser, Reply
@@ -88,8 +95,11 @@ __all__ = [
     "FeedUsedUp",
     "FixedRequest",
     "FramedUser",
+    "GrpcUser",
     "Ledger",
     "LedgerResult",
+    "Metric",
+    "MetricStats",
     "NotDone",
     "Operation",
     "Outage",
@@ -112,6 +122,7 @@ __all__ = [
     "WebSocketRpcUser",
     "WebSocketToolsUser",
     "check_history",
+    "group",
     "invariant",
     "read_jsonl",
     "run_plan",
@@ -121,6 +132,7 @@ _HOMES = {
     "run_plan": "api.runner",
     "CheckResult": "api.result",
     "LedgerResult": "api.result",
+    "MetricStats": "api.result",
     "Outage": "api.result",
     "ServiceStats": "api.result",
     "Percentiles": "api.result",
@@ -137,7 +149,10 @@ _HOMES = {
     "FeedUsedUp": "load.feeds.errors",
     "FixedRequest": "users.http",
     "FramedUser": "users.framed",
+    "GrpcUser": "users._grpc.user",
     "Ledger": "workloads.ledger.ledger",
+    "Metric": "load._metrics",
+    "group": "load._metrics",
     "Operation": "records.operations",
     "NotDone": "stores.store",
     "RaftKvUser": "users.kv.raft",

@@ -11,7 +11,9 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple
 
+from swarmproof.records._lineage import note_failure
 from swarmproof.records._observations import Observation
+from swarmproof.records._stream_waits import StreamWaits
 from swarmproof.redaction import redact
 
 #: Different exceptions, and different reasons, that are kept apart; what is beyond is counted under OTHERS.
@@ -30,10 +32,18 @@ REDIRECTED: Final = "redirected"
 _USERS_STARTED: Final = "users started"
 _USERS_ENDED: Final = "users ended"
 _CONNECTS: Final = "connects"
+#: With a rate that counts tasks. `_TASK_US` is the duration of those that ended. `_LATE_UNMEASURED` counts the late
+#: starts of user classes that reported no request.
+_TASKS_STARTED: Final = "tasks started"
+_TASKS_WITH_REQUEST: Final = "tasks with a request"
+_TASKS_ENDED: Final = "tasks ended"
+_TASK_US: Final = "task microseconds"
+_LATE_UNMEASURED: Final = "late tasks without a sample"
+_OF_TASKS: Final = (_TASKS_STARTED, _TASKS_WITH_REQUEST, _TASKS_ENDED, _TASK_US, _LATE_UNMEASURED)
 #: Users that have had no request since the previous second, and those of them that are known to sleep.
 _USERS_QUIET: Final = "users quiet"
 _USERS_ASLEEP: Final = "users asleep"
-_ACTIVITIES: Final = (_USERS_STARTED, _USERS_ENDED, _CONNECTS, _USERS_QUIET, _USERS_ASLEEP)
+_ACTIVITIES: Final = (*_OF_TASKS, _USERS_STARTED, _USERS_ENDED, _CONNECTS, _USERS_QUIET, _USERS_ASLEEP)
 
 #: A user that has waited for less when it is stopped does not count as blocked.
 BLOCKED_AFTER_S: Final = 1.0
@@ -69,6 +79,8 @@ def shortage_in(error: BaseException | None) -> str:
 def note_loss(greenlet: Any, at_ns: int | None) -> None:
     """The last request of this greenlet's user has failed, which was written down at this time; None: it has not."""
     greenlet.lost_request_ns = at_ns
+    if at_ns is not None:
+        note_failure(greenlet, at_ns)
 
 
 def loss_of(greenlet: Any) -> int | None:
@@ -129,6 +141,7 @@ class Evidence:
         #: By the monotonic second in which it was noticed, up to a second late: how many users started, ended or
         #: were quiet, and how many connections they attempted. It tells why a request name fell silent.
         self.activity: dict[str, Counter[int]] = {key: Counter() for key in _ACTIVITIES}
+        self.streams = StreamWaits()
         self._taken: dict[str, set[str]] = {}
 
     def add_raised(self, place: Place, message: str, after_loss_s: int | None) -> None:
@@ -211,6 +224,8 @@ class Evidence:
             self.observed = {}
         if activity := {key: dict(seconds) for key, seconds in self.activity.items() if seconds}:
             taken["activity"], self.activity = activity, {key: Counter() for key in self.activity}
+        if streams := self.streams.take():
+            taken["streams"] = streams
         if self.blocked:
             taken["blocked"], self.blocked = self.blocked, {}
         if self.users_until_s is not None:
@@ -232,6 +247,7 @@ class Evidence:
         for key, counted in self.activity.items():
             seconds = taken.get("activity", {}).get(key, {})
             counted.update({int(second) + shift_s: int(number) for second, number in seconds.items()})
+        self.streams.add(taken.get("streams", {}), shift_s)
         self.refused.update(_counts(taken.get("refused", {})))
         self.idle.update(_counts(taken.get("idle", {})))
         _count_bounded(self.destinations, _counts(taken.get("destinations", {})))

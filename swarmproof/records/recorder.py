@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Protocol
 from weakref import WeakSet
 
+from swarmproof.records._metrics import MetricRecorder
 from swarmproof.records.breakers import BreakerLog
 from swarmproof.records.events import EventLog
 from swarmproof.records.evidence import Evidence
@@ -43,6 +44,8 @@ class Recorder:
         self.latency = LatencyRecorder()
         #: Every request name passes through this. The Locust extension sets one with a limit for each test.
         self.names = RequestNames()
+        #: Series of numbers that are not requests.
+        self.metrics = MetricRecorder(lambda name: name in self.names.protected)
         self.violations = ViolationLog()
         self.breakers = BreakerLog()
         self.operations: OperationLog | None = None
@@ -56,6 +59,8 @@ class Recorder:
         self.unasked: set[str] = set()
         #: Those who keep records in batches: `gather` has them hand on what they have.
         self.gatherers: WeakSet[Gatherer] = WeakSet()
+        #: Whether users have had calls that go on beside their tasks, to which Little's law does not apply.
+        self._has_background_calls = False
         self.warming_up = False  # until all users are spawned, with --reset-stats
         self.process = ""
         self.run: RunDirectory | None = None
@@ -119,6 +124,8 @@ class Recorder:
             delta["names"] = [self.names.limit, self.names.protected]
         if evidence := self.evidence.take():
             delta["evidence"] = evidence
+        if metrics := self.metrics.take():
+            delta["metrics"] = metrics
         if self.warming_up:
             delta["warm_up"] = True
         if self._latency_log:

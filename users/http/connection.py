@@ -3,7 +3,7 @@
 import ssl
 import sys
 from time import monotonic_ns
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from gevent import getcurrent
 
@@ -16,7 +16,7 @@ from swarmproof.load.connections.strays import OnStray
 from swarmproof.load.connections.transport import Endpoint, TlsFilter
 from swarmproof.load.recording.failures import ConnectionLost, RequestFailure
 from swarmproof.load.timing.departures import MOST_TOGETHER, departures_of_this_thread
-from swarmproof.locust_adapter._hidden_failures import was_closed_while_idle
+from swarmproof.locust_adapter._hidden_failures import note_unfinished_body, was_closed_while_idle
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.users.http.connecting import Terms, connect
 from swarmproof.users.http.failures import Malformed
@@ -25,6 +25,9 @@ from swarmproof.users.http.streams import Stream
 
 if TYPE_CHECKING:
     import _socket
+
+# Reads of one large body before the other connections have their turn: a megabyte, or about a millisecond.
+_MAX_READS: Final = 16
 
 
 class NotTaken(ConnectionLost):
@@ -118,16 +121,19 @@ class HttpConnection(Connection):
     def _cancel(self, request_id: Any, call: Call) -> None:
         # An empty place waits for the response, which is read as this request wanted it.
         if request_id in self._pending:
+            if self.session.is_in_body and request_id == next(iter(self._pending)):
+                note_unfinished_body()
             place = HttpCall(is_head=True) if isinstance(call, HttpCall) and call.is_head else Call()
             place.request_id, place.call_ns = request_id, call.call_ns
             self._pending[request_id] = place
 
     def _on_readable(self) -> None:
         recv = self._recv  # not called through `self`: Python finds methods of the class faster only
+        reader = self.session
         try:
             data = recv(RECV_BYTES)
             if self._tls is not None and data:
-                data = self._tls.receive(data)
+                data = self._tls.receive(data) if reader.large_body is None else self._decrypt_body(data)
                 if not data:
                     return
         except BlockingIOError:
@@ -138,7 +144,7 @@ class HttpConnection(Connection):
         except OSError as error:
             self._break(ConnectionLost(loss(error)))
             return
-        call, reader = self.call, self.session
+        call = self.call
         caller = call.greenlet
         answer = reader.whole(data, call.request_id) if caller is not None and reader.is_between else None
         if answer is None:
@@ -166,12 +172,37 @@ class HttpConnection(Connection):
         elif len(woken) >= MOST_TOGETHER:
             departures.go_on()
 
+    def _decrypt_body(self, data: bytes) -> bytes:
+        """Decrypt straight into the large body that is being read. Returns the plain bytes around its end.
+
+        It reads on while there is more: bodies that are filled in turns do not stay in the processor's cache.
+        """
+        tls, body = self._tls, self.session.large_body
+        assert tls is not None
+        assert body is not None
+        reads = 1
+        while True:
+            size_bytes, rest = tls.receive_into(data, body.getbuffer()[body.tell() :])
+            self.session.skip(size_bytes)
+            self._heard_ns = monotonic_ns()
+            if rest or len(data) < RECV_BYTES or reads == _MAX_READS:
+                return rest
+            data, reads = self._recv(RECV_BYTES), reads + 1
+
     def _take(self, data: bytes) -> None:
         """Whatever has come."""
         reader = self.session
+        if reader.stream is not None and (piece := reader.only_piece(data)):
+            self._heard_ns = now_ns = monotonic_ns() if self._timed is None else self._now()
+            reader.stream.deliver(piece, now_ns)
+            return
+        was_between = reader.is_between
         answers = reader.receive_data(data)
         self._heard_ns = monotonic_ns()
         calls = self._match(answers) if answers else None
+        if (was_between or answers) and self._pending and reader.stream is None:
+            oldest = next(iter(self._pending.values()))
+            oldest.first_byte_ns = 0 if reader.is_between else max(self._now(), oldest.call_ns)
         # Before the callers go on: what they ask next belongs on another connection if this one is over.
         if reader.error is not None:
             self._break_malformed(reader.error)
@@ -181,6 +212,8 @@ class HttpConnection(Connection):
             self._break(NotTaken())
         if calls:
             self._wake(calls)
+        elif was_between and reader.large_body is not None and self.is_open:
+            self._on_readable()  # while its buffer is in the processor's cache
 
     def hold(self, stream: Stream) -> None:
         """This body is read as fast as its task wants it."""

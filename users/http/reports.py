@@ -4,9 +4,11 @@ from collections.abc import Callable
 from time import monotonic_ns
 from typing import Any
 
+from gevent import GreenletExit, getcurrent
 from locust.exception import CatchResponseError, LocustError, ResponseError, StopUser
 
-from swarmproof.locust_adapter._hidden_failures import observe_cut
+from swarmproof.records._lineage import note_failure
+from swarmproof.records._stream_life import StreamLife
 from swarmproof.records.recorder import recorder
 from swarmproof.users.http.recording import HttpRecording, epoch_s
 
@@ -84,8 +86,7 @@ class RequestReport:
             recorder.evidence._count_diversion(recording.operation(name if meta is None else meta["name"]))
         if meta is None:
             self._sent = recording, name, times[2], failure is None
-            if failure is None and recording.is_quiet:
-                recording.succeeded(name, *times, length=response.length)
+            if failure is None and recording.count(name, *times, response.length, response._first_byte_ns):
                 return
             length, context, url = response.length, self._context(), response.asked_url
         else:
@@ -97,25 +98,28 @@ class RequestReport:
             self._sent = recording, name, times[2], failure is None
         recording.ended(name, times, failure, length=length, response=response, context=context, url=url, extra=extra)
 
+    def begin_stream(self) -> StreamLife | None:
+        """Return the life of its streamed body. Call it before `send`."""
+        recording, (intended_ns, _, return_ns) = self._recording, self._times
+        return None if recording is None else StreamLife(recording.operation(self._name), intended_ns, return_ns)
+
     def cut_short(self, failure: Exception) -> None:
         """Its streamed body has broken off. The request fails at this moment, and keeps the time to its head."""
         if self._recording is not None:  # its block is still open
-            observe_cut(self._recording.operation(self._name))
             self._cut = failure
             intended_ns, call_ns, return_ns = self._times
             later_ns = monotonic_ns() - return_ns
             self._times = intended_ns + later_ns, call_ns + later_ns, return_ns + later_ns
         elif self._sent is not None:
             recording, name, return_ns, was_success = self._sent
-            observe_cut(recording.operation(name))
             if was_success:
                 recording.fail_afterwards(name, return_ns, failure)
 
-    def raised(self, error: BaseException) -> None:
+    def raised(self, error: BaseException, first_byte_ns: int = 0) -> None:
         """The block ended by an exception."""
         recording, self._recording = self._recording, None
         if recording is not None:
-            recording.raised(self._name, self._times, error)
+            recording.raised(self._name, self._times, error, first_byte_ns, is_answered=True)
 
 
 class CaughtResponse:
@@ -123,10 +127,12 @@ class CaughtResponse:
 
     _manual_result: Exception | bool | None = None
     _entered = False
+    _is_streamed: bool
     #: Made only when needed: most blocks just count a success. Until then `_unreported` has its arguments.
     _report: RequestReport | None = None
     _unreported: tuple[HttpRecording, str, int, int, int, int, Any]  # name, three times, length, user
     _is_counted = False
+    _first_byte_ns: int
     error: Exception | None
 
     def _full_report(self) -> RequestReport:
@@ -149,7 +155,7 @@ class CaughtResponse:
         result = self._manual_result
         if exc is None and self._report is None and (result is True or (result is None and self.error is None)):
             recording, name, intended_ns, call_ns, return_ns, length, _ = self._unreported
-            if self._is_counted or recording.count(name, intended_ns, call_ns, return_ns, length):
+            if self._is_counted or recording.count(name, intended_ns, call_ns, return_ns, length, self._first_byte_ns):
                 self._is_counted = True
                 return True
         report = self._full_report()
@@ -162,10 +168,12 @@ class CaughtResponse:
         if isinstance(value, ResponseError) or value is report._cut:
             report.send(self, value)
             return value is not report._cut
-        if isinstance(value, StopUser) and self.error is not None:
+        # A stream that is open when its user is stopped was answered.
+        is_open = self._is_streamed and isinstance(value, GreenletExit)
+        if is_open or (isinstance(value, StopUser) and self.error is not None):
             report.send(self, self.error)
         else:
-            report.raised(value)
+            report.raised(value, self._first_byte_ns)
         return False
 
     def _withdraw_success(self) -> None:
@@ -184,6 +192,7 @@ class CaughtResponse:
         if not self._entered:
             raise LocustError(_WITHOUT_BLOCK.format("failure(...)"))
         self._manual_result = exc if isinstance(exc, Exception) else CatchResponseError(exc)
+        note_failure(getcurrent(), monotonic_ns())  # for a group inside the block
 
     def raise_for_status(self) -> None:
         """Raise the exception set by `failure`, or else `error`, unless `success` was called."""

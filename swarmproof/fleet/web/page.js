@@ -292,8 +292,9 @@ function table(id, titles, cells, empty) {
 function tiles() {
   const t = data.total;
   const shown = [["State", data.state], ["Time", `${Math.max(0, data.now).toFixed(0)} s`], ["Users", grouped(data.users)],
-    ["Rate", `${grouped(data.rate)}/s`], ["p50", ms(t.count ? t.p50 : null)], ["p99", ms(t.count ? t.p99 : null)],
+    [data.offered ? "Request rate" : "Rate", `${grouped(data.rate)}/s`], ["p50", ms(t.count ? t.p50 : null)], ["p99", ms(t.count ? t.p99 : null)],
     ["Failed", grouped(t.failed)], ["Unknown", grouped(t.unknown)], ["Dropped", grouped(t.dropped)],
+    ...(data.offered ? [["Offered", data.offered]] : []),
     ["Leader", data.clusters.map(({ leader }) => leader ? `${leader.name}, term ${leader.term}` : "none").join("; ") || "–"]];
   const box = $("tiles");
   if (box.children.length !== shown.length)
@@ -302,6 +303,9 @@ function tiles() {
 }
 
 function tables() {
+  $("measured").hidden = !data.metrics.rows.length;
+  table("metrics", data.metrics.columns.map((title) => /^p\d/.test(title) ? title : title[0].toUpperCase() + title.slice(1)), data.metrics.rows, "");
+  setText($("metrics-note"), data.metrics.note);
   table("nodes", ["Name", "Kind", "Role", "Term", "State", "PID", "Address"], data.nodes.map((row) =>
     [row.name, row.kind, row.role || "–", row.term ?? "–", row.state, row.pid ?? "–", row.address]), data.supervisor.reason || "no targets");
   table("faults", ["At", "Fault", "Target", "Observed", "Detected after", "New leader after", "First write after", "Back to baseline after", "Healed after"],

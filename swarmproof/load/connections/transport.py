@@ -11,7 +11,7 @@ import _socket
 import errno
 import socket
 import ssl
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import lru_cache
 from typing import Any, Final, NamedTuple
 
@@ -25,6 +25,8 @@ from swarmproof.protocols.websocket_events import MAX_MESSAGE_BYTES
 
 # The most plaintext that a TLS record carries: a read of this size leaves nothing behind in OpenSSL.
 _RECORD_BYTES: Final = 16_384
+# The most that such a record takes when it is encrypted (RFC 5246, section 6.2.3).
+_SEALED_BYTES: Final = _RECORD_BYTES + 2_048 + 5
 
 _REFUSALS: Final = {
     errno.ECONNREFUSED: "connection refused: nothing listens at the host's port",
@@ -77,16 +79,28 @@ class TlsFilter:
 
     __slots__ = ("_incoming", "_outgoing", "_records", "_tls")
 
-    def __init__(self, server_name: str, context: ssl.SSLContext | None = None) -> None:
+    def __init__(self, server_name: str, context: ssl.SSLContext | None = None, protocols: Sequence[str] = ()) -> None:
+        """`protocols` are offered by ALPN."""
         self._incoming = ssl.MemoryBIO()
         self._outgoing = ssl.MemoryBIO()
         context = context or client_context("")
-        self._tls = context.wrap_bio(self._incoming, self._outgoing, server_hostname=server_name)
+        if protocols:
+            context.set_alpn_protocols(protocols)
+        try:
+            self._tls = context.wrap_bio(self._incoming, self._outgoing, server_hostname=server_name)
+        finally:
+            if protocols:  # the session has copied them, and other users may share the context
+                context.set_alpn_protocols([])
         # SSLObject's read and write only forward to this. The handshake does not bypass it: subclasses verify there.
         self._records: Any = getattr(self._tls, "_sslobj", self._tls)
 
+    @property
+    def protocol(self) -> str | None:
+        """The protocol that the server chose by ALPN."""
+        return self._tls.selected_alpn_protocol()
+
     def handshake(self, sock: socket.socket) -> None:
-        """Shake hands over a blocking socket. Raises ssl.SSLError, OSError."""
+        """Shake hands over a blocking socket. Raises ConnectFailed, ssl.SSLError, OSError."""
         while True:
             try:
                 self._tls.do_handshake()
@@ -95,7 +109,7 @@ class TlsFilter:
                 self._flush(sock)
                 data = sock.recv(_RECORD_BYTES)
                 if not data:
-                    raise ssl.SSLError("closed during the TLS handshake") from None
+                    raise ConnectFailed("TLS handshake failed: closed") from None
                 self._incoming.write(data)
         self._flush(sock)
 
@@ -115,16 +129,38 @@ class TlsFilter:
         """The plain bytes that `data` completes, perhaps none."""
         incoming = self._incoming
         incoming.write(data)
-        pieces = []
+        pieces: list[bytes] = []
         try:
             # OpenSSL takes one record at a time. Reading on until it raises would cost more than decrypting does.
             while piece := self._records.read(_RECORD_BYTES):
+                if not (pieces or incoming.pending):
+                    return piece  # type: ignore[no-any-return]
                 pieces.append(piece)
                 if not incoming.pending:
                     break
         except (ssl.SSLWantReadError, ssl.SSLZeroReturnError):
             pass
         return b"".join(pieces)
+
+    def receive_into(self, data: bytes, space: memoryview) -> tuple[int, bytes]:
+        """As `receive`, for a caller that needs no plain bytes until it has enough to fill `space`.
+
+        Returns how many it has put there, which saves copying them, and the others. It never fills the last byte.
+        """
+        incoming, read = self._incoming, self._records.read
+        incoming.write(data)
+        filled, limit = 0, len(space) - _RECORD_BYTES
+        try:
+            # An incomplete record waits for the next call: OpenSSL's exception for it is slow.
+            while (
+                filled < limit and incoming.pending >= _SEALED_BYTES and (size := read(_RECORD_BYTES, space[filled:]))
+            ):
+                filled += size
+        except (ssl.SSLWantReadError, ssl.SSLZeroReturnError):
+            pass
+        pending = incoming.pending
+        may_wait = pending < _SEALED_BYTES and filled + pending < limit  # OpenSSL may hold most of a record itself
+        return filled, b"" if may_wait else self.receive(b"")
 
 
 def dial(
@@ -134,10 +170,13 @@ def dial(
     context: ssl.SSLContext | None = None,
     via: tuple[str, int] | None = None,
     tunnel: Callable[[socket.socket], None] | None = None,
+    protocols: Sequence[str] = (),
+    on_connected: Callable[[], None] | None = None,
 ) -> tuple[socket.socket, TlsFilter | None]:
     """Connect a cooperative socket and shake TLS hands; blocks this greenlet only. Raises ConnectFailed.
 
     `context`: TLS other than by `ca_file`. `via`: a proxy to connect to instead; `tunnel` asks it the way, before TLS.
+    `protocols` are offered by ALPN. `on_connected` is called when only the TLS handshake is left.
     """
     limit = Timeout(timeout_s, ConnectFailed("connecting timed out"))
     sock = None
@@ -147,9 +186,12 @@ def dial(
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             if tunnel is not None:
                 tunnel(sock)
+            if on_connected is not None:
+                on_connected()
             tls = None
             if endpoint.tls:
-                tls = TlsFilter(endpoint.host, context or endpoint.context or client_context(endpoint.ca_file))
+                context = context or endpoint.context or client_context(endpoint.ca_file)
+                tls = TlsFilter(endpoint.host, context, protocols)
                 tls.handshake(sock)
             connected, sock = sock, None
             return connected, tls

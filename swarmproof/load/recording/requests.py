@@ -20,17 +20,19 @@ from collections.abc import Callable
 from time import monotonic_ns
 from typing import Any, Final
 
-from gevent import getcurrent
+from gevent import Timeout, getcurrent
 
 from swarmproof.load.connections.call import Call
 from swarmproof.load.connections.session import Stray
 from swarmproof.load.recording.breakers import breaker_of
-from swarmproof.load.recording.failures import RequestFailure, UserCodeRaised
+from swarmproof.load.recording.failures import RequestFailure, UserCodeRaised, _GivenUp
 from swarmproof.load.recording.statistics import Statistics, Tally, statistics_of
-from swarmproof.locust_adapter._hidden_failures import observe_resend, waiting_since_ns
+from swarmproof.load.timing.pace import _end_wait
+from swarmproof.locust_adapter._hidden_failures import fail_afterwards, observe_resend, observe_unfinished_body
 from swarmproof.locust_adapter.listeners import ENDINGS, feeds_statistics, listeners_of
 from swarmproof.records import violations
 from swarmproof.records._load_kinds import LATE_REPLY
+from swarmproof.records._stream_life import waiting_since_ns
 from swarmproof.records.evidence import note_loss, shortage_in
 from swarmproof.records.latency import FAILED, OK, UNKNOWN
 from swarmproof.records.recorder import Recorded, recorder
@@ -162,6 +164,13 @@ class Recording:
             url=self._url,
         )
 
+    def _fail_afterwards(self, name: str, return_ns: int, failure: Exception) -> None:
+        """Turn a request that was counted as a success into a failure. Locust's event is not fired again."""
+        self.statistics.flush()  # the success may still be in a batch
+        if isinstance(failure, UserCodeRaised):
+            self._tell_user_error(failure)
+        fail_afterwards(self._environment.stats, self.request_type, name, return_ns, failure)
+
     def cancelled(self, name: str, intended_ns: int, *, call_ns: int = 0, caller: object = None) -> None:
         """A request whose user was stopped before it ended; `call_ns` if it had been sent."""
         if self.breaker is not None:
@@ -171,13 +180,26 @@ class Recording:
             intended_ns = waiting_since_ns(intended_ns, now_ns)
         recorder.latency.cancelled(self.operation(name), intended_ns, max(call_ns, intended_ns), now_ns)
 
-    def interrupted(self, name: str, intended_ns: int, call: Call, error: BaseException, *, call_ns: int = 0) -> None:
-        """A request that an exception ended which is no `RequestFailure`: its user was stopped, or its code raised.
+    def interrupted(
+        self,
+        name: str,
+        intended_ns: int,
+        call: Call,
+        error: BaseException,
+        *,
+        call_ns: int = 0,
+        is_answered: bool = False,
+    ) -> None:
+        """Record a request that ended because its user was stopped, or by the script's timeout or exception.
 
         `call_ns`: when it was sent first, if `call` does not know.
         """
         call_ns = call_ns or call.call_ns
-        if ends_a_user(error):
+        if isinstance(error, Timeout) and not is_answered:
+            self.failed(name, intended_ns, call_ns, _end_wait(), _GivenUp())
+        elif ends_a_user(error):
+            if getattr(error, "was_in_body", False):
+                observe_unfinished_body(self.operation(name), monotonic_ns() - call_ns)
             self.cancelled(name, intended_ns, call_ns=call_ns)
         else:
             return_ns = call.return_ns or monotonic_ns()

@@ -7,7 +7,9 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from swarmproof.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_UNKNOWN
+from swarmproof.judge.checks._stream_limits import why_streams_are_missing
 from swarmproof.judge.checks.hidden_waits import why_undecided
+from swarmproof.judge.checks.limits import _why_inapplicable
 from swarmproof.records._run_info import Machine
 from swarmproof.records.latency import RESPONSE
 from swarmproof.records.run_directory import RunDirectory
@@ -39,7 +41,11 @@ class Step:
     doubt: str = ""
     #: How the generator was at its limit.
     generator: str = ""
+    #: In the goal's unit: successful requests, or started tasks.
     throughput_per_s: float = 0.0
+    requests_per_s: float = 0.0
+    #: The mean duration of a task, if the rate counts tasks.
+    task_s: float = 0.0
     standard_error_per_s: float = 0.0
     fail_ratio: float | None = None
     p50_s: float | None = None
@@ -89,6 +95,7 @@ class Step:
             "reason": self.reason,
             "broken": list(dict.fromkeys(breach.limit for breach in self.breaches)),
             "throughput_per_s": round(self.throughput_per_s, 2),
+            "requests_per_s": round(self.requests_per_s, 2),
             "fail_ratio": self.fail_ratio,
             **{name: None if time_s is None else round(time_s * 1000, 3) for name, time_s in times.items()},
             "generator_saturated": bool(self.generator),
@@ -109,15 +116,20 @@ def read_step(step: Step, goal: Goal, skipped_s: float, earlier: Sequence[Step])
     span = contents.latency.span()
     start, end = math.ceil(span.begin_s + skipped_s), span.whole_seconds()[1]
     window = Window(contents.latency, start, max(start, end), math.ceil(span.end_s) + 1)
-    step.throughput_per_s, step.standard_error_per_s = window.throughput()
+    step.throughput_per_s, step.standard_error_per_s = window.throughput(goal.unit)
+    step.requests_per_s, step.task_s = window.throughput()[0], window.task_s()
     step.breaches = list(window.breaches(goal, step.level if goal.by_rate else None))
     step.fail_ratio, step.response_s, step.service_s = window.fail_ratio(), window.mean_s(RESPONSE), window.mean_s()
     if (times := window.times()).total:
         step.p50_s, step.p99_s = (time_us / 1e6 for time_us in times.percentiles_us((50, 99)))
     step.latency_s = window.measure(goal.latency_limit) if goal.latency_limit else step.p99_s
     for limit in goal.limits if not step.breaches else ():
-        if why := why_undecided(contents, limit):
+        if why := why_undecided(contents, limit) or why_streams_are_missing(
+            contents.latency, limit, [(start, window.until)]
+        ):
             step.breaches.append(Breach(name_of(limit), why))
+    unfit = (f"{limit}: {why}" for limit in goal.limits if (why := _why_inapplicable(contents.latency, limit)))
+    step.doubt = next(unfit, step.doubt)
     step.queued_s = step.service_s - min((one.service_s for one in (*earlier, step) if one.service_s), default=0.0)
     expected = {*goal.tolerated, *(one.operation for one in goal.limits if one.metric == "fail_ratio")}
     failures = sorted(contents.failures, key=lambda one: one.operation in expected)

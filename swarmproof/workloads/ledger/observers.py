@@ -18,6 +18,7 @@ from locust.contrib.fasthttp import FastHttpSession
 
 from swarmproof.locust_adapter.caught_responses import STOCK_CLASSES, script_result
 from swarmproof.locust_adapter.frames import caught_by_locust
+from swarmproof.records.recorder import Recorded
 from swarmproof.workloads.ledger import _graphql
 from swarmproof.workloads.ledger.attempts import Attempt
 from swarmproof.workloads.ledger.blocks import SCOPES, Scope
@@ -190,16 +191,15 @@ def _httpx(module: Any) -> None:
     _whole_responses(module.Client)
 
 
-def _own_http(_: Any) -> None:
+def _exchanges(owner: Any) -> None:
+    """Observe a class of our HTTP client whose `exchange` takes a request in the form of HTTP/1.1."""
+    from swarmproof.load.connections._http2 import StreamRefused
     from swarmproof.load.recording.failures import ConnectFailed
-    from swarmproof.users.http.connection import HttpConnection
-    from swarmproof.users.http.reports import CaughtResponse
-    from swarmproof.users.http.round_trips import RoundTrips
 
-    original = HttpConnection.exchange
+    original = owner.exchange
 
     # Without `_around`: forwarding `*arguments` would show in this client's throughput.
-    def exchange(self: HttpConnection, request_id: Any, data: bytes, call: Any) -> Any:
+    def exchange(self: Any, request_id: Any, data: bytes, call: Any) -> Any:
         if not SCOPES or (scope := SCOPES.get(getcurrent())) is None:
             return original(self, request_id, data, call)
         method, url, _ = data[: data.index(b"\r\n")].decode("latin-1").split(" ", 2)
@@ -207,13 +207,28 @@ def _own_http(_: Any) -> None:
         attempt = scope.begin(method, url, head)
         scope.add_body(attempt, body)
         attempt.peer = _peer_of(self._sock)
-        with _covering(scope):
-            answer = original(self, request_id, data, call)
+        try:
+            with _covering(scope):
+                answer = original(self, request_id, data, call)
+        except (StreamRefused, ConnectFailed):
+            attempt.unsent = True
+            raise
         attempt.status, attempt.location = answer.head.status, answer.head.location
         _note_graphql_errors(scope, lambda: answer.body)
         return answer
 
-    HttpConnection.exchange = exchange  # type: ignore[method-assign]
+    owner.exchange = exchange
+
+
+def _own_http(_: Any) -> None:
+    from swarmproof.load.recording.failures import ConnectFailed
+    from swarmproof.users.http._http2_lane import Lane
+    from swarmproof.users.http.connection import HttpConnection
+    from swarmproof.users.http.reports import CaughtResponse
+    from swarmproof.users.http.round_trips import RoundTrips
+
+    _exchanges(HttpConnection)
+    _exchanges(Lane)
 
     @_around(RoundTrips, "make")
     def make(scope: Scope, call: Any, _trips: Any, trip: Any, *_: Any) -> Any:
@@ -228,6 +243,12 @@ def _own_http(_: Any) -> None:
             raise
 
     _caught_responses(CaughtResponse)
+
+
+def _own_grpc(module: Any) -> None:
+    from swarmproof.workloads.ledger._grpc import observer_for
+
+    module.Channel.observer_for = observer_for
 
 
 def _circuit_breaker(module: Any) -> None:
@@ -283,8 +304,12 @@ def _locust(_: Any) -> None:
     _whole_responses(FastHttpSession, "request")
 
 
-def _on_request(request_type: Any = "", name: Any = "", exception: Any = None, response: Any = None, **_: Any) -> None:
+def _on_request(
+    request_type: Any = "", name: Any = "", exception: Any = None, response: Any = None, **rest: Any
+) -> None:
     if not SCOPES or (scope := SCOPES.get(getcurrent())) is None or scope.is_reporting:
+        return
+    if request_type == "grpc" and isinstance(rest.get("start_time"), Recorded):  # `_own_grpc` has seen the call
         return
     scope.drop_unobserved()
     status = getattr(response, "status_code", None)
@@ -317,6 +342,7 @@ _unobserved: Final[dict[str, Callable[[Any], None]]] = {
     "locust": _locust,
     "swarmproof.load.recording.requests": _circuit_breaker,
     "swarmproof.users.http": _own_http,
+    "swarmproof.users._grpc.channel": _own_grpc,
 }
 
 

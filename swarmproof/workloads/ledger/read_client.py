@@ -1,6 +1,7 @@
-"""The HTTP client of readers and invariants, and the time limits on their code."""
+"""The client of readers and invariants, and the time limits on their code."""
 
 import contextlib
+import functools
 import signal
 import sysconfig
 import time
@@ -8,6 +9,7 @@ import traceback
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, Final
+from urllib.parse import urlsplit
 
 import gevent
 import locust  # noqa: F401  (it must patch ssl before requests imports it)
@@ -55,6 +57,14 @@ class _Response(requests.Response):
         raise ReadError(str(reason))
 
 
+def _use_prior_knowledge(session: requests.Session, url: str) -> None:
+    """Reach this host as users with `http2 = True` do. With TLS, a server can offer HTTP/1.1 beside it."""
+    if url.lower().startswith("http://"):
+        from swarmproof.users.http._requests_adapter import Http2Adapter  # importing it adds command-line options
+
+        session.mount(f"http://{urlsplit(url).netloc.rpartition('@')[2]}/", Http2Adapter())
+
+
 class ReadClient(requests.Session):
     """A session with a base URL, outside Locust's statistics, in which an error cannot pass for absence."""
 
@@ -67,6 +77,9 @@ class ReadClient(requests.Session):
         self.trust_env = False  # as in Locust's clients
         if host is None and any(getattr(user, "insecure", False) for user in users):
             self.verify = False
+        for user in users:
+            if getattr(user, "http2", False) is True:
+                _use_prior_knowledge(self, str(environment.host or user.host))
         #: The last error, even if the user's code caught it.
         self.error: ReadError | None = None
         self.last_response: requests.Response | None = None
@@ -76,6 +89,34 @@ class ReadClient(requests.Session):
         self.is_strict = False
         #: For invariants, which are not run again after an error: until then GET and HEAD are retried.
         self.retry_until = 0.0
+        self._environment, self._host = environment, host
+        self._grpc: Any = None
+
+    @functools.cached_property
+    def channel(self) -> Any:
+        """A `grpc.Channel` to the users' gRPC host, or to `host`. A login may replace it with an intercepted one."""
+        return self._own_channel()
+
+    def expect_status(self, *codes: Any) -> Any:
+        """As `GrpcUser.expect_status`: in this block, these statuses are answers and not errors."""
+        return self._own_channel().expect_status(*codes)
+
+    def _own_channel(self) -> Any:
+        if self._grpc is None:
+            from swarmproof.workloads.ledger._grpc import read_channel
+
+            self._grpc = read_channel(self, self._environment, self._host)
+        return self._grpc
+
+    def _note_grpc_call(self, *, writes: bool, streams: bool) -> None:
+        """A call on `channel` has been answered, or its stream has begun."""
+        self.active_at = time.monotonic()
+        self.trace.responses += 1
+
+    def close(self) -> None:
+        super().close()
+        if self._grpc is not None:
+            self._grpc.disconnect()
 
     def request(self, method: Any, url: Any, *arguments: Any, **options: Any) -> requests.Response:
         for locust_only in ("name", "catch_response", "context"):

@@ -1,0 +1,130 @@
+"""Whole runs with a ledger over HTTP/2: the counts are those of the server's log, also under faults."""
+
+from collections import Counter
+
+import pytest
+
+from swarmproof import run_plan
+from tests.components import require
+from tests.users.http.http2.servers import NODE_SERVER, node, node_log
+
+USERS = 4
+SCRIPT = """
+import json
+from locust import constant, task
+from swarmproof import FastHttpUser, Ledger
+
+def stored(_):
+    return [ref for what, ref in map(json.loads, open({log!r})) if what == "stored"]
+
+orders = Ledger("orders", read=stored)
+
+class Customer(FastHttpUser):
+    http2 = True
+    wait_time = constant(0.03)
+
+    @task
+    def order(self):
+        for path in {paths!r}:
+            with orders.write() as ref:
+                self.client.post(f"{{path}}?ref={{ref}}", name=path)
+"""
+LISTENER = """
+from contextlib import suppress
+from locust import task
+from swarmproof import FastHttpUser
+
+class Listener(FastHttpUser):
+    http2 = True
+
+    @task
+    def listen(self):
+        with self.client.get("/events", stream=True, catch_response=True) as response:
+            data = []
+            with suppress(Exception):
+                data += (event.data for event in response.iter_events())
+            assert (response.http_version, data) == ("HTTP/2", list("1234" if response.error else "12345"))
+"""
+
+
+def run(folder, paths, seconds, script=SCRIPT, thresholds=None, **more):
+    log = folder / "node.log"
+    log.touch()
+    (folder / "locustfile.py").write_text(script.format(log=str(log), paths=paths))
+    command = [require("node"), str(NODE_SERVER), "{port}", str(log)]
+    target = {"kind": "command", "name": "app", "command": command, "host": "http://127.0.0.1:{port}", "ready": "tcp"}
+    load = {"locustfile": str(folder / "locustfile.py"), "users": USERS, "run_time": seconds}
+    return run_plan(
+        {"target": [target], "load": load, "thresholds": thresholds or {}}, out=folder / "runs", timeout=120, **more
+    )
+
+
+@pytest.mark.slow
+def test_a_refused_stream_is_not_applied_and_a_reset_one_is_indeterminate(tmp_path):
+    result = run(tmp_path, ["/store", "/store", "/refuse", "/reset"], 2)
+    ledger, log = result.ledgers["orders"], Counter(what for what, _ in node_log(tmp_path))
+    assert ledger.refused == result.requests["POST /refuse"].failed > USERS
+    assert 0 <= log["refused"] - ledger.refused <= USERS
+    assert 0 <= ledger.indeterminate - result.requests["POST /reset"].failed <= USERS
+    assert (ledger.verdict, ledger.found, ledger.lost) == ("valid", log["stored"], 0)
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    ("fault", "outage_s"),
+    [("kill app @3s restart 2s", 2), ("pause app @3s for 2s", 2), ("rolling-restart app @3s", 0)],
+)
+@pytest.mark.parametrize("workers", [None, 2])
+def test_the_counts_under_a_fault_equal_the_log(tmp_path, fault, outage_s, workers):
+    result = run(tmp_path, ["/store"], 10, faults=[fault], workers=workers)
+    ledger, stored, requests = result.ledgers["orders"], len(node_log(tmp_path)), result.requests["POST /store"]
+    assert result.verdict == "valid", result.reason
+    assert (ledger.found, ledger.acknowledged) == (stored, requests.count - requests.failed - requests.unknown)
+    assert ledger.acknowledged <= stored <= ledger.acknowledged + ledger.indeterminate
+    assert ledger.indeterminate <= USERS * (2 if "kill" in fault else 1), "GOAWAY leaves no write in doubt"
+    assert (requests.failed > 0) == ("pause" not in fault)
+    assert outage_s - 0.3 <= result.outages[0].outage_s < outage_s + 2.5
+
+
+READERS = """
+from locust import constant, task
+from swarmproof import FastHttpUser, Ledger, invariant
+
+orders = Ledger("orders", read=lambda client: client.get("/stored").json())
+
+@invariant
+def bodies_arrive(client):
+    assert client.post("/size", data=bytes(100_000)).text == "100000"
+    assert len(client.get("/large").content) == 9_000_000
+
+class Customer(FastHttpUser):
+    http2 = True
+    wait_time = constant(0.1)
+
+    @task
+    def order(self):
+        with orders.write() as ref:
+            self.client.post(f"/store?ref={ref}", name="store")
+"""
+
+
+@pytest.mark.extended
+def test_readers_reach_a_server_that_speaks_only_http2(tmp_path):
+    (tmp_path / "locustfile.py").write_text(READERS)
+    with node(tmp_path) as host:
+        result = run_plan(tmp_path / "locustfile.py", host=host, users=2, run_time=2, out=tmp_path / "runs")
+    assert (result.verdict, result.ledgers["orders"].found) == ("valid", len(node_log(tmp_path))), result.reason
+    assert result.checks["invariant bodies_arrive"].verdict == "valid"
+
+
+@pytest.mark.extended
+def test_events_are_counted_and_timed_as_the_server_sent_them(tmp_path):
+    kinds = {"first event": 0.1, "event gap": 0.1, "stream": 0.5}
+    thresholds = {f"p50{{{kind} GET /events}}": "< 1s" for kind in kinds} | {"max{stream GET /events}": "< 9s"}
+    result = run(tmp_path, [], 4, LISTENER, thresholds=thresholds)
+    log, requests = Counter(what for what, _ in node_log(tmp_path)), result.requests["GET /events"]
+    assert 0 < log["cut"] - USERS <= requests.failed <= log["cut"], result.output
+    assert abs(requests.count - log.total()) <= USERS
+    *medians, longest = result.checks["thresholds"].evidence["results"]
+    assert [one["measured"] for one in medians] == pytest.approx(list(kinds.values()), abs=0.08)
+    assert [one["holds"] for one in (*medians, longest)] == [True, True, True, None]
