@@ -158,5 +158,5 @@ def test_a_released_report_keeps_its_response():
     recording, response = Mock(is_quiet=True), Mock(length=4)
     report = import_module("swarmproof.users.http.reports").Report(recording, "/", (1, 2, 3), response, dict)
     report.send(None)
-    recording.succeeded.assert_called_once_with("/", 1, 2, 3, length=4)
+    assert [call.args[:5] for call in recording.count.call_args_list] == [("/", 1, 2, 3, 4)]
     assert report.meta()["response"] is response

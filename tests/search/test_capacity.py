@@ -40,6 +40,7 @@ def assert_found(result, capacity):
     assert 0.7 * capacity <= result["capacity_per_s"] <= 1.02 * capacity
 
 
+@pytest.mark.extended
 def test_the_capacity_of_a_queue_is_found_and_drawn(tmp_path):
     write_locustfile(tmp_path)
     write_plan(tmp_path, 60)

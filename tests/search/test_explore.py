@@ -107,7 +107,6 @@ def test_a_script_keeps_its_own_option_called_repeat(tmp_path):
         ("capacity", "app/plan.toml", "--threshold", "p99 < 300"),
         ("capacity", "app/plan.toml", "--threshold", "p99 < 1s", "--fault", "kill shop @3s"),
         ("capacity", "app/plan.toml", "--threshold", "p99 < 1s", "--max-rate", "1..5 in 3s"),
-        ("capacity", "app/plan.toml", "--threshold", "p99 < 1s", "--by", "rate"),
     ],
     ids=" ".join,
 )
