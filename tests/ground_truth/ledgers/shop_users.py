@@ -153,7 +153,6 @@ class Customer(locust.HttpUser):
     @locust.task
     def shop(self) -> None:
         gevent.spawn(work)
-        long_enough = gevent.spawn_later(LATE_S + 2, bool)
         own = type("Own", (swarmproof.FastHttpUser,), {"host": self.host})(self.environment)
         fast = FastHttpSession(base_url=self.host, request_event=self.environment.events.request, user=self)
         self.clients = {"http": self.client, "fast": fast, "own": own.client}
@@ -161,7 +160,7 @@ class Customer(locust.HttpUser):
             if not case.follows:
                 with LEDGERS[name].write() as ref:
                     self.order(case.client, f"{self.host}/{case.writes}/{name}", ref)
-        long_enough.join()
+        gevent.sleep(LATE_S + 0.5)  # however long the writes took, all are overdue in the final read
         Path("ending").touch()
         self.environment.runner.quit()
 
