@@ -9,6 +9,8 @@ from swarmproof.records._stream_life import StreamLife
 
 #: An event may take this long to arrive, if the client has no timeout of its own.
 _DEFAULT_TIMEOUT_S: Final = 60.0
+#: Events of these types reach the script, but must not pass for progress.
+_HEARTBEATS: Final = frozenset({"ping", "heartbeat", "keepalive", "keep-alive"})
 
 ALREADY_READ: Final = "iter_events() can be called once for each response; keep the iterator that it returned"
 
@@ -40,7 +42,11 @@ def timed_events(source: EventSource, close: Callable[[], None]) -> Iterator[Eve
             if events := parser.feed(data):
                 has_event, begun_ns = True, 0
                 for event in events:
-                    if life is not None:
+                    if life is None:
+                        pass
+                    elif event.event in _HEARTBEATS:
+                        life.heartbeat(arrived_ns)
+                    else:
                         life.event(arrived_ns)
                     yield event
                 continue

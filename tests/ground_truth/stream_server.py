@@ -1,7 +1,8 @@
 """A server of event streams that logs what it did: python stream_server.py PORT LOG [drain]
 
 The query says what to send: `events` events, `first` s after the request and `gap` s apart, in bursts of `burst`.
-Every `every`th stream then does `then`: cut, stall, trickle, ping (only comments) or mute (not even a head).
+Every `every`th stream then does `then`: cut, stall, trickle, ping (only comments), beat (only events of the
+type ping) or mute (not even a head).
 With `drain`, SIGTERM lets open streams finish.
 """
 
@@ -48,9 +49,10 @@ async def stream(query: dict[str, str], writer: asyncio.StreamWriter) -> None:
     log(then or "end", number, sent=sent)
     if not then:
         writer.write(b"0\r\n\r\n")
-    while then in ("stall", "trickle", "ping"):
+    endless = {"stall": b"", "trickle": b"data: more\n", "ping": b": ping\n\n", "beat": b"event: ping\ndata: {}\n\n"}
+    while then in endless:
         await asyncio.sleep(0.05)
-        writer.write(b"" if then == "stall" else chunk(b": ping\n\n" if then == "ping" else b"data: more\n"))
+        writer.write(endless[then] and chunk(endless[then]))
         await writer.drain()
 
 

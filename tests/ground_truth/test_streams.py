@@ -139,10 +139,11 @@ def test_a_stream_that_stalls_for_good_does_not_pass(tmp_path: Path, client: str
 
 
 @pytest.mark.parametrize("client", CLIENTS)
-def test_heartbeats_do_not_hide_a_dead_feed(tmp_path: Path, client: str) -> None:
+@pytest.mark.parametrize(("script", "then"), [("events", "ping"), ("events_without_block", "beat")])
+def test_heartbeats_do_not_hide_a_dead_feed(tmp_path: Path, client: str, script: str, then: str) -> None:
     gap = f"p95{{event gap {NAME}}}"
-    found = run(tmp_path, client, "events", "events=30&gap=0.03&then=ping", 5, thresholds={gap: "< 500ms"})
-    assert len(found.logged("ping")) == USERS
+    found = run(tmp_path, client, script, f"events=30&gap=0.03&then={then}", 5, thresholds={gap: "< 500ms"})
+    assert len(found.logged(then)) == USERS
     assert (found.result.exit_code, found.observed) == (2, {"open outage"}), found.result.output
     assert (found.limits[gap]["measured"] < 0.5, found.limits[gap]["holds"]) == (True, None)
 
