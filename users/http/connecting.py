@@ -1,5 +1,6 @@
 """From an address to a socket: through a proxy if there is one, with TLS as the user class wants it."""
 
+import math
 import ssl
 from collections.abc import Callable, Sequence
 from functools import partial
@@ -37,14 +38,22 @@ class Terms(NamedTuple):
     http2: bool = False
 
 
-def unfinished_ns(began_ns: int, timeout_s: float, error: BaseException) -> int:
-    """Return the time to record for a wait that `error` ended. `began_ns` is 0 if it had not begun.
+def unfinished_ns(began_ns: int, error: BaseException) -> int:
+    """Return how long a wait had lasted when `error` ended it; negated, unless its user was only stopped.
 
-    A failure counts as the whole timeout: left out, or counted as quick, it would help a threshold to pass. If the user
-    was stopped, all that is known is the time so far.
+    `began_ns` is 0 if it had not begun.
     """
     waited_ns = began_ns and monotonic_ns() - began_ns
-    return waited_ns if isinstance(error, GreenletExit) else max(waited_ns, round(timeout_s * 1e9))
+    return waited_ns if isinstance(error, GreenletExit) else -max(waited_ns, 1)
+
+
+def _add_time(metric: str, took_ns: int) -> None:
+    """A wait that failed has no time. It is counted as missing, which can leave a threshold undecided."""
+    series = recorder.metrics.series(metric, TIME)
+    if took_ns >= 0:
+        series.add(took_ns)
+    elif series.name:
+        recorder.evidence.streams.add_missing(series.name, math.inf, monotonic_ns())
 
 
 def connect(
@@ -72,7 +81,7 @@ def connect(
             on_connected=on_connected,
         )
     except BaseException as caught:
-        recorder.metrics.series(step, TIME).add(unfinished_ns(began_ns, timeout_s, caught))
+        _add_time(step, unfinished_ns(began_ns, caught))
         if isinstance(caught, ConnectFailed) and isinstance(caught.__context__, ConnectionRefusedError):
             raise Refused(caught.text) from None
         raise

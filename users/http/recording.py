@@ -11,6 +11,7 @@ from swarmproof.records._metrics import TIME
 from swarmproof.records.latency import FAILED, OK
 from swarmproof.records.recorder import Recorded, recorder
 from swarmproof.users.http.caches import CacheWatch
+from swarmproof.users.http.connecting import _add_time
 
 _NS_PER_MS: Final = 1e6
 _NS_PER_S: Final = 1e9
@@ -44,11 +45,14 @@ class HttpRecording(Recording):
         """Return the function that adds a time, in nanoseconds, to this request's metric `first byte`."""
         add = self._first_bytes.get(name)
         if add is None:
-            request_type, row_name = recorder.names.row(self.request_type, name, self.others)
-            add = recorder.metrics.series(f"first byte {request_type} {row_name}", TIME).add
-            if row_name == name:  # there is no end to the others
+            metric = self._first_byte_metric(name)
+            add = recorder.metrics.series(metric, TIME).add
+            if metric == f"first byte {self.request_type} {name}":  # there is no end to the others
                 self._first_bytes[name] = add
         return add
+
+    def _first_byte_metric(self, name: str) -> str:
+        return " ".join(("first byte", *recorder.names.row(self.request_type, name, self.others)))
 
     def count(  # noqa: PLR0917  # keywords are slower
         self, name: str, intended_ns: int, call_ns: int, return_ns: int, length: int, first_byte_ns: int = 0
@@ -88,7 +92,7 @@ class HttpRecording(Recording):
         if failure is not None:
             self._note_failure(failure)
         self._record(self.operation(name), *times, OK if failure is None else FAILED)
-        self.first_byte_of(name)(response._first_byte_ns)
+        _add_time(self._first_byte_metric(name), response._first_byte_ns)
         self._fire(
             request_type=self.request_type,
             name=name,
@@ -122,7 +126,7 @@ class HttpRecording(Recording):
     ) -> None:
         """A request that an exception in its task ended: its check has failed, or its user is stopped."""
         if first_byte_ns:  # otherwise it was stopped before it was sent
-            self.first_byte_of(name)(first_byte_ns)
+            _add_time(self._first_byte_metric(name), first_byte_ns)
         call = Call()
         intended_ns, call.call_ns, call.return_ns = times
         self.interrupted(name, intended_ns, call, error, is_answered=is_answered)

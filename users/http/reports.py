@@ -86,7 +86,8 @@ class RequestReport:
             recorder.evidence._count_diversion(recording.operation(name if meta is None else meta["name"]))
         if meta is None:
             self._sent = recording, name, times[2], failure is None
-            if failure is None and recording.count(name, *times, response.length, response._first_byte_ns):
+            first_byte_ns = response._first_byte_ns
+            if failure is None and first_byte_ns >= 0 and recording.count(name, *times, response.length, first_byte_ns):
                 return
             length, context, url = response.length, self._context(), response.asked_url
         else:

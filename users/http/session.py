@@ -275,7 +275,7 @@ class FastHttpSession(SessionState):
         """Return the time to the first byte of a request that `error` has ended."""
         if sent.first_byte_ns:
             return sent.first_byte_ns - sent.call_ns
-        return unfinished_ns(sent.call_ns, self._pool.terms.network_timeout_s, error)
+        return unfinished_ns(sent.call_ns, error)
 
     def _tell(self, manner: Manner, times: tuple[int, int, int], response: Response) -> Any:
         """Record the request and return its response. With `catch_response`, it is recorded when its block ends."""

@@ -27,6 +27,6 @@ def why_streams_are_missing(store: LatencyStore, limit: Limit, stretches: Sequen
             if values.above(limit.value).count + count > (1 - PERCENTILES.get(limit.metric, 100.0) / 100) * total:
                 return (
                     f"{grouped(count)} of {grouped(total)} values are missing, "
-                    "because streams failed, had no event or had not ended"
+                    "because their requests or streams failed, had no event or had not ended"
                 )
     return ""

@@ -40,6 +40,17 @@ def context(tmp_path_factory: pytest.TempPathFactory) -> ssl.SSLContext:
     return made
 
 
+def missing() -> dict[str, int]:
+    """Return how many values of each metric have been missing since the last call."""
+    counts, recorder.evidence.streams.missing = recorder.evidence.streams.missing, {}
+    return {name: one.total() for name, one in counts.items()}
+
+
+@pytest.fixture(autouse=True)
+def _nothing_is_missing() -> None:
+    missing()
+
+
 @pytest.fixture
 def taken(monkeypatch: pytest.MonkeyPatch) -> Callable[[], dict[str, Distribution]]:
     """Returns the metrics since its last call."""
@@ -129,15 +140,15 @@ def test_each_pause_shows_in_its_own_time(context: ssl.SSLContext, taken: Any, h
 
 @both_protocols
 @pytest.mark.parametrize("script", [["close"], ["hint", "close"]])
-def test_a_request_without_a_byte_counts_as_the_timeout(
+def test_a_request_without_a_byte_leaves_its_value_missing(
     context: ssl.SSLContext, taken: Any, http2: bool, script: Script
 ) -> None:
     with visiting(context, http2, ["head", "body"], script) as client:
         client.post("/")
         assert client.post("/").time_to_first_byte is None
     first_byte = taken()["first byte POST /"]
-    assert first_byte.count == 2
-    assert first_byte.minimum < TIMEOUT_S == first_byte.maximum
+    assert (first_byte.count, missing()) == (1, {"first byte POST /": 1})
+    assert first_byte.maximum < TIMEOUT_S
 
 
 @both_protocols
@@ -158,15 +169,15 @@ def test_an_interrupted_wait_is_not_left_out(context: ssl.SSLContext, taken: Any
             client.get("/impatient")
     times = taken()
     assert 0 < times["first byte GET /stopped"].sum < TIMEOUT_S
-    assert times["first byte GET /impatient"].sum == TIMEOUT_S
+    assert missing() == {"first byte GET /impatient": 1}
 
 
-def test_a_step_of_connecting_that_fails_counts_as_the_timeout(taken: Any) -> None:
+def test_a_step_of_connecting_that_fails_has_no_time(taken: Any) -> None:
     with socket.socket() as unused:
         unused.bind(("127.0.0.1", 0))
         with in_process(FastHttpUser, f"https://127.0.0.1:{unused.getsockname()[1]}") as (user, _):
             user.client.get("/")
-    assert {name: one.sum for name, one in taken().items()} == {"connect": 60, "first byte GET /": 60}
+    assert (taken(), missing()) == ({}, {"connect": 1, "first byte GET /": 1})
 
     class Closing(BaseRequestHandler):
         """Ends each connection at once."""
@@ -175,8 +186,7 @@ def test_a_step_of_connecting_that_fails_counts_as_the_timeout(taken: Any) -> No
         threading.Thread(target=server.handle_request, daemon=True).start()
         with in_process(FastHttpUser, f"https://127.0.0.1:{server.server_address[1]}") as (user, _):
             user.client.get("/")
-    times = taken()
-    assert times["connect"].sum < 60 == times["tls"].sum
+    assert (list(taken()), missing()) == (["connect"], {"tls": 1, "first byte GET /": 1})
 
 
 @pytest.mark.parametrize("has_listener", [False, True])
@@ -239,7 +249,7 @@ class Visitor(FastHttpUser):
 
 @pytest.mark.extended
 @pytest.mark.parametrize(("answers", "is_met"), [([ok(b"fine")], True), ([ok(b"fine"), None, None] * 200, False)])
-def test_a_limit_is_missed_if_some_requests_get_no_byte(
+def test_a_limit_is_not_met_if_some_requests_get_no_byte(
     tmp_path: Path, answers: list[bytes | None], is_met: bool
 ) -> None:
     (tmp_path / "locustfile.py").write_text(SCRIPT)
