@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any, Final
 
-from gevent import Greenlet, getcurrent
+from greenlet import getcurrent
 
 #: How far the chain of spawning greenlets is followed from a request to its user.
 _ANCESTORS: Final = 4
@@ -41,6 +41,8 @@ def intercept_jobs(interceptor: Callable[[Submit, Job], Future[Any]]) -> None:
 def inherit(attribute: str, derive: Callable[[Any], Any] = lambda value: value) -> None:
     """From now on, greenlets and executor jobs get this attribute from the greenlet that starts them."""
     if not _inherited:
+        from gevent import Greenlet  # the supervisor and plugins import this module, and must not load gevent
+
         Greenlet.add_spawn_callback(_on_spawn)
         intercept_jobs(_submit_for_current)
     _inherited[attribute] = derive

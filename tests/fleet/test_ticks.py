@@ -74,6 +74,7 @@ def test_replies_are_read_between_the_parts_of_a_tick(monkeypatch: pytest.Monkey
         health=Health(),
         offered=Offered(),
         _abort_if_missed=lambda: None,
+        _write_metrics=lambda: None,
     )
     try:
         gevent.spawn_later(0.001, lambda: in_turns(Commander._tick(anything))).get(timeout=DEADLINE_S)

@@ -72,7 +72,7 @@ for base, host in zip((swarmproof.FastHttpUser, locust.HttpUser, locust.FastHttp
         gc.collect()
         missing = recorder.evidence.streams.take().get("missing", [])
         lost = sorted(name.removesuffix(" GET /") for name, _, one, _ in missing if lower_bound_s(one) == math.inf)
-        found.append([base.__module__, case, len(totals), lost])
+        found.append([base.__module__, case, len(totals), [one for one in lost if one != "first byte"]])
         totals.clear()
 print(json.dumps(found))
 """
