@@ -67,7 +67,7 @@ def connect(
     def on_connected() -> None:
         nonlocal step, began_ns
         if endpoint.tls:
-            recorder.metrics.series(step, TIME).add(monotonic_ns() - began_ns)
+            _add_time(step, monotonic_ns() - began_ns)
             step, began_ns = "tls", monotonic_ns()
 
     try:
@@ -85,7 +85,7 @@ def connect(
         if isinstance(caught, ConnectFailed) and isinstance(caught.__context__, ConnectionRefusedError):
             raise Refused(caught.text) from None
         raise
-    recorder.metrics.series(step, TIME).add(monotonic_ns() - began_ns)
+    _add_time(step, monotonic_ns() - began_ns)
     return raw_socket(sock), tls
 
 

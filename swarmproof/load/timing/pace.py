@@ -149,8 +149,7 @@ class Pace:
 
     def _follow(self, greenlet: Any) -> None:
         """Hear of this greenlet's pauses. Another client's pace that did hears of one: its caller asks here."""
-        before = getattr(getattr(greenlet, "switch_out", None), "__self__", None)
-        if isinstance(before, Pace):
+        if (before := _pace_of(greenlet)) is not None:
             before._forget()
         self._greenlet = greenlet
         greenlet.switch_out = self.pauses
@@ -199,9 +198,15 @@ class Pace:
         self._begin_work()
 
 
+def _pace_of(greenlet: Any) -> Pace | None:
+    """Return the pace that follows this greenlet's pauses."""
+    pace = getattr(getattr(greenlet, "switch_out", None), "__self__", None)
+    return pace if isinstance(pace, Pace) else None
+
+
 def _pause_openly(current: Any, hub: Any) -> None:
     """As `hub.switch()`, but a task that only waits for one event after another is not inspected each time."""
-    pace = getattr(getattr(current, "switch_out", None), "__self__", None)
+    pace = _pace_of(current)
     if type(pace) is Pace and pace._pause_end_ns == _OPEN_END and pace._resumed_ns == _NOT_RUNNING:
         _switch(hub)
     else:
@@ -210,8 +215,8 @@ def _pause_openly(current: Any, hub: Any) -> None:
 
 def _end_wait() -> int:
     """The current greenlet has given up a request, so its next one is not late by that wait. Returns the time."""
-    now_ns, pace = monotonic_ns(), getattr(getattr(getcurrent(), "switch_out", None), "__self__", None)
-    if isinstance(pace, Pace):
+    now_ns = monotonic_ns()
+    if (pace := _pace_of(getcurrent())) is not None:
         pace.returned(now_ns)
     return now_ns
 
