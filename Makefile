@@ -63,13 +63,13 @@ shop: setup
 	@$(RUN_SHOP)-fixed.toml
 
 quick: setup
-	@$(BIN)/python -m pytest -q -n 2 -m 'not slow and not extended and not stores and not containers and not soak' --hypothesis-profile=quick $(QUICK)
+	@$(BIN)/python -m pytest -q -n 2 -m 'not slow and not extended and not stores and not containers and not kubernetes and not soak' --hypothesis-profile=quick $(QUICK)
 
 test: setup
-	@$(BIN)/python -m pytest $(or $(TESTS),-q -n $(JOBS) -m 'not extended and not stores and not containers and not soak' --durations=20)
+	@$(BIN)/python -m pytest $(or $(TESTS),-q -n $(JOBS) -m 'not extended and not stores and not containers and not kubernetes and not soak' --durations=20)
 
 test-extended: setup
-	@$(BIN)/python -m pytest -q -n $(JOBS) -m 'extended and not stores and not containers and not soak' --durations=20
+	@$(BIN)/python -m pytest -q -n $(JOBS) -m 'extended and not stores and not containers and not kubernetes and not soak' --durations=20
 
 zoo: setup
 	@$(BIN)/swarmproof zoo run --seeds $(or $(SEEDS),20)

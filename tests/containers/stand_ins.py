@@ -2,10 +2,10 @@
 
 from pathlib import Path
 
-from swarmproof.systems.postgres.programs import find_postgres
 from tests.components import require, require_postgres
 from tests.containers import images
 from tests.containers.engine import docker, require_engine
+from tests.image_files import postgres_files
 
 POSTGRES_ENTRYPOINT = """#!/bin/sh -e
 if [ "$1" = postgres ] && [ ! -s "$PGDATA/PG_VERSION" ]; then
@@ -46,11 +46,7 @@ def python() -> str:
 
 def postgres() -> str:
     require_postgres()
-    folder = find_postgres()
-    programs = [folder / name for name in ("postgres", "initdb", "psql", "pg_isready", "pg_basebackup")]
-    files = [folder.parent / f"lib/{name}.so" for name in ("plpgsql", "dict_snowball", "libpqwalreceiver")]
-    files += images.files_under(Path("/usr/share/postgresql", folder.parent.name), ["man"])
-    files += images.files_under(Path("/usr/share/zoneinfo"), ["posix", "right"])
+    programs, files = postgres_files()
     return _derive(
         "local/postgres",
         f"FROM {images.make_image('local/postgres-files', programs, files, {'/entrypoint': POSTGRES_ENTRYPOINT})}",

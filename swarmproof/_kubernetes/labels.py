@@ -1,0 +1,11 @@
+"""The labels by which runs and `swarmproof clean` recognize their objects."""
+
+from typing import Final
+
+#: The user sets this to `FAULTS_ALLOWED` on an existing namespace to permit faults in it.
+FAULTS: Final = "swarmproof/faults"
+FAULTS_ALLOWED: Final = "allowed"
+#: On every object that a run creates for itself. The value identifies the run.
+RUN: Final = "swarmproof/run"
+#: What such an object is for: "namespace", "worker" or "migration".
+ROLE: Final = "swarmproof/role"
