@@ -9,3 +9,13 @@ FAULTS_ALLOWED: Final = "allowed"
 RUN: Final = "swarmproof/run"
 #: What such an object is for: "namespace", "worker" or "migration".
 ROLE: Final = "swarmproof/role"
+
+
+def agent_name(run: str, suffix: str) -> str:
+    """An ephemeral container has no labels, so its name identifies the run. `suffix` has no hyphen."""
+    return f"swarmproof-{run}-{suffix}"
+
+
+def run_of_agent(name: str) -> str:
+    """The inverse of `agent_name`; "" for any other container."""
+    return name.removeprefix("swarmproof-").rpartition("-")[0] if name.startswith("swarmproof-") else ""

@@ -98,6 +98,8 @@ class PacketEffect:
 
     def end(self) -> None:
         """Heal, and record the final counts. Errors: TargetError."""
+        for event in self._network.interruptions(self._injection.owner):
+            self._injection.report(event)
         if routes := self._network.withdraw(self._injection.owner):
             counts = total(routes.values())
             self._injection.figures.update({f"packets_{fate}": count for fate, count in counts._asdict().items()})

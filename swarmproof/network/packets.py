@@ -3,7 +3,7 @@
 An endpoint is the name of a member, or `links.CLIENTS` for the load and every process that is no endpoint itself.
 """
 
-from collections.abc import Iterable, Mapping, Set
+from collections.abc import Iterable, Mapping, Sequence, Set
 from typing import Final, NamedTuple, Protocol
 
 #: The nodes in namespaces share one /24 subnet with the hub and the probes.
@@ -65,6 +65,9 @@ class PacketNetwork(Protocol):
 
     def counts(self, owner: int) -> Mapping[Route, PacketCounts]:
         """The packets on each of the owner's routes since `apply`."""
+
+    def interruptions(self, owner: int) -> Sequence[str]:
+        """What has happened to the endpoints that may have let packets pass, for the fault's record."""
 
     def withdraw(self, owner: int) -> Mapping[Route, PacketCounts]:
         """Remove this owner's impairments and return their final counts; empty if there are none."""

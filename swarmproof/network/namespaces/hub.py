@@ -9,7 +9,7 @@ import re
 import signal
 import socket
 import threading
-from collections.abc import Callable, Mapping, Set
+from collections.abc import Callable, Mapping, Sequence, Set
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, suppress
 from functools import partial
@@ -108,6 +108,9 @@ class Hub:
     def counts(self, owner: int) -> Mapping[Route, PacketCounts]:
         with self._lock:
             return self._ask("counts", owner, {})
+
+    def interruptions(self, owner: int) -> Sequence[str]:
+        return ()
 
     def withdraw(self, owner: int) -> Mapping[Route, PacketCounts]:
         with self._lock:

@@ -13,9 +13,9 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any, TypedDict
 
+from swarmproof.network._interception import marked
 from swarmproof.network.impairing import Impairer
 from swarmproof.network.packets import Impairment, PacketCounts, total
-from swarmproof.systems.compose.network.filters import marked
 from swarmproof.systems.compose.network.tap import Tap
 
 _BATCH = 256

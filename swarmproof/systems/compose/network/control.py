@@ -6,7 +6,7 @@ ends of its impaired routes block every address that they do not know, in both d
 
 import threading
 import zlib
-from collections.abc import Iterable, Iterator, Mapping, Set
+from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
@@ -93,6 +93,9 @@ class ContainerNetwork:
                 return {}
             self._configure(fault.ends)
             return _counts_of(fault)
+
+    def interruptions(self, owner: int) -> Sequence[str]:
+        return ()
 
     def withdraw(self, owner: int) -> Mapping[Route, PacketCounts]:
         with self._changed:

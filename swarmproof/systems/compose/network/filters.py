@@ -4,18 +4,13 @@ import struct
 from collections.abc import Iterable
 from ipaddress import IPv4Address, IPv4Network
 
+from swarmproof.network._interception import MARK_ID, MARK_TTL
+
 _LOAD_WORD, _LOAD_HALF, _LOAD_BYTE, _AND, _IF_EQUAL, _IF_ABOVE, _RETURN = 0x20, 0x28, 0x30, 0x54, 0x15, 0x25, 0x06
 _PROTOCOL, _PACKET_TYPE, _IP_HEADER = -0x1000, -0x1000 + 4, -0x100000
 _IPV4, _UNICAST, _MULTICAST = 0x800, 0, 2
 SOURCE, DESTINATION = _IP_HEADER + 12, _IP_HEADER + 16
 INSTRUCTION_BYTES = 8
-# This IP identification and time to live mark a sidecar's refusal, which must get through the opposite cut.
-_MARK_ID, _MARK_TTL = 0x5350, 251
-
-
-def marked(packet: bytes) -> bytes:
-    """The packet, exempt from faults. The kernel recomputes its header checksum."""
-    return packet[:4] + struct.pack("!H", _MARK_ID) + packet[6:8] + bytes([_MARK_TTL]) + packet[9:]
 
 
 class Filter:
@@ -29,8 +24,8 @@ class Filter:
         """Select unicast from `sources`. Broadcasts cannot be delivered later, so only those from `cut` are taken."""
         self._code += _op(_LOAD_WORD, _PACKET_TYPE) + _op(_IF_ABOVE, _MULTICAST, skip_else=1)
         self._code += _op(_RETURN, self._other)
-        self._code += _op(_LOAD_HALF, _IP_HEADER + 4) + _op(_IF_EQUAL, _MARK_ID, skip_else=3)
-        self._code += _op(_LOAD_BYTE, _IP_HEADER + 8) + _return_if(_MARK_TTL, self._other)
+        self._code += _op(_LOAD_HALF, _IP_HEADER + 4) + _op(_IF_EQUAL, MARK_ID, skip_else=3)
+        self._code += _op(_LOAD_BYTE, _IP_HEADER + 8) + _return_if(MARK_TTL, self._other)
         self._addresses(SOURCE, cut, self._match)
         self._code += _op(_LOAD_WORD, _PACKET_TYPE) + _op(_IF_EQUAL, _UNICAST, skip_if=1) + _op(_RETURN, self._other)
         self._addresses(SOURCE, sources, self._match)

@@ -1,7 +1,5 @@
 """The sidecars' program, and an image for it made of this machine's Python, so that nothing has to be pulled."""
 
-import importlib
-import inspect
 import io
 import json
 import os
@@ -12,32 +10,26 @@ import tarfile
 from collections.abc import Mapping
 from typing import Any, Final, NamedTuple
 
+from swarmproof.network._remote_program import LOADER, PYTHON_FLAGS, sources_of
 from swarmproof.runtime.errors import TargetError
 from swarmproof.systems.compose.engine import Engine
 
 IMAGE_VARIABLE: Final = "SWARMPROOF_SIDECAR_IMAGE"
 ADVICE: Final = f"set {IMAGE_VARIABLE} to a local image with Python 3.11 or later, such as python:3-slim"
 _WITHIN_S: Final = 60.0
-#: In import order. They are sent to the sidecar's standard input, so any image with Python can run them.
 _MODULES: Final = (
     "swarmproof.network.packets",
     "swarmproof.network.impairing",
+    "swarmproof.network._interception",
     "swarmproof.systems.compose.network.filters",
     "swarmproof.systems.compose.network.tap",
     "swarmproof.systems.compose.network.agent",
 )
-_LOAD: Final = """\
-import json, sys
-for name, source in json.loads(sys.stdin.buffer.readline()):
-    module = sys.modules[name] = type(sys)(name)
-    exec(compile(source, name, "exec"), vars(module))
-"""
 _LIST_FILES: Final = """\
 import encodings.ascii, encodings.idna
 print(json.dumps([getattr(m, key, None) for m in list(sys.modules.values()) for key in ("__file__", "__cached__")]))
 """
-_FLAGS: Final = ("-I", "-S", "-B", "-Xutf8", "-c")
-ARGUMENTS: Final = (*_FLAGS, _LOAD + "module.main()")
+ARGUMENTS: Final = (*PYTHON_FLAGS, LOADER + "module.main()")
 
 
 class Interpreter(NamedTuple):
@@ -65,7 +57,7 @@ def provide(engine: Engine, labels: Mapping[str, str]) -> dict[str, Any]:
 
 
 def sources() -> list[tuple[str, str]]:
-    return [(name, inspect.getsource(importlib.import_module(name))) for name in _MODULES]
+    return sources_of(_MODULES)
 
 
 def pack_interpreter() -> Interpreter:
@@ -75,7 +67,7 @@ def pack_interpreter() -> Interpreter:
     program = os.path.realpath(getattr(sys, "_base_executable", sys.executable))
     archive = io.BytesIO()
     try:
-        listed = json.loads(_output([program, *_FLAGS, _LOAD + _LIST_FILES], json.dumps(sources())))
+        listed = json.loads(_output([program, *PYTHON_FLAGS, LOADER + _LIST_FILES], json.dumps(sources())))
         modules = {path for path in listed if path and os.path.isfile(path)}
         linked = _output(["ldd", program, *(path for path in modules if path.endswith(".so"))])
         libraries = {os.path.normpath(path) for path in re.findall(r"(?m)(?:=> |^\t)(/[^=\n]*) \(0x", linked)}

@@ -12,9 +12,10 @@ import struct
 from collections.abc import Collection
 from contextlib import suppress
 
+from swarmproof.network._interception import MAX_PACKET, attribute, enlarge_buffer
 from swarmproof.systems.compose.network.filters import DESTINATION, INSTRUCTION_BYTES, SOURCE, Filter
 
-_ETH_P_ALL, _SIOCGIFADDR, _SO_ATTACH_FILTER, _SO_RCVBUFFORCE = 3, 0x8915, 26, 33
+_ETH_P_ALL, _SIOCGIFADDR, _SO_ATTACH_FILTER = 3, 0x8915, 26
 _SOL_PACKET, _PACKET_STATISTICS = 263, 6
 _RTM_NEWQDISC, _RTM_NEWTFILTER = 36, 44
 _CREATE_OR_REPLACE = 0x1 | 0x4 | 0x100 | 0x400  # NLM_F_REQUEST, _ACK, _REPLACE and _CREATE
@@ -23,7 +24,6 @@ _TCA_KIND, _TCA_OPTIONS, _TCA_BPF_OPS_LEN, _TCA_BPF_OPS, _TCA_BPF_FLAGS, _DIRECT
 # Unlike TC_ACT_SHOT, TC_ACT_STOLEN gives a local sender no error.
 _TC_ACT_STOLEN, _TC_ACT_UNSPEC = 4, -1
 _PRIORITY = 1
-_MAX_PACKET, _BUFFER_BYTES = 65535, 1 << 23
 _CHECKSUM_AT = {socket.IPPROTO_TCP: 16, socket.IPPROTO_UDP: 6}
 
 
@@ -34,11 +34,8 @@ class Tap:
         self.socket = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK)
         self._index, name = self._find(address)
         self._sources: Collection[str] = ()
-        try:
-            self.socket.setsockopt(socket.SOL_SOCKET, _SO_RCVBUFFORCE, _BUFFER_BYTES)
-        except PermissionError:  # a rootless engine
-            self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, _BUFFER_BYTES)
-        self._request(_RTM_NEWQDISC, _CLSACT_HANDLE, _CLSACT, 0, _attribute(_TCA_KIND, b"clsact\0"))
+        enlarge_buffer(self.socket)
+        self._request(_RTM_NEWQDISC, _CLSACT_HANDLE, _CLSACT, 0, attribute(_TCA_KIND, b"clsact\0"))
         self.divert((), (), (), ())
         self.socket.bind((name, _ETH_P_ALL))
 
@@ -56,7 +53,7 @@ class Tap:
     def read(self) -> bytes | None:
         """The next packet, if there is one. Errors: OSError once the interface is gone."""
         try:
-            return with_checksum(self.socket.recv(_MAX_PACKET))
+            return with_checksum(self.socket.recv(MAX_PACKET))
         except BlockingIOError:
             return None
 
@@ -73,24 +70,24 @@ class Tap:
         raise OSError(f"no interface has the address {address}")
 
     def _capture(self, sources: Collection[str], cut: Collection[str]) -> None:
-        code = array.array("B", Filter(_MAX_PACKET, 0).incoming(sources, cut).code())
+        code = array.array("B", Filter(MAX_PACKET, 0).incoming(sources, cut).code())
         program = struct.pack("HP", len(code) // INSTRUCTION_BYTES, code.buffer_info()[0])
         self.socket.setsockopt(socket.SOL_SOCKET, _SO_ATTACH_FILTER, program)
 
     def _classify(self, hook: int, code: bytes) -> None:
         options = (
-            _attribute(_TCA_BPF_OPS_LEN, struct.pack("H", len(code) // INSTRUCTION_BYTES))
-            + _attribute(_TCA_BPF_OPS, code)
-            + _attribute(_TCA_BPF_FLAGS, struct.pack("I", _DIRECT_ACTION))
+            attribute(_TCA_BPF_OPS_LEN, struct.pack("H", len(code) // INSTRUCTION_BYTES))
+            + attribute(_TCA_BPF_OPS, code)
+            + attribute(_TCA_BPF_FLAGS, struct.pack("I", _DIRECT_ACTION))
         )
-        attributes = _attribute(_TCA_KIND, b"bpf\0") + _attribute(_TCA_OPTIONS, options)
+        attributes = attribute(_TCA_KIND, b"bpf\0") + attribute(_TCA_OPTIONS, options)
         self._request(_RTM_NEWTFILTER, 1, hook, _PRIORITY << 16 | socket.htons(_ETH_P_ALL), attributes)
 
     def _request(self, kind: int, handle: int, parent: int, info: int, attributes: bytes) -> None:
         body = struct.pack("4xiIII", self._index, handle, parent, info) + attributes
         with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, socket.NETLINK_ROUTE) as netlink:
             netlink.send(struct.pack("IHH8x", 16 + len(body), kind, _CREATE_OR_REPLACE) + body)
-            number = -struct.unpack_from("i", netlink.recv(_MAX_PACKET), 16)[0]
+            number = -struct.unpack_from("i", netlink.recv(MAX_PACKET), 16)[0]
         if number:
             raise OSError(number, f"{os.strerror(number)}; the engine's kernel needs sch_ingress and cls_bpf")
 
@@ -105,7 +102,3 @@ def with_checksum(packet: bytes) -> bytes:
     covered = packet[12:20] + struct.pack("!HH", protocol, len(packet) - start) + packet[start:at] + packet[at + 2 :]
     total = int.from_bytes(covered + bytes(len(covered) % 2), "big") % 0xFFFF
     return packet[:at] + struct.pack("!H", 0xFFFF - total) + packet[at + 2 :]
-
-
-def _attribute(kind: int, value: bytes) -> bytes:
-    return struct.pack("HH", 4 + len(value), kind) + value + bytes(-len(value) % 4)

@@ -1,0 +1,248 @@
+"""The `PacketNetwork` of a namespace. Each impaired route has an agent in the pods at both of its ends."""
+
+import itertools
+import threading
+import time
+import zlib
+from collections.abc import Callable, Collection, Mapping, Sequence, Set
+from concurrent.futures import Future, ThreadPoolExecutor, wait
+from contextlib import suppress
+from dataclasses import dataclass, field
+from typing import Final
+
+from swarmproof._kubernetes import Object
+from swarmproof.network.packets import Impairment, PacketCounts, Route, total
+from swarmproof.runtime.errors import TargetError
+from swarmproof.systems.kubernetes.agent.connection import Agent
+from swarmproof.systems.kubernetes.agent.container import TRAFFIC, Containers, is_ending
+from swarmproof.systems.kubernetes.agent.inside.traffic import Rule
+from swarmproof.systems.kubernetes.agent.routes import Path, backends_of, paths_at
+
+_FOLLOW_EVERY_S: Final = 0.1
+_SERVICES_EVERY_S: Final = 3.0
+#: Every request becomes a line in the pod's log, so counts are not fetched more often than this.
+_COUNT_EVERY_S: Final = 0.2
+_STARTS_AT_ONCE: Final = 16
+
+
+@dataclass
+class _Fault:
+    impairments: Mapping[Route, Impairment]
+    seed: int
+    counts: dict[Route, PacketCounts]
+    began_s: float = field(default_factory=time.monotonic)
+    #: Why it was not applied throughout.
+    failure: str = ""
+    interruptions: list[str] = field(default_factory=list)
+    #: The pods, by UID and address, that it has been applied in.
+    reached: set[tuple[str, str]] = field(default_factory=set)
+    is_in_force: bool = False
+
+    @property
+    def ends(self) -> set[str]:
+        return {name for route in self.counts for name in route}
+
+
+@dataclass
+class _Attached:
+    name: str
+    pod: Object
+    agent: Future[Agent]
+    #: The number of each rule that the agent has, by owner and path.
+    rules: dict[tuple[int, Path], int] = field(default_factory=dict)
+
+    @property
+    def key(self) -> tuple[str, str]:
+        return _key(self.pod)
+
+
+class PodNetwork:
+    """`pods` returns the latest state of each endpoint's pod, or None while it has none. It must not block."""
+
+    def __init__(self, containers: Containers, pods: Callable[[], Mapping[str, Object | None]]) -> None:
+        self._containers, self._pods = containers, pods
+        #: The endpoints of the planned faults. Others get an agent, which cannot be removed, only with a live fault.
+        self.expected: Set[str] = frozenset()
+        self._attached: dict[tuple[str, str], _Attached] = {}
+        self._faults: dict[int, _Fault] = {}
+        self._services: dict[str, set[str]] = {}
+        self._numbers, self._turns = itertools.count(), itertools.count()
+        self._counted_s = 0.0
+        self._lock = threading.RLock()
+        self._pool = ThreadPoolExecutor(_STARTS_AT_ONCE, "network agent")
+
+    @property
+    def endpoints(self) -> Set[str]:
+        return self._pods().keys()
+
+    def prepare(self) -> None:
+        self._start_agents(self.expected)
+
+    def apply(self, owner: int, impairments: Mapping[Route, Impairment], seed: int = 0) -> None:
+        fault = _Fault(impairments, seed, dict.fromkeys(impairments, PacketCounts()))
+        if unknown := fault.ends - self.endpoints:
+            raise TargetError(f"network faults act between pods, and {min(unknown)} is not one")
+        self._start_agents(fault.ends)
+        self._read_services()
+        with self._lock:
+            fault.began_s, self._faults[owner] = time.monotonic(), fault
+            self._configure()
+            fault.is_in_force = True
+            if fault.failure:
+                self.withdraw(owner)
+        threading.Thread(target=self._follow, args=(owner,), name="network fault", daemon=True).start()
+
+    def counts(self, owner: int) -> Mapping[Route, PacketCounts]:
+        with self._lock:
+            if (fault := self._faults.get(owner)) is None:
+                return {}
+            if time.monotonic() - self._counted_s > _COUNT_EVERY_S:
+                self._configure(for_counts=True)
+                self._counted_s = time.monotonic()
+            return _counts_of(fault)
+
+    def interruptions(self, owner: int) -> Sequence[str]:
+        with self._lock:
+            if (fault := self._faults.get(owner)) is None:
+                return ()
+            missed = [one for one in self._attached.values() if one.name in fault.ends and one.key not in fault.reached]
+            late = [f"the fault ended before it reached the new pod of {one.name}" for one in missed]
+            return [*fault.interruptions, *late]
+
+    def withdraw(self, owner: int) -> Mapping[Route, PacketCounts]:
+        with self._lock:
+            if (fault := self._faults.get(owner)) is None:
+                return {}
+            fault.impairments = {}
+            try:
+                self._configure()
+            finally:
+                del self._faults[owner]
+            return _counts_of(fault)
+
+    def _start_agents(self, names: Collection[str]) -> None:
+        """Wait until these endpoints have working agents, except those without a pod. Errors: TargetError."""
+        with self._lock:
+            for one in list(self._attached.values()):
+                if one.name in names and one.agent.done() and (one.agent.exception() or not one.agent.result().works()):
+                    self._lose(one)
+            self._attach(names)
+            starting = [one for one in self._attached.values() if one.name in names]
+        wait([one.agent for one in starting])
+        for one in starting:
+            if (error := one.agent.exception()) and self._containers.current(one.pod):
+                raise error
+
+    def _attach(self, names: Collection[str]) -> None:
+        for name, pod in self._live_pods().items():
+            if name in names and not is_ending(pod) and _key(pod) not in self._attached:
+                agent = self._pool.submit(Agent, self._containers, pod, TRAFFIC, pod["status"]["podIP"])
+                self._attached[_key(pod)] = _Attached(name, pod, agent)
+
+    def _follow(self, owner: int) -> None:
+        """Keep the fault applied while pods come and go."""
+        read_s = time.monotonic()
+        while not self._containers.closed.wait(_FOLLOW_EVERY_S):
+            if time.monotonic() - read_s > _SERVICES_EVERY_S:
+                with suppress(TargetError):  # the agents show whether the API server was away for too long
+                    self._read_services()
+                read_s = time.monotonic()
+            with self._lock:
+                if (fault := self._faults.get(owner)) is None:
+                    return
+                if not fault.failure:
+                    self._attach(fault.ends)
+                self._configure()
+
+    def _read_services(self) -> None:
+        namespace = self._containers.namespace
+        services, pods = namespace.list("services"), namespace.list("pods")
+        names = {pod["metadata"]["uid"]: name for name, pod in self._pods().items() if pod}
+        found = backends_of(services, pods, names)
+        with self._lock:
+            # A Service whose only pod is being replaced must stay impaired.
+            before = {one["spec"].get("clusterIP") for one in services} & self._services.keys()
+            self._services = {address: self._services[address] for address in before} | found
+
+    def _configure(self, *, for_counts: bool = False) -> None:
+        """Bring the rules of all running agents up to date. Errors go to the faults concerned."""
+        pods = self._live_pods()
+        peers = {pod["status"]["podIP"]: {name} for name, pod in pods.items()} | self._services
+        for one in [one for one in self._attached.values() if one.agent.done()]:
+            if one.agent.exception() or one.agent.result().failure or one.key not in map(_key, pods.values()):
+                self._lose(one)
+                continue
+            faults = {owner: fault for owner, fault in self._faults.items() if one.name in fault.ends}
+            wanted = [
+                (owner, path)
+                for owner, fault in faults.items()
+                for path in paths_at(one.name, one.key[1], fault.impairments, peers)
+            ]
+            try:
+                if set(wanted) != one.rules.keys() or (wanted and for_counts):
+                    self._send(one, wanted)
+            except TargetError:
+                self._lose(one)
+                continue
+            for fault in faults.values():
+                if fault.is_in_force and fault.impairments and one.key not in fault.reached:
+                    fault.interruptions.append(
+                        f"the fault reached the new pod of {one.name} after {time.monotonic() - fault.began_s:.1f} s; "
+                        "its first packets may have passed"
+                    )
+                fault.reached.add(one.key)
+
+    def _send(self, one: _Attached, wanted: Sequence[tuple[int, Path]]) -> None:
+        before = {number: rule for rule, number in one.rules.items()}
+        one.rules = {rule: one.rules[rule] if rule in one.rules else next(self._numbers) for rule in wanted}
+        request: list[Rule] = []
+        for (owner, path), number in one.rules.items():
+            seed = self._faults[owner].seed ^ zlib.crc32(repr((one.name, path.routes)).encode())  # independent losses
+            request.append((number, path.source, path.destination, seed, path.impairment))
+        for number, fields in one.agent.result().ask(request):
+            if number in before and (fault := self._faults.get(before[number][0])):
+                self._add_counts(fault, before[number][1].routes, fields)
+
+    def _add_counts(self, fault: _Fault, routes: Sequence[Route], fields: Sequence[int]) -> None:
+        """A packet for a Service shows that the way to all its pods is impaired, so they share the counts evenly."""
+        turn = next(self._turns)
+        for place, route in enumerate(routes):
+            share = PacketCounts(*((count + (place + turn) % len(routes)) // len(routes) for count in fields))
+            fault.counts[route] = total([fault.counts[route], share])
+
+    def _lose(self, one: _Attached) -> None:
+        """Forget an agent. Unless it has gone with its pod, the faults in that pod have failed."""
+        del self._attached[one.key]
+        agent = None if one.agent.exception() else one.agent.result()
+        faults = [fault for fault in self._faults.values() if one.name in fault.ends]
+        why = agent.failure if agent else str(one.agent.exception())
+        if agent:
+            agent.close()
+        if faults and why and not (agent and agent.has_expired):
+            with suppress(TargetError):
+                why = why if self._containers.current(one.pod) else ""
+        for fault in faults:
+            if why:
+                lasted = f" ({agent.lasted(fault.began_s)})" if agent else ""
+                fault.failure = fault.failure or f"it was cut short{lasted}: {why}"
+            elif one.key in fault.reached:
+                gone_s = time.monotonic() - fault.began_s
+                fault.interruptions.append(f"{one.name} lost its pod after {gone_s:.1f} s")
+
+    def _live_pods(self) -> dict[str, Object]:
+        """Those that have an address. That of a finished pod may already belong to another."""
+        return {
+            name: pod
+            for name, pod in self._pods().items()
+            if pod and pod["status"].get("podIP") and pod["status"].get("phase") not in ("Succeeded", "Failed")
+        }
+
+
+def _key(pod: Object) -> tuple[str, str]:
+    return pod["metadata"]["uid"], pod["status"]["podIP"]
+
+
+def _counts_of(fault: _Fault) -> dict[Route, PacketCounts]:
+    if fault.failure:
+        raise TargetError(fault.failure)
+    return dict(fault.counts)
