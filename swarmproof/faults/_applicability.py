@@ -6,6 +6,7 @@ A fault that does not apply is refused before anything is recorded, since it wou
 from collections.abc import Sequence
 
 from swarmproof.faults._needs import ResolvedFault, TargetProfile, Victim, needed_links, needs_packets, needs_proxy
+from swarmproof.faults._variants import check_variant
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.fault import CLIENT_LINKS, PEER_LINKS, has_own_network
 from swarmproof.faults.schedule import FaultMistake, FaultSpec
@@ -32,6 +33,7 @@ def check_applicable(fault: ResolvedFault, profiles: Sequence[TargetProfile]) ->
         )
     if not targets:
         raise FaultMistake(fault.unresolved)
+    check_variant(spec, targets)
     clusters = [one for one in targets if one.is_cluster] or [one for one in profiles if one.is_cluster]
     check_fit(spec, [one.victim for one in targets], clusters[0].victim if len(clusters) == 1 else None)
     if fault.node in targets[0].companions:

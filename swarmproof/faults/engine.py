@@ -11,10 +11,11 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 
 from swarmproof.faults._needs import Wiring
+from swarmproof.faults._variants import implementation, use_of
 from swarmproof.faults.active import ActiveFault
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.commands import Commands
-from swarmproof.faults.fault import Injection
+from swarmproof.faults.fault import Fault, Injection
 from swarmproof.faults.preconditions import check_live
 from swarmproof.faults.probe import Probe
 from swarmproof.faults.schedule import MAX_SCHEDULED, FaultSpec, ScheduledFault, check_spec, refuse_command
@@ -24,6 +25,7 @@ from swarmproof.faults.selection import (
     NotNow,
     candidates,
     choose,
+    hit_by,
     normal_target,
     split_target,
 )
@@ -32,8 +34,9 @@ from swarmproof.network.links import Network
 from swarmproof.records.faults import FaultRecord
 from swarmproof.records.periods import show_s
 from swarmproof.registry import PluginError
+from swarmproof.runtime.errors import TargetError
 from swarmproof.runtime.memory import OUT_OF_MEMORY
-from swarmproof.runtime.node import Node
+from swarmproof.runtime.node import Node, State
 from swarmproof.targets.base import Target
 
 LOOK_AGAIN_S = 0.02
@@ -45,6 +48,7 @@ EFFECT_WAIT_S = 50.0
 HEAL_BEFORE_SHUTDOWN_S = 15.0
 # A schedule counts from 1; live requests come at any time, and must not take a number that it has given away.
 FIRST_LIVE_ID = MAX_SCHEDULED + 1
+_DOWN = (State.NOT_STARTED, State.EXITED)
 LOAD_IS_OVER = "the load is over: faults cannot be injected during the final reads and checks"
 
 
@@ -150,11 +154,13 @@ class FaultEngine:
             active.abandon()
         deadline = time.monotonic() + HEAL_BEFORE_SHUTDOWN_S
         for active in abandoned:
-            kind = active.record.kind
-            if not CATALOGUE[kind].hits_members:  # nobody else will heal what is not ours
+            kind, fault = active.record.kind, active._fault
+            if not fault.hits_members:  # nobody else will heal what is not ours
                 active.done.wait()
-            elif CATALOGUE[kind]._heals_before_shutdown and not active.done.wait(max(deadline - time.monotonic(), 0)):
-                self._say(f"{CATALOGUE.plugin(kind)}: the fault was not healed within {HEAL_BEFORE_SHUTDOWN_S:g} s")
+            elif fault._heals_before_shutdown and not active.done.wait(max(deadline - time.monotonic(), 0)):
+                self._say(
+                    f"{CATALOGUE.plugin(kind) or kind}: the fault was not healed within {HEAL_BEFORE_SHUTDOWN_S:g} s"
+                )
 
     def active(self) -> list[FaultRecord]:
         """The records of faults that are not healed yet."""
@@ -208,10 +214,16 @@ class FaultEngine:
     ) -> ActiveFault | None:
         """Choose the nodes and inject as soon as that is allowed; None if it never was (the record says why)."""
         rng = random.Random(f"{self._seed}/victim/{record.id}")
+        try:
+            for target in self._targets:
+                target._permit(use_of(spec, self._hit_by(spec)))
+        except TargetError as error:
+            record.error = str(error)
+            return None
         began = time.monotonic()
         reasons: list[str] = []
         resumption = Resumption(self._successes)
-        is_planned_kill = CATALOGUE[spec.kind].is_deadly and not is_live
+        is_planned_kill = self._fault_for(spec).is_deadly and not is_live
         while True:
             with self._deciding:  # a live request and the schedule must not each take half of a quorum
                 is_over = self._ending.is_set()
@@ -241,8 +253,14 @@ class FaultEngine:
                 return None
             self._ending.wait(LOOK_AGAIN_S)
 
+    def _hit_by(self, spec: FaultSpec) -> Sequence[Target]:
+        return hit_by(spec.selection, self._targets) if CATALOGUE[spec.kind].hits_members else ()
+
+    def _fault_for(self, spec: FaultSpec) -> Fault:
+        return implementation(spec.kind, self._hit_by(spec))
+
     def _choose(self, spec: FaultSpec, rng: random.Random) -> Choice:
-        fault = CATALOGUE[spec.kind]
+        fault = self._fault_for(spec)
         if not fault.hits_members:
             return Choice((), "the plan specifies the command", None)
         choice = choose(self._targets, spec.selection, rng)
@@ -261,7 +279,7 @@ class FaultEngine:
             if active.silences and any(member in members for member in active.choice.members):
                 victims = ", ".join(member.name for member in active.choice.members)
                 return f"{active.record.kind} {victims} is active; wait until it is healed, or heal it"
-        down = sorted(member.name for member in members if member.process.pid is None)
+        down = sorted(member.name for member in members if member.process.state in _DOWN)
         return f"{', '.join(down)} is not running" if down else ""
 
     def _not_yet(self, target: str, choice: Choice) -> str:
@@ -292,7 +310,7 @@ class FaultEngine:
         )
         active = ActiveFault(
             record,
-            CATALOGUE[record.kind],
+            self._fault_for(spec),
             injection,
             load_start_ns=self._load_start_ns,
             probe=self._probes.get(choice.cluster.name) if choice.cluster is not None else None,

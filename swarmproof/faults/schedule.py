@@ -120,7 +120,7 @@ def canonical(kind: str, target: str) -> tuple[str, str]:
     """The registered kind and its target, for the spellings `rolling-term app` and `kill child of app`."""
     if kind == "kill" and (child := _CHILD_OF.fullmatch(target)):
         return "kill-child", child[1]
-    return {"rolling-term": "rolling-restart", "stop": "term"}.get(kind, kind), target
+    return {"rolling-term": "rolling-restart", "stop": "term", "delete": "term"}.get(kind, kind), target
 
 
 def check_kind(kind: str) -> str:

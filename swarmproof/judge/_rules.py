@@ -117,9 +117,18 @@ RULES: Final[dict[str, Rule]] = {
     services.FROZEN_CHILD: Rule(
         "A child process was still stopped at the end", UNKNOWN, tolerances=("children",), is_always_listed=True
     ),
+    services.CHANGED_WORKLOAD: Rule(
+        "Somebody else changed the pod template of a Kubernetes workload", UNKNOWN, True, is_always_listed=True
+    ),
+    services.SCALED_WORKLOAD: Rule(
+        "An autoscaler or somebody else changed its number of replicas", NOTED, is_always_listed=True
+    ),
+    services.KUBERNETES_WARNING: Rule("Kubernetes recorded a warning event about a workload", NOTED, True),
     services.FAILED_HEAL: Rule("A fault could not be healed as planned", UNKNOWN),
     services.LEADER_CHANGE: Rule("Another node became the leader", NOTED, True, ("elections", OVERLOAD)),
-    services.FAILED_HARNESS: Rule("swarmproof's proxy, network, simulated disk or health probe failed", UNKNOWN),
+    services.FAILED_HARNESS: Rule(
+        "swarmproof's proxy, network, simulated disk, health probe or watch of a cluster failed", UNKNOWN
+    ),
     # The locustfile.
     load.FAILED_ASSERT: Rule("An `assert` of the script failed, in any task, greenlet or thread", INVALID, True),
     load.UNFINISHED_CHECK: Rule(

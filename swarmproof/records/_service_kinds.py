@@ -10,6 +10,10 @@ UNHEALTHY: Final = "unhealthy service"
 UNHEALTHY_AT_END: Final = "service unhealthy at the end"
 #: The proxy, the namespaces, a simulated disk, or what finds a cluster's leader.
 FAILED_HARNESS: Final = "failed harness part"
+#: Somebody else changed the pod template of a workload.
+CHANGED_WORKLOAD: Final = "changed workload"
+SCALED_WORKLOAD: Final = "scaled workload"
+KUBERNETES_WARNING: Final = "Kubernetes warning"
 
 # About a child process. The subject is its service.
 CRASHED_CHILD: Final = "crashed child"

@@ -147,7 +147,8 @@ class ServiceWatch:
         self._failures: list[Observation] = []
         self._has_ended = threading.Event()
         self._thread: threading.Thread | None = None
-        self._load_end_ns = 0
+        self._load_start_ns = self._load_end_ns = 0
+        self._of_targets: list[Observation] = []
         self._children: list[ChildWatch] = []
         self._children_thread: threading.Thread | None = None
         self._not_checked: list[str] = []
@@ -164,6 +165,7 @@ class ServiceWatch:
 
     def start(self, load_start_ns: int, follows_fault: Callable[[], bool]) -> None:
         """`follows_fault` tells whether a fault is active, or its recovery deadline has yet to pass."""
+        self._load_start_ns = load_start_ns
         parents = [one.member for one in self._all() if one.member._has_unknown_children]
         local = [one.process for one in parents if isinstance(one.process, ChildProcess)]
         self._children = [ChildWatch(node, load_start_ns, follows_fault) for node in local]
@@ -216,6 +218,7 @@ class ServiceWatch:
             self._thread.join(_MIN_WAIT_S)
         deadline = max(self._load_end_ns / _NS_PER_S + min(within_s, _MAX_WAIT_S), time.monotonic() + _MIN_WAIT_S)
         absent: set[str] = set()
+        self._of_targets = []
         for target in self._targets:
             if isinstance(target, ClusterTarget) and late.get(target.name):
                 if why := target._why_unobservable():
@@ -226,6 +229,7 @@ class ServiceWatch:
             threading.Thread(target=self._check, args=(one, absent, healed_ns, deadline), daemon=True)
             for one in self._all()
         ]
+        threads += [threading.Thread(target=self._observe, args=(one, deadline), daemon=True) for one in self._targets]
         for thread in threads:
             start_or_run(thread)
         self._settle_children(_CHILDREN_WAIT_S if within_s else 0.0)
@@ -235,6 +239,7 @@ class ServiceWatch:
     def observations(self) -> list[Observation]:
         self.poll_restarts()
         found = [one for service in self._all() for one in (*service.exit_observations(), *service.observations)]
+        found += self._of_targets
         return [*self._failures, *found, *(one for watch in self._children for one in watch.observations())]
 
     def not_checked(self) -> list[str]:
@@ -278,6 +283,14 @@ class ServiceWatch:
             for service in services:
                 service.poll()
             self._has_ended.wait(_POLL_S)
+
+    def _observe(self, target: Target, deadline: float) -> None:
+        try:
+            found = target._observe(self._load_start_ns or self._load_end_ns, self._load_end_ns, deadline)
+            self._of_targets.extend(found)
+        except Exception as error:  # it would be lost with this thread
+            text = f"the health of {target.name} is not known: {error}"
+            self._of_targets.append(Observation(FAILED_HARNESS, target.name, text))
 
     def _check(self, service: _Service, absent: set[str], healed_ns: int, deadline: float) -> None:
         name, began, end_ns = service.member.name, time.monotonic(), self._load_end_ns

@@ -59,6 +59,8 @@ def _resolve(request: RunRequest, printer: Printer) -> ResolvedPlan:
         if not request.dry_run:
             raise TargetError(NO_RUN_TIME)
         printer.warn(NO_RUN_TIME)
+    for line in resolved.preflight(resolved.faults):
+        (printer.result if request.dry_run else printer.say)(line)
     return resolved
 
 

@@ -32,6 +32,8 @@ PEER_FRAMES: Final = "peer frames"
 PACKETS: Final = "packets"
 #: It runs in containers, whose CPU time can be limited.
 CPU_QUOTA: Final = "cpu quota"
+#: It runs in Kubernetes pods.
+PODS: Final = "pods"
 #: Its leader reports how many writes are in flight.
 IN_FLIGHT: Final = "in flight"
 #: Its nodes simulate the disk errors that a control file names.
@@ -101,6 +103,8 @@ class System:
     error_noise: str = ""
     #: Whether `swarmproof up KIND` is not enough to start it.
     needs_plan: bool = False
+    #: Its own implementations of faults, as "module:TABLE"; see `swarmproof.faults._variants`.
+    _faults: str = ""
 
 
 def _checked(kind: str, system: object) -> object:

@@ -10,6 +10,7 @@ from urllib.parse import urlsplit
 from swarmproof.disks.disk import Disk
 from swarmproof.network.links import Network
 from swarmproof.network.packets import PacketNetwork
+from swarmproof.records._observations import Observation
 from swarmproof.redaction import redact
 from swarmproof.runtime._loopback import CONNECT_TIMEOUT_S as CONNECT_TIMEOUT_S  # noqa: PLC0414  released here
 from swarmproof.runtime._loopback import LOOPBACK as LOOPBACK  # noqa: PLC0414
@@ -58,6 +59,19 @@ class _HealthCheck(NamedTuple):
     is_starting: bool
     #: Whether enough checks in a row have failed.
     is_unhealthy: bool
+
+
+class _FaultUse(NamedTuple):
+    """A fault, for a target that must permit it."""
+
+    kind: str
+    #: For messages: `partition db from=web`.
+    what: str
+    #: The names of the selected targets. Empty for a `command`, which may act on any.
+    targets: Sequence[str]
+    #: Its option `from`.
+    source: str | None
+    options: Mapping[str, str]
 
 
 class Member(ABC):
@@ -215,6 +229,16 @@ class Target(ABC):
     def _routed_addresses(self) -> list[str]:
         """The addresses besides `address` that lead to it from the run's processes."""
         return []
+
+    def _permit(self, fault: _FaultUse) -> None:  # noqa: B027  optional
+        """Called on every target before each injection. Errors: TargetError if the fault must not be injected."""
+
+    def _observe(self, load_start_ns: int, load_end_ns: int, deadline: float) -> Sequence[Observation]:
+        """For a target that follows its members' health itself: return what has happened to them since the start.
+
+        It first waits until they are healthy, up to `deadline` on the monotonic clock. Errors: TargetError.
+        """
+        return ()
 
     def cancel_start(self) -> None:  # noqa: B027  optional
         """Called from another thread: end what `start` waits for, other than its members."""

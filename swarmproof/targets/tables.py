@@ -22,7 +22,7 @@ from swarmproof.records.periods import parse_duration_s
 from swarmproof.registry import PluginError, load_class
 from swarmproof.runtime._home import with_home
 from swarmproof.stores.systems import PEER_LINKS, SYSTEMS
-from swarmproof.targets.base import Context, Target
+from swarmproof.targets.base import Context, Target, _FaultUse
 from swarmproof.targets.cluster import node_names
 from swarmproof.targets.disks import JOURNAL, Names
 from swarmproof.targets.disks import STRICT as STRICT_NAMES
@@ -100,6 +100,10 @@ class TargetTableBase(BaseModel):
 
     def _check_unrouted(self, command: str) -> None:
         """Errors: ValueError if this command, whose connections are not redirected, would miss the target."""
+
+    def _preflight(self, faults: Sequence[_FaultUse]) -> list[str]:
+        """Check that the plan may run, changing nothing, and return what it will touch. Errors: TargetError."""
+        return []
 
     def _early_environment(self) -> dict[str, str]:
         """Variables that keep a locustfile from the user's real system before the run exists. Errors: TargetError."""

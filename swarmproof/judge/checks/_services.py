@@ -14,11 +14,14 @@ from swarmproof.judge.case import NS_PER_S, Case
 from swarmproof.judge.verdict import VALID, Check
 from swarmproof.records._observations import Observation
 from swarmproof.records._service_kinds import (
+    CHANGED_WORKLOAD,
     EXIT,
     FAILED_HARNESS,
+    KUBERNETES_WARNING,
     LEADER_CHANGE,
     OF_CHILDREN,
     RESTART,
+    SCALED_WORKLOAD,
     UNHEALTHY,
     UNHEALTHY_AT_END,
     UNRECOVERED,
@@ -28,8 +31,10 @@ from swarmproof.records._service_kinds import (
 
 NAME: Final = "services"
 
+#: These do not show that a service was down, so no deadline applies.
+_WITHOUT_DEADLINE: Final = frozenset({*OF_CHILDREN, CHANGED_WORKLOAD, SCALED_WORKLOAD, KUBERNETES_WARNING})
 #: The kinds of `Case.observations` that this check accounts for.
-KINDS: Final = frozenset({RESTART, EXIT, UNHEALTHY, UNHEALTHY_AT_END, FAILED_HARNESS, *OF_CHILDREN})
+KINDS: Final = frozenset({RESTART, EXIT, UNHEALTHY, UNHEALTHY_AT_END, FAILED_HARNESS, *_WITHOUT_DEADLINE})
 
 _TOO_EARLY: Final = ", and the load ended before the recovery deadline"
 
@@ -94,7 +99,7 @@ def _with_deadline(case: Case, accounting: Accounting, observation: Observation)
     from_ns, load_end_ns = observation.from_ns, case.info.load.end_ns
     if from_ns is None or load_end_ns is None or accounting.explanation(observation):
         return observation
-    if observation.kind in OF_CHILDREN:  # the service may not need that child
+    if observation.kind in _WITHOUT_DEADLINE:
         return observation
     to_ns = load_end_ns if observation.kind == EXIT else min(observation.to_ns or from_ns, load_end_ns)
     within_s, windows = case._recovery_bound_s, accounting.windows

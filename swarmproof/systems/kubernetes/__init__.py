@@ -1,0 +1,12 @@
+"""The Deployments and StatefulSets of one Kubernetes namespace as targets."""
+
+from swarmproof.stores.systems import PACKETS, PODS, System
+
+KUBERNETES = System(
+    table=f"{__name__}.config:KubernetesTable",
+    capabilities=frozenset({PACKETS, PODS}),
+    scenarios=(),
+    protocol="",
+    needs_plan=True,
+    _faults=f"{__name__}.faults:FAULTS",
+)

@@ -1,0 +1,179 @@
+"""Its [[target]] table, and the tables that it adds to the plan: one for each workload."""
+
+from collections.abc import Mapping, Sequence, Set
+from pathlib import Path
+from typing import Final, Literal, Self
+from weakref import WeakValueDictionary
+
+from pydantic import Field, PrivateAttr, model_validator
+
+from swarmproof._kubernetes import ApiError, Cluster, Namespace, Object, Permission
+from swarmproof.runtime.errors import TargetError
+from swarmproof.runtime.guard import Guard
+from swarmproof.systems.kubernetes import isolation, preflight
+from swarmproof.systems.kubernetes.definition import RESOURCES, Definition, WorkloadSpec
+from swarmproof.systems.kubernetes.manifests import read_manifests, remember_secrets, title
+from swarmproof.systems.kubernetes.names import Names
+from swarmproof.systems.kubernetes.stack import Stack
+from swarmproof.systems.kubernetes.target import WorkloadTarget
+from swarmproof.targets.base import Context, Target, _FaultUse
+from swarmproof.targets.tables import Duration, PathText, TargetTableBase
+
+#: The tables of one namespace share a stack within each supervisor.
+_stacks: WeakValueDictionary[tuple[Definition, Guard], Stack] = WeakValueDictionary()
+_LISTED: Final = {**RESOURCES, "Service": "services", "Ingress": "ingresses"}
+
+
+class KubernetesTable(TargetTableBase):
+    """The Deployments and StatefulSets of one namespace. `{SERVICE:PORT}` is the address of a Service."""
+
+    kind: Literal["kubernetes"]
+    context: str = Field(min_length=1)
+    """The context in the kubeconfig. The current one is never assumed."""
+    kubeconfig: PathText | None = None
+    """The kubeconfig, relative to the plan. Default: `$KUBECONFIG`, or `~/.kube/config`."""
+    manifests: list[PathText] = Field([], max_length=256)
+    """Files and folders of YAML or JSON. They are applied to a fresh namespace, which is removed afterwards."""
+    namespace: str | None = Field(None, min_length=1)
+    """An existing namespace, instead of `manifests`. Faults need its label `swarmproof/faults=allowed`."""
+    workloads: list[str] = Field([])
+    """With `namespace`: use only these Deployments and StatefulSets. Default: all that have replicas."""
+    exclude: list[str] = Field([])
+    """With `manifests`: objects to leave out, as `"Kind/name"` or `"Kind"`."""
+    external: list[str] = Field([])
+    """With `manifests`: hosts outside the namespace that its pods may use, such as `"mail.tools.svc"`."""
+    ready_within: Duration = Field(120.0, gt=0)
+    """How long the workloads may take to become ready, at the start and after a fault."""
+
+    _definition: Definition | None = PrivateAttr(None)
+    _names: Names | None = PrivateAttr(None)
+
+    @model_validator(mode="after")
+    def _consistent(self) -> Self:
+        if bool(self.manifests) == bool(self.namespace):
+            raise ValueError("give either `manifests`, for a fresh namespace, or an existing `namespace`")
+        if self.clock or self.links:
+            raise ValueError("`clock` and `links` do not apply to pods")
+        for key in ("workloads",) if self.manifests else ("exclude", "external"):
+            if getattr(self, key):
+                raise ValueError(f"`{key}` applies only with `{'namespace' if self.manifests else 'manifests'}`")
+        return self
+
+    @property
+    def definition(self) -> Definition:
+        self.read_files(Path())  # a table that is not part of a plan has not read them yet
+        assert self._definition is not None
+        return self._definition
+
+    def read_files(self, folder: Path) -> None:
+        if self._definition is not None:
+            return
+        try:
+            cluster = Cluster(self.context, (folder / self.kubeconfig).absolute() if self.kubeconfig else None)
+            objects = _existing(cluster.namespace(self.namespace)) if self.namespace else self._read_manifests(folder)
+            self._definition = Definition(cluster, self.namespace, objects, self.workloads)
+        except TargetError as error:
+            raise ValueError(str(error)) from error
+        except (AttributeError, KeyError, TypeError) as error:
+            if self.namespace:
+                raise
+            raise ValueError("the manifests are malformed; check them with `kubectl apply --dry-run=server`") from error
+
+    def _read_manifests(self, folder: Path) -> list[Object]:
+        objects = read_manifests(folder, self.manifests)
+        known = {name for one in objects for name in (one["kind"], title(one))}
+        if unknown := [name for name in self.exclude if name not in known]:
+            raise ValueError(f"exclude: the manifests have no {unknown[0]}")
+        objects = [one for one in objects if {one["kind"], title(one)}.isdisjoint(self.exclude)]
+        self._names = Names(objects, self.external, ())
+        isolation.check(objects, self._names)
+        return objects
+
+    def parts(self) -> Sequence[TargetTableBase]:
+        return [WorkloadTable.of(self, spec) for spec in self.definition.workloads.values()]
+
+    @property
+    def member_names(self) -> list[str]:
+        return []
+
+    @property
+    def reference_fields(self) -> tuple[str, ...]:
+        return ("context", "namespace")
+
+    @property
+    def instance_fields(self) -> Mapping[str, tuple[str, ...]]:
+        """The Services whose names are not those of targets."""
+        taken = {self.name or self.kind, *self.definition.workloads}
+        return {name: () for name in self.definition.services if name not in taken}
+
+    @property
+    def has_inner_ports(self) -> bool:
+        return True
+
+    def publish(self, name: str, port: int) -> None:
+        self.definition.use_port(name, port)
+
+    def warnings(self, faults: Mapping[str, str]) -> list[str]:
+        return list(isolation.differences(self.definition, self._names)) if self._names else []
+
+    def _preflight(self, faults: Sequence[_FaultUse]) -> list[str]:
+        return preflight.check_plan(self.definition, self.namespace or "swarmproof-new", faults)
+
+    def build(self, context: Context) -> Stack:
+        key, name = (self.definition, context.guard), self.name or self.kind
+        stack = _stacks.get(key) or Stack(name, self.definition, self._names, context, self.ready_within)
+        return _stacks.setdefault(key, stack)
+
+
+class WorkloadTable(TargetTableBase):
+    """One Deployment or StatefulSet. It is derived from the namespace, and never written in a plan."""
+
+    _whole: KubernetesTable = PrivateAttr()
+    _spec: WorkloadSpec = PrivateAttr()
+
+    @classmethod
+    def of(cls, whole: KubernetesTable, spec: WorkloadSpec) -> Self:
+        table = cls.model_construct(kind=whole.kind, name=spec.name, depends_on=[whole.name or whole.kind])
+        table._whole, table._spec = whole, spec
+        return table
+
+    @property
+    def member_names(self) -> list[str]:
+        return list(self._spec.member_names)
+
+    @property
+    def reference_fields(self) -> tuple[str, ...]:
+        return ()
+
+    @property
+    def has_inner_ports(self) -> bool:
+        return True
+
+    @property
+    def own_networks(self) -> Set[str]:
+        return {f"{self._whole.name or self.kind}/pods"}
+
+    def publish(self, name: str, port: int) -> None:
+        self._whole.publish(name, port)
+
+    def build(self, context: Context) -> Target:
+        return WorkloadTarget(self._spec.name, self._whole.build(context))
+
+
+def _existing(namespace: Namespace) -> list[Object]:
+    """Its workloads, Services and Ingresses. Only a plan that uses an Ingress must be able to list those."""
+    needed = [Permission("get", "namespaces"), *(Permission("list", one) for one in _LISTED.values())]
+    missing = namespace.missing_permissions(needed)
+    if required := [one for one in missing if one.resource != "ingresses"]:
+        raise preflight.lacking(namespace.context, required, f"in the namespace {namespace.name}")
+    try:
+        namespace.describe()
+    except ApiError as error:
+        if error.status == 404:
+            raise TargetError(f"the context {namespace.context} has no namespace {namespace.name}") from error
+        raise
+    kinds = {kind: resource for kind, resource in _LISTED.items() if Permission("list", resource) not in missing}
+    objects = [one | {"kind": kind} for kind, resource in kinds.items() for one in namespace.list(resource)]
+    for body in objects:
+        remember_secrets(body)
+    return objects

@@ -1,0 +1,119 @@
+"""What a namespace or its manifests define: workloads, Services and Ingresses, and which of them the plan uses."""
+
+import re
+from collections.abc import Mapping, Sequence
+from typing import Final, NamedTuple
+
+from swarmproof._kubernetes import Cluster, Object
+from swarmproof.plan._literal_braces import choices
+
+DEPLOYMENT: Final = "Deployment"
+STATEFUL_SET: Final = "StatefulSet"
+RESOURCES: Final = {DEPLOYMENT: "deployments", STATEFUL_SET: "statefulsets"}
+#: Generated names have no vowels.
+_SUFFIXES: Final = {DEPLOYMENT: r"(-[b-df-hj-np-tv-xz2-9]{5,10}){0,2}", STATEFUL_SET: r"(-\d+)?"}
+
+
+class WorkloadSpec(NamedTuple):
+    """A Deployment or StatefulSet as it was when the plan was read."""
+
+    name: str
+    kind: str
+    replicas: int
+    member_names: Sequence[str]
+    #: Those of its pods.
+    labels: Mapping[str, str]
+
+    @property
+    def resource(self) -> str:
+        return RESOURCES[self.kind]
+
+    def owns(self, pod: Object) -> bool:
+        """The ReplicaSet of a Deployment is named after it and the hash of its template."""
+        metadata = pod["metadata"]
+        owner = (STATEFUL_SET, self.name)
+        if self.kind == DEPLOYMENT:
+            owner = ("ReplicaSet", f"{self.name}-{metadata.get('labels', {}).get('pod-template-hash')}")
+        return any((one["kind"], one["name"]) == owner for one in metadata.get("ownerReferences", ()))
+
+    def may_have_named(self, name: str) -> bool:
+        """Whether this may be the name of the workload, or of a ReplicaSet or pod of it."""
+        return bool(re.fullmatch(re.escape(self.name) + _SUFFIXES[self.kind], name))
+
+
+class Definition:
+    """`objects`: the manifests, or what the existing `namespace` has. Errors: ValueError."""
+
+    def __init__(
+        self, cluster: Cluster, namespace: str | None, objects: Sequence[Object], chosen: Sequence[str]
+    ) -> None:
+        self.cluster, self.namespace, self.objects = cluster, namespace, objects
+        self.where = f"the namespace {namespace}" if namespace else "the manifests"
+        self.services, self.ingresses = self.of_kind("Service"), self.of_kind("Ingress")
+        self.workloads = self._workloads(chosen)
+        #: The ports of Services that the plan refers to, and the Ingresses.
+        self.used_ports: set[tuple[str, int]] = set()
+        self.used_ingresses: set[str] = set()
+
+    @property
+    def is_fresh(self) -> bool:
+        return self.namespace is None
+
+    def of_kind(self, kind: str) -> dict[str, Object]:
+        return {one["metadata"]["name"]: one for one in self.objects if one["kind"] == kind}
+
+    def behind(self, service: str) -> list[str]:
+        """The workloads to which a Service leads."""
+        selector = self.services.get(service, {}).get("spec", {}).get("selector")
+        return [name for name, one in self.workloads.items() if selector and selector.items() <= one.labels.items()]
+
+    def use_port(self, name: str, port: int) -> None:
+        """The plan has `{name:port}`. Errors: ValueError."""
+        written = f"{{{name}:{port}}}"
+        if name not in self.services:
+            fitting = [one for one in self.services if name in self.behind(one)] or list(self.services)
+            hint = choices(name, fitting) if fitting else "the load needs one"
+            raise ValueError(f"{written}: there is no Service {name!r} in {self.where}; {hint}")
+        ports = tcp_ports(self.services[name])
+        if port not in ports:
+            known = ", ".join(map(str, ports)) or "none"
+            raise ValueError(f"{written}: the Service {name} has no TCP port {port}; it has: {known}")
+        if not self.behind(name):
+            raise ValueError(f"{written}: the Service {name} selects none of {', '.join(self.workloads)}")
+        self.used_ports.add((name, port))
+
+    def _workloads(self, chosen: Sequence[str]) -> dict[str, WorkloadSpec]:
+        bodies = [one for one in self.objects if one["kind"] in RESOURCES and one["spec"].get("replicas") != 0]
+        names = [one["metadata"]["name"] for one in bodies]
+        if not names:
+            raise ValueError(f"there is no Deployment or StatefulSet with replicas in {self.where}")
+        for name in chosen:
+            if name not in names:
+                raise ValueError(
+                    f"workloads: there is no {name!r} with replicas in {self.where}; {choices(name, names)}"
+                )
+        bodies = [one for one in bodies if one["metadata"]["name"] in (chosen or names)]
+        workloads = {one["metadata"]["name"]: _spec_of(one, names) for one in bodies}
+        if len(workloads) < len(bodies):
+            twice = next(name for name in workloads if names.count(name) > 1)
+            raise ValueError(f"a Deployment and a StatefulSet in {self.where} are both called {twice}")
+        return workloads
+
+
+def tcp_ports(service: Object) -> dict[int, Object]:
+    ports = service["spec"].get("ports") or ()
+    return {one["port"]: one for one in ports if one.get("protocol", "TCP") == "TCP"}
+
+
+def _spec_of(body: Object, others: Sequence[str]) -> WorkloadSpec:
+    name, spec = body["metadata"]["name"], body["spec"]
+    replicas = spec.get("replicas") or 1
+    if body["kind"] == STATEFUL_SET:
+        first = (spec.get("ordinals") or {}).get("start", 0)
+        members = [f"{name}-{first + number}" for number in range(replicas)]
+    else:
+        is_ambiguous = name[-1].isdigit() or any(other.removeprefix(name).isdecimal() for other in others)
+        members = [f"{name}{'.' if is_ambiguous else ''}{number + 1}" for number in range(replicas)]
+        members = members if replicas > 1 else [name]
+    labels = (spec["template"].get("metadata") or {}).get("labels") or {}
+    return WorkloadSpec(name, body["kind"], replicas, members, labels)

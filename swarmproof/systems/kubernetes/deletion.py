@@ -1,0 +1,136 @@
+"""Graceful deletion and eviction of pods. Each ends when the old pod is gone and its replacement is ready."""
+
+import time
+from collections.abc import Sequence
+from typing import Final, cast
+
+from swarmproof._kubernetes import ApiError
+from swarmproof.faults._recipes import ALL_DOWN, Hold, Recipe
+from swarmproof.faults.fault import Fault, Injection, NoEffect, names_of
+from swarmproof.records.periods import show_s
+from swarmproof.stores.systems import PODS
+from swarmproof.systems.kubernetes.member import PodMember
+from swarmproof.systems.kubernetes.pod import Pod
+from swarmproof.targets.base import Member
+
+#: A budget's status lags behind its pods, so a refusal is final only after this long.
+_BUDGET_LAG_S: Final = 2.0
+_AGAIN_S: Final = 0.5
+_TOO_MANY_REQUESTS: Final = 429
+
+
+class Delete(Fault):
+    """The fault `term` for pods."""
+
+    name = "term"
+    recipes = (Recipe("{main}", Hold.NONE, rank=30), Recipe("{several}", Hold.NONE, optional=ALL_DOWN, rank=515))
+    heal_word = "restart"
+    is_instant = is_deadly = dates_from_injection = True
+    effect_within_s = 10.0
+    _done = "deleted"
+
+    def inject(self, injection: Injection) -> None:
+        for member in _members(injection):
+            self._remove(injection, member)
+
+    def evidence(self, injection: Injection) -> Sequence[str | None]:
+        return [
+            f"pod {pod.name} was {self._done}" if pod.is_terminating else None for pod in _removed(injection).values()
+        ]
+
+    def heal_one(self, injection: Injection, member: Member) -> None:
+        if not isinstance(member, PodMember) or (old := _removed(injection).get(member)) is None:
+            return
+        workload = member.workload
+        new = member.wait_until_replaced(old, injection.is_abandoned)
+        if not injection.is_abandoned():
+            after_s = round(((old.gone_ns or 0) - old.removed_ns) / 1e9, 2)
+            injection.figures["exit_s"] = max(after_s, injection.figures.get("exit_s") or 0.0)
+            then = f"{workload.name} was scaled down"
+            if new is not None:
+                then = f"{new.name} was ready after {show_s(round(max(new.ready_ns - old.removed_ns, 0) / 1e9, 2))}"
+            injection.report(f"{old.name} {old.describe_end()} and was gone after {show_s(after_s)}; {then}")
+
+    def healed(self, members: Sequence[Member]) -> str:
+        return ""
+
+    def _remove(self, injection: Injection, member: PodMember) -> None:
+        if (pod := member.pod) is None:
+            raise NoEffect(f"{member.name} had no pod: {member.workload.why_unavailable() or 'it was scaled down'}")
+        pod.removed_ns = time.monotonic_ns()
+        try:
+            self._request(member, pod)
+        except BaseException:
+            pod.removed_ns = 0
+            raise
+        _removed(injection)[member] = pod
+
+    def _request(self, member: PodMember, pod: Pod) -> None:
+        if member.workload.namespace.delete("pods", pod.name, uid=pod.uid) is None:
+            raise NoEffect(f"pod {pod.name} was already gone")
+
+
+class _OverBudget(NoEffect):
+    pass
+
+
+class Evict(Delete):
+    """Several pods are evicted as by `kubectl drain`: each as soon as the disruption budget allows."""
+
+    name = "evict"
+    summary = "evicts a Kubernetes pod, as a drain of its node does; a PodDisruptionBudget may refuse that"
+    recipes = (Recipe("{main}", Hold.NONE, optional="a PodDisruptionBudget may refuse it", rank=520),)
+    requires = (PODS,)
+    _done = "evicted"
+
+    def inject(self, injection: Injection) -> None:
+        first, *others = _members(injection)
+        self._evict(injection, first, _BUDGET_LAG_S)
+        injection.in_force_ns = _removed(injection)[first].removed_ns
+        injection.memory["others"] = others
+
+    def follow(self, injection: Injection) -> None:
+        others: list[PodMember] = injection.memory["others"]
+        for done, member in enumerate(others):
+            try:
+                waited_s = self._evict(injection, member, member.workload.ready_within_s)
+            except NoEffect as error:
+                raise NoEffect(f"the eviction stopped before {names_of(others[done:])}: {error}") from error
+            delay = f", after its PodDisruptionBudget had refused for {show_s(round(waited_s, 1))}" if waited_s else ""
+            injection.report(f"pod {_removed(injection)[member].name} was evicted{delay}")
+
+    def _evict(self, injection: Injection, member: PodMember, within_s: float) -> float:
+        """Return for how long it was refused."""
+        began, waited_s = time.monotonic(), 0.0
+        while True:
+            try:
+                self._remove(injection, member)
+            except _OverBudget:
+                if waited_s > within_s or injection.healing.wait(_AGAIN_S):
+                    raise
+                waited_s = time.monotonic() - began
+            else:
+                return waited_s
+
+    def _request(self, member: PodMember, pod: Pod) -> None:
+        eviction = {
+            "apiVersion": "policy/v1",
+            "kind": "Eviction",
+            "metadata": {"name": pod.name},
+            "deleteOptions": {"preconditions": {"uid": pod.uid}},
+        }
+        try:
+            member.workload.namespace.create("pods", eviction, below=(pod.name, "eviction"))
+        except ApiError as error:
+            if error.status == _TOO_MANY_REQUESTS and "disruption budget" in error.detail:
+                raise _OverBudget(f"a PodDisruptionBudget refused the eviction of pod {pod.name}") from error
+            raise
+
+
+def _members(injection: Injection) -> Sequence[PodMember]:
+    return cast(Sequence[PodMember], injection.members)
+
+
+def _removed(injection: Injection) -> dict[PodMember, Pod]:
+    removed: dict[PodMember, Pod] = injection.memory.setdefault("removed", {})
+    return removed

@@ -1,0 +1,53 @@
+"""Kubernetes events about the workloads. All go to the logs, and warnings also into messages and the report."""
+
+import time
+from dataclasses import replace
+from typing import Final
+
+from swarmproof._kubernetes import Object
+from swarmproof.records._observations import Observation
+from swarmproof.records._service_kinds import KUBERNETES_WARNING
+from swarmproof.redaction import redact
+from swarmproof.redaction._logs import quote_output
+
+_MAX_WARNINGS: Final = 500
+_MAX_CHARS: Final = 300
+_SHOWN: Final = 5
+
+
+def describe(event: Object) -> str:
+    """One line. The message of a failed probe quotes the container's output."""
+    about, message = event.get("involvedObject", {}), str(event.get("message", ""))
+    message = quote_output(message) if event.get("reason") in ("Unhealthy", "ProbeWarning") else redact(message)
+    text = " ".join(message.split())[:_MAX_CHARS]
+    return f"{event.get('type')} {event.get('reason')} on {about.get('kind')} {about.get('name')}: {text}"
+
+
+class Events:
+    """The latest warnings, each with the workload or other object that it concerns."""
+
+    def __init__(self) -> None:
+        self._warnings: dict[str, Observation] = {}
+
+    def note_warning(self, event: Object, subject: str) -> None:
+        """A repeated event is an update of the same object."""
+        key, now_ns = event["metadata"]["uid"], time.monotonic_ns()
+        if known := self._warnings.get(key):
+            self._warnings[key] = replace(known, text=describe(event), to_ns=now_ns, count=known.count + 1)
+            return
+        if len(self._warnings) >= _MAX_WARNINGS:
+            del self._warnings[next(iter(self._warnings))]
+        self._warnings[key] = Observation(KUBERNETES_WARNING, subject, describe(event), now_ns, now_ns)
+
+    def warnings_about(self, subject: str) -> list[str]:
+        """One for each reason, the latest last. A subject of "" is the rest of the namespace, such as a volume."""
+        found = [one for one in self._warnings.copy().values() if one.subject in (subject, "")]
+        found.sort(key=lambda one: one.to_ns or 0)
+        return list({one.text.split()[1]: one.text for one in found}.values())[-_SHOWN:]
+
+    def observations(self, from_ns: int, to_ns: int) -> list[Observation]:
+        return [
+            one if (one.from_ns or 0) >= from_ns else replace(one, from_ns=one.to_ns, count=1)
+            for one in self._warnings.copy().values()
+            if one.subject and (one.to_ns or 0) >= from_ns and (one.from_ns or 0) <= to_ns
+        ]

@@ -1,0 +1,93 @@
+"""Decides whether a plan or a fault may act on the cluster, and says what it will touch. It changes nothing."""
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from swarmproof._kubernetes import Permission, labels
+from swarmproof.faults.commands import COMMAND
+from swarmproof.runtime.errors import TargetError
+from swarmproof.systems.kubernetes import isolation
+from swarmproof.systems.kubernetes.definition import Definition
+from swarmproof.systems.kubernetes.faults import FAULTS
+from swarmproof.targets.base import _FaultUse
+
+_ROLES: Final = "deploy/kubernetes/ has a role with what swarmproof needs"
+_NAMESPACES: Final = [Permission(verb, "namespaces") for verb in ("create", "get", "delete")]
+
+
+def check_plan(definition: Definition, namespace: str, faults: Sequence[_FaultUse]) -> list[str]:
+    """Return the lines that say what will be touched. `namespace` need not exist yet. Errors: TargetError."""
+    faults = [fault for fault in faults if concerns(definition, fault)]
+    if faults:
+        _check_label(definition)
+    if definition.is_fresh and (missing := definition.cluster.missing_permissions(_NAMESPACES)):
+        raise lacking(definition.cluster.context, missing, "in the cluster, as `manifests` requires")
+    needed = [*_to_run(definition), *(one for fault in faults for one in _permissions(fault))]
+    require(definition, namespace, needed)
+    cluster = definition.cluster
+    where = f"the existing namespace {namespace}" if definition.namespace else "a fresh namespace"
+    lines = [f"read {', '.join(definition.workloads)}, with their pods, logs and events"]
+    if definition.is_fresh:
+        counts = Counter(one["kind"] for one in isolation.to_create(definition))
+        made = ", ".join(f"{count} {kind}" for kind, count in counts.items())
+        lines = [f"create the namespace with {made}, and delete it at the end"]
+    lines += dict.fromkeys(line for fault in faults for line in _describe(fault))
+    return [f"Kubernetes context {cluster.context} ({cluster.server}), {where}:", *(f"  will {one}" for one in lines)]
+
+
+def check_fault(definition: Definition, namespace: str, fault: _FaultUse) -> None:
+    """Before each injection, so that removing the label stops further faults. Errors: TargetError."""
+    if concerns(definition, fault):
+        _check_label(definition)
+        require(definition, namespace, _permissions(fault))
+
+
+def concerns(definition: Definition, fault: _FaultUse) -> bool:
+    return fault.kind == COMMAND or not definition.workloads.keys().isdisjoint(fault.targets)
+
+
+def require(definition: Definition, namespace: str, needed: Sequence[Permission]) -> None:
+    """Errors: TargetError that lists all missing permissions."""
+    if missing := definition.cluster.namespace(namespace).missing_permissions(needed):
+        where = "new namespaces" if definition.is_fresh else definition.where
+        raise lacking(definition.cluster.context, missing, f"in {where}")
+
+
+def lacking(context: str, missing: Sequence[Permission], where: str) -> TargetError:
+    wanted = ", ".join(map(str, missing))
+    return TargetError(f"the context {context} may not {wanted} {where}; {_ROLES}")
+
+
+def _check_label(definition: Definition) -> None:
+    if (name := definition.namespace) is None:
+        return
+    found = definition.cluster.namespace(name).describe()["metadata"].get("labels", {})
+    if found.get(labels.FAULTS) != labels.FAULTS_ALLOWED:
+        raise TargetError(
+            f"faults are not allowed in the namespace {name}; to allow them, run: kubectl --context "
+            f"{definition.cluster.context} label namespace {name} {labels.FAULTS}={labels.FAULTS_ALLOWED}"
+        )
+
+
+def _to_run(definition: Definition) -> Iterator[Permission]:
+    workloads = {one.resource for one in definition.workloads.values()}
+    yield from (Permission(verb, one) for one in ("pods", "events", *sorted(workloads)) for verb in ("list", "watch"))
+    yield from (Permission("get", one) for one in sorted(workloads))
+    yield from (Permission("get", "pods", "log"), Permission("list", "services"))
+    if definition.used_ingresses:
+        yield Permission("list", "ingresses")
+    for body in isolation.to_create(definition) if definition.is_fresh else ():
+        yield Permission("create", isolation.KINDS[body["kind"]])
+        if body["kind"] == "Job":
+            yield Permission("list", "jobs")
+
+
+def _permissions(fault: _FaultUse) -> Sequence[Permission]:
+    return () if fault.kind == COMMAND else FAULTS[fault.kind].permissions_for(fault)
+
+
+def _describe(fault: _FaultUse) -> Sequence[str]:
+    if fault.kind == COMMAND:
+        return [f"run `{fault.options['command']}`, whose effects swarmproof cannot limit"]
+    return FAULTS[fault.kind].describe(fault)

@@ -1,0 +1,287 @@
+"""The target that owns a run's namespace: it creates or joins it, follows it, and removes what it has created."""
+
+import secrets
+import threading
+import time
+from collections.abc import Collection, Mapping, Sequence
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from swarmproof._kubernetes import ApiError, Object, labels
+from swarmproof.records._observations import Observation
+from swarmproof.records._service_kinds import FAILED_HARNESS, UNHEALTHY_AT_END
+from swarmproof.runtime.errors import TargetError, TargetNotReady, TargetNotStarted
+from swarmproof.runtime.process import LOG_NAME, describe_log
+from swarmproof.systems.kubernetes import cleanup, isolation, preflight
+from swarmproof.systems.kubernetes.addresses import Answer, Way, try_all, ways_to
+from swarmproof.systems.kubernetes.definition import Definition
+from swarmproof.systems.kubernetes.events import Events, describe
+from swarmproof.systems.kubernetes.logs import Logs
+from swarmproof.systems.kubernetes.manifests import title
+from swarmproof.systems.kubernetes.names import Names
+from swarmproof.systems.kubernetes.pod import Pod
+from swarmproof.systems.kubernetes.watch import Watch
+from swarmproof.systems.kubernetes.workload import POLL_S, Workload
+from swarmproof.targets.base import Context, Target, _FaultUse
+
+_IMPORT_ROOT: Final = Path(__file__).parents[3]
+#: Without a readiness probe a pod is ready at once, even if it is about to crash.
+_READY_FOR_S: Final = 1.0
+#: The rules for a new Service take a moment to reach the nodes.
+_REACHABLE_WITHIN_S: Final = 10.0
+_AGAIN_S: Final = 0.25
+_CONFIRM_WITHIN_S: Final = 3.0
+
+
+class Stack(Target):
+    """Faults and the fleet use `cluster`, `namespace`, `run` and `workloads`, which exist before the start."""
+
+    kind = "kubernetes"
+    address = ""
+    _members = ()
+
+    def __init__(
+        self, name: str, definition: Definition, names: Names | None, around: Context, ready_within_s: float
+    ) -> None:
+        self.name, self.definition, self.cluster, self.guard = name, definition, definition.cluster, around.guard
+        #: The value of the label `labels.RUN` on what this run creates.
+        self.run = secrets.token_hex(5)
+        self.namespace = self.cluster.namespace(definition.namespace or f"swarmproof-{self.run}")
+        #: Whether the Services must answer from this machine. Otherwise references get their names in the cluster.
+        self.needs_local_addresses = True
+        self._names, self._around, self._ready_within_s = names, around, ready_within_s
+        self._closed, self._cancelled = threading.Event(), threading.Event()
+        self._logs, self._events = Logs(self.namespace, self._closed), Events()
+        self._log_path = around.nodes_dir / name / LOG_NAME
+        shared = {"ready_within_s": ready_within_s, "logs": self._logs, "events": self._events, "say": around.say}
+        self.workloads = {
+            spec.name: Workload(spec, self.namespace, around.nodes_dir, **shared)  # type: ignore[arg-type]
+            for spec in definition.workloads.values()
+        }
+        #: In a fresh namespace, the pods of Jobs and the like.
+        self._other_pods: dict[str, Pod] = {}
+        self._watches: list[Watch] = []
+        self._ways: dict[tuple[str, int], Way] = {}
+        self._cleanup = cleanup.command_for(self.cluster, self.namespace.name, self.run)
+        self._lock = threading.RLock()  # `stop` must not overtake a start that is still creating things
+        self._exists = self._is_listing = False
+
+    def references(self) -> Mapping[str, str]:
+        if not self.needs_local_addresses:
+            return self.references_in_cluster()
+        return self._fields() | {f"{name}:{port}": way.address for (name, port), way in self._ways.items()}
+
+    def references_in_cluster(self) -> Mapping[str, str]:
+        """As `references`, for a client in any pod of the cluster: `web:80` is `web.NAMESPACE.svc:80`."""
+        used = self.definition.used_ports
+        return self._fields() | {f"{name}:{port}": f"{name}.{self.namespace.name}.svc:{port}" for name, port in used}
+
+    def address_of(self, workload: str) -> str:
+        """That of the first Service which the plan uses and which leads to it; "" if there is none."""
+        found, used = self.references(), sorted(self.definition.used_ports)
+        keys = [f"{name}:{port}" for name, port in used if workload in self.definition.behind(name)]
+        return next((f"tcp://{found[key]}" for key in keys if key in found), "")
+
+    def _fields(self) -> dict[str, str]:
+        return {"context": self.cluster.context, "namespace": self.namespace.name}
+
+    def _routed_addresses(self) -> list[str]:
+        return [f"tcp://{way.address}" for way in self._ways.values()]
+
+    def _permit(self, fault: _FaultUse) -> None:
+        preflight.check_fault(self.definition, self.namespace.name, fault)
+
+    def limits(self) -> list[str]:
+        return list(self._logs.omissions.values())
+
+    def start(self) -> None:
+        with self._lock:
+            try:
+                if self._names is not None:
+                    self._create_namespace()
+                self._start_watching()
+                if self._names is not None:
+                    self._create_objects(self._names)
+                deadline = time.monotonic() + self._ready_within_s
+                self._await_workloads(deadline)
+                if self.needs_local_addresses:
+                    self._find_ways(deadline)
+                for workload in self.workloads.values():
+                    workload.incidents.is_started = True
+            except BaseException:
+                with suppress(TargetError):  # the next call reports it
+                    self.stop()
+                raise
+
+    def cancel_start(self) -> None:
+        self._cancelled.set()
+
+    def stop(self) -> None:
+        self.cancel_start()
+        with self._lock:
+            self._closed.set()
+            for workload in self.workloads.values():
+                workload.close()
+            if self._exists:
+                cleanup.remove_namespace(self.cluster, self.namespace.name, self.run)
+                self._exists = False
+                self.guard.run_when_killed(self._cleanup, _IMPORT_ROOT, wanted=False)
+
+    def _create_namespace(self) -> None:
+        self.guard.run_when_killed(self._cleanup, _IMPORT_ROOT)
+        self._exists = True
+        more = isolation.namespace_labels(self.definition.objects) | {labels.FAULTS: labels.FAULTS_ALLOWED}
+        self.cluster.create_namespace(self.namespace.name, self.run, more)
+        self._around.say(f"created the namespace {self.namespace.name}")
+
+    def _create_objects(self, names: Names) -> None:
+        for body in isolation.to_create(self.definition):
+            self._check_cancelled()
+            resource = f"{body['apiVersion']}/{isolation.KINDS[body['kind']].rpartition('/')[2]}"
+            try:
+                self.namespace.create(
+                    resource, isolation.isolated(body, self.definition, names, self.namespace.name, self.run)
+                )
+            except ApiError as error:
+                # The explanation for a Secret may quote a value that is too short to be recognized.
+                why = f"status {error.status}; try it with kubectl" if body["kind"] == "Secret" else error.detail
+                raise TargetNotStarted(f"Kubernetes refused {title(body)}: {why}") from None
+
+    def _start_watching(self) -> None:
+        resources = sorted({one.spec.resource for one in self.workloads.values()})
+        notes = {resource: partial(self._note_workload, resource) for resource in resources}
+        self._is_listing = True
+        for resource, note in (notes | {"pods": self._note_pod, "events": self._note_event}).items():
+            self._watches.append(Watch(self.namespace, resource, note, self._closed))
+            self._watches[-1].start()
+        self._is_listing = self._logs.skips_history = False
+
+    def _note_workload(self, resource: str, body: Object, is_gone: bool) -> None:
+        if (workload := self.workloads.get(body["metadata"]["name"])) and workload.spec.resource == resource:
+            workload.note_change(None if is_gone else body)
+
+    def _note_pod(self, body: Object, is_gone: bool) -> None:
+        if workload := next((one for one in self.workloads.values() if one.spec.owns(body)), None):
+            workload.note_pod(body, is_gone=is_gone)
+        elif self.definition.is_fresh and labels.ROLE not in body["metadata"].get("labels", {}):
+            pod = self._other_pods.setdefault(body["metadata"]["uid"], Pod(body))
+            pod.update(body, is_gone=is_gone)
+            self._logs.follow(pod, self._log_path)
+            if is_gone:
+                del self._other_pods[pod.uid]
+
+    def _note_event(self, event: Object, is_gone: bool) -> None:
+        if is_gone:
+            return
+        name = str(event.get("involvedObject", {}).get("name"))
+        owners = [one for one in self.workloads.values() if one.spec.may_have_named(name)]
+        workload = max(owners, key=lambda one: len(one.name), default=None)
+        pod = next((pod for pod in workload.pods if pod.name == name), None) if workload else None
+        if event.get("type") == "Warning" and (workload or self.definition.is_fresh) and (pod or not self._is_listing):
+            self._events.note_warning(event, workload.name if workload else "")
+        if not self._is_listing and (workload or self.definition.is_fresh):
+            self._logs.note(workload.log_path_of(pod) if workload else self._log_path, describe(event))
+
+    def _check_cancelled(self) -> None:
+        if self._cancelled.is_set():
+            raise TargetNotStarted(f"the start of {self.name} was cancelled")
+
+    def _await_workloads(self, deadline: float) -> None:
+        """Until all are ready at once, and the manifests' Jobs have completed."""
+        jobs, ready_since = set(self.definition.of_kind("Job")), time.monotonic()
+        while True:
+            self._check_cancelled()
+            now, is_late = time.monotonic(), time.monotonic() > deadline
+            unready = [one for one in self.workloads.values() if one.why_unsettled() or one.is_rolling_out()]
+            if stuck := [one for one in unready if any(pod.is_live and pod.is_stuck() for pod in one.pods)]:
+                raise stuck[0].not_ready("cannot start")
+            jobs = self._unfinished(jobs, is_late=is_late) if jobs else jobs
+            if is_late and (gaps := [gap for watch in self._watches for gap in watch.gaps()]) and unready:
+                raise TargetNotReady(f"cannot follow the namespace {self.namespace.name}: {gaps[-1].why}")
+            if is_late and unready:
+                raise unready[0].not_ready(f"was not ready within {self._ready_within_s:g} s (ready_within)")
+            if unready or jobs:
+                ready_since = now
+            elif now - ready_since >= _READY_FOR_S or not self.definition.is_fresh:
+                return
+            time.sleep(_AGAIN_S if jobs else POLL_S)
+
+    def _unfinished(self, jobs: Collection[str], *, is_late: bool) -> set[str]:
+        """A Job that is no longer there has finished, and its time to live is over."""
+        unfinished = set()
+        for job in self.namespace.list("jobs"):
+            name, conditions = job["metadata"]["name"], job["status"].get("conditions", ())
+            reached = {one["type"] for one in conditions if one["status"] == "True"}
+            if name not in jobs or reached & {"Complete", "Suspended"}:
+                continue
+            unfinished.add(name)
+            pods = [
+                pod
+                for pod in self._other_pods.copy().values()
+                if pod.body["metadata"].get("labels", {}).get("job-name") == name
+            ]
+            is_stuck = any(pod.is_stuck() for pod in pods)
+            if is_late or is_stuck or "Failed" in reached:
+                what = f"did not complete within {self._ready_within_s:g} s (ready_within)" if is_late else "failed"
+                lines = [f"the Job {name} {what}" + (f": {pods[-1].why_not_ready()}" if pods else "")]
+                lines += self._events.warnings_about("")
+                lines += [describe_log(self._log_path, self._logs.last_output(pod)) for pod in pods[-1:]]
+                raise TargetNotStarted("\n    ".join(lines))
+        return unfinished
+
+    def _find_ways(self, deadline: float) -> None:
+        began = time.monotonic()
+        for name, port in sorted(self.definition.used_ports):
+            while (way := self._find_way(name, port, began + _REACHABLE_WITHIN_S, deadline)) is None:
+                self._check_cancelled()
+                time.sleep(_AGAIN_S)
+            self._ways[name, port] = way
+            self._around.say(f"{{{name}:{port}}} is {way.address}, the {way.kind} of the Service {name}")
+
+    def _find_way(self, name: str, port: int, silent_until: float, deadline: float) -> Way | None:
+        """None: ask again. Errors: TargetError."""
+        services = self.namespace.list("services", fields=f"metadata.name={name}")
+        if not services:
+            raise TargetNotReady(f"the Service {name} no longer exists")
+        pods = [pod for one in self.definition.behind(name) for pod in self.workloads[one].pods if pod.is_ready]
+        answers = try_all(list(ways_to(services[0], port, {pod.body["status"]["hostIP"] for pod in pods})))
+        now, accepting = time.monotonic(), [way for way, answer in answers.items() if answer is Answer.ACCEPTS]
+        # A new Service may answer at one address shortly before another. The outermost should get the load.
+        is_outermost = bool(accepting) and accepting[0].kind == next(iter(answers)).kind
+        if accepting and (is_outermost or now > silent_until or not self.definition.is_fresh):
+            return accepting[0]
+        is_balanced = services[0]["spec"].get("type") == "LoadBalancer"
+        may_come = self.definition.is_fresh and (is_balanced or Answer.REFUSES in answers.values())
+        if now < (max(deadline, silent_until) if may_come else silent_until) and (answers or is_balanced):
+            return None
+        tried = "; ".join(f"its {way.kind} {way.address} {answer.value}" for way, answer in answers.items())
+        listens = "check that its pods listen on its targetPort, " if Answer.REFUSES in answers.values() else ""
+        raise TargetNotReady(
+            f"port {port} of the Service {name} cannot be reached from this machine ({tried or 'it is headless'}); "
+            f"{listens}expose it as a NodePort or LoadBalancer, or run the load's workers in the cluster"
+        )
+
+    def _observe(self, load_start_ns: int, load_end_ns: int, deadline: float) -> Sequence[Observation]:
+        workloads = self.workloads.values()
+        while any(one.why_unsettled() for one in workloads) and time.monotonic() < deadline:
+            time.sleep(POLL_S)
+        problems = [gap.why for watch in self._watches for gap in watch.gaps() if gap.to_ns > load_start_ns]
+        try:
+            for watch in self._watches if not problems else ():
+                if watch.resource != "events":
+                    watch.confirm(_CONFIRM_WITHIN_S)
+        except TargetError as error:
+            problems.append(str(error))
+        found = [one for workload in workloads for one in workload.incidents.observations(load_start_ns, load_end_ns)]
+        found += self._events.observations(load_start_ns, load_end_ns)
+        if problems:
+            text = f"the pods in {self.namespace.name} could not be watched all the time: {problems[0]}"
+            return [*found, Observation(FAILED_HARNESS, self.name, text)]
+        for workload in workloads:
+            if why := workload.why_unsettled():
+                text = f"{workload.name} was not fully available at the end: {why}"
+                since_ns = min(workload.unavailable_since_ns or load_end_ns, load_end_ns)
+                found.append(Observation(UNHEALTHY_AT_END, workload.name, text, since_ns, load_end_ns))
+        return found

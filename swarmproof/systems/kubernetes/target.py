@@ -1,0 +1,43 @@
+"""One workload as a target. Its stack starts and follows it."""
+
+from collections.abc import Mapping, Sequence
+
+from swarmproof.runtime.errors import TargetError
+from swarmproof.systems.kubernetes.member import PodMember
+from swarmproof.systems.kubernetes.stack import Stack
+from swarmproof.targets.base import MemberRow, Target
+
+
+class WorkloadTarget(Target):
+    kind = "kubernetes"
+    _members: Sequence[PodMember]
+
+    def __init__(self, name: str, stack: Stack) -> None:
+        self.name, self.stack, self.workload = name, stack, stack.workloads[name]
+        self._members = self.workload.members
+        self.address = ""
+
+    def references(self) -> Mapping[str, str]:
+        """The stack has the addresses of all Services."""
+        return {}
+
+    def default_host(self) -> str:
+        raise TargetError('[load] needs a host with a Service and its port, such as host = "http://{web:80}"')
+
+    def start(self) -> None:
+        self.address = self.stack.address_of(self.name)
+
+    def stop(self) -> None:
+        pass
+
+    def rows(self) -> list[MemberRow]:
+        return [
+            row._replace(state=_state_of(member), role=f"pod {pod.name}" if (pod := member.pod) else "")
+            for row, member in zip(super().rows(), self._members, strict=True)
+        ]
+
+
+def _state_of(member: PodMember) -> str:
+    if member.pod is None:
+        return "no pod"
+    return member.process.state.value if member.answers() or member.process.is_paused else "not ready"

@@ -1,0 +1,213 @@
+"""A Deployment or StatefulSet during a run: its pods, the member that each one fills, and whether it is available."""
+
+import threading
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import Final
+
+from swarmproof._kubernetes import Namespace, Object
+from swarmproof.runtime.errors import TargetError, TargetNotReady
+from swarmproof.runtime.process import describe_log
+from swarmproof.systems.kubernetes.definition import STATEFUL_SET, WorkloadSpec
+from swarmproof.systems.kubernetes.events import Events
+from swarmproof.systems.kubernetes.incidents import Incidents
+from swarmproof.systems.kubernetes.logs import Logs
+from swarmproof.systems.kubernetes.member import PodMember
+from swarmproof.systems.kubernetes.pod import Exit, Pod
+
+POLL_S: Final = 0.05
+#: A restarted pod has left its crash loop when it has run twice as long as before, within these limits.
+_MIN_UPTIME_S, _MAX_UPTIME_S = 2.0, 10.0
+
+
+class Workload:
+    """The watches call `note_change` and `note_pod`. Any thread may read it."""
+
+    def __init__(
+        self,
+        spec: WorkloadSpec,
+        namespace: Namespace,
+        directory: Path,
+        *,
+        ready_within_s: float,
+        logs: Logs,
+        events: Events,
+        say: Callable[[str], None],
+    ) -> None:
+        self.name, self.spec, self.namespace, self.ready_within_s = spec.name, spec, namespace, ready_within_s
+        self.members = [PodMember(name, directory / name, self) for name in spec.member_names]
+        #: As the API last described it; empty before the start and after its deletion.
+        self.body: Object = {}
+        self.incidents = Incidents(self.name, say)
+        self.closed = threading.Event()
+        self._logs, self._events = logs, events
+        self._pods: dict[str, Pod] = {}
+        self._lock = threading.RLock()
+        self._rollouts = 0
+        self._unavailable_since_ns: int | None = None
+
+    @property
+    def pods(self) -> list[Pod]:
+        """All that exist, including terminating ones and those of a surge or an autoscaler, which fill no member."""
+        return list(self._pods.values())
+
+    @property
+    def replicas(self) -> int:
+        """How many it should have now."""
+        return int(self.body["spec"].get("replicas", 1)) if self.body else self.spec.replicas
+
+    def member_of(self, pod: Pod) -> PodMember | None:
+        return next((member for member in self.members if member.pod is pod), None)
+
+    @contextmanager
+    def rolling_out(self) -> Iterator[None]:
+        """Meanwhile a fault changes its template, so neither that nor the deletion of its pods is an incident."""
+        self._rollouts += 1
+        try:
+            yield
+        finally:
+            self._rollouts -= 1
+
+    def close(self) -> None:
+        """The run is over: end all waits, and report nothing more."""
+        self.closed.set()
+        self.incidents.is_started = False
+        for member in self.members:
+            member.process.is_closed = True
+
+    def is_rolling_out(self) -> bool:
+        """Whether its controller is still replacing pods. It does not if a rollout is paused or left to the user."""
+        spec, status = self.body.get("spec", {}), self.body.get("status", {})
+        strategy = spec.get("updateStrategy", {})
+        if (
+            spec.get("paused")
+            or strategy.get("type") == "OnDelete"
+            or strategy.get("rollingUpdate", {}).get("partition")
+        ):
+            return False
+        is_seen = status.get("observedGeneration") == self.body.get("metadata", {}).get("generation")
+        return not is_seen or status.get("updatedReplicas", 0) < status.get("replicas", 0)
+
+    def is_available(self) -> bool:
+        return not self.why_unavailable()
+
+    def why_unavailable(self) -> str:
+        """Return "" if it has all its replicas, and each is ready."""
+        live = [pod for pod in self.pods if pod.is_live]
+        if not self.body:
+            return f"the {self.spec.kind} does not exist"
+        if unready := [pod for pod in live if not pod.is_ready]:
+            return unready[0].why_not_ready()
+        if not self.replicas:
+            return "it is scaled to 0"
+        return f"it has {len(live)} of {self.replicas} pods" if len(live) < self.replicas else ""
+
+    def why_unsettled(self) -> str:
+        """As `why_unavailable`, but a restarted pod must also have stayed up for a while."""
+        for pod in self.pods:
+            needed_s = min(max(_MIN_UPTIME_S, 2 * pod.last_uptime_s), _MAX_UPTIME_S)
+            needed_s = needed_s if any(one["restartCount"] > 1 for one in pod.statuses) else _MIN_UPTIME_S
+            if pod.is_ready and pod.exits and time.monotonic_ns() - pod.started_ns < needed_s * 1e9:
+                return f"pod {pod.name} has not stayed up since it {max(pod.exits.values(), key=lambda one: one.at_ns)}"
+        return self.why_unavailable()
+
+    @property
+    def unavailable_since_ns(self) -> int | None:
+        return self._unavailable_since_ns
+
+    def wait_until(
+        self, condition: Callable[[], bool], give_up: Callable[[], bool] = bool, timeout_s: float | None = None
+    ) -> None:
+        """Wait for `condition`, by default up to `ready_within`. Errors: TargetNotReady, with events and the log."""
+        timeout_s = self.ready_within_s if timeout_s is None else timeout_s
+        deadline = time.monotonic() + timeout_s
+        while not (condition() or give_up() or self.closed.wait(POLL_S)):
+            if any(pod.is_live and pod.is_stuck() for pod in self.pods):
+                raise self.not_ready("cannot start")
+            if time.monotonic() > deadline:
+                raise self.not_ready(f"was not ready within {timeout_s:g} s (ready_within)")
+
+    def not_ready(self, what: str) -> TargetNotReady:
+        """The error for a workload that does not become ready, with its warning events and the end of a log."""
+        leaving = [f"pod {pod.name} is still terminating" for pod in self.pods if pod.is_terminating]
+        message = f"{self.name} {what}: {self.why_unsettled() or next(iter(leaving), 'its rollout has not finished')}"
+        message += "".join(f"\n    {line}" for line in self._events.warnings_about(self.name))
+        unready = next((member for member in self.members if member.pod and not member.answers()), None)
+        if unready and unready.pod and (lines := self._logs.last_output(unready.pod)):
+            message += f"\n    {describe_log(unready.process.log_path, lines)}"
+        return TargetNotReady(message)
+
+    def note_change(self, body: Object | None) -> None:
+        """None: it was deleted."""
+        with self._lock:
+            old, self.body = self.body, body or {}
+            if old and body:
+                before, after = old["spec"].get("replicas"), body["spec"].get("replicas")
+                if before != after:
+                    self.incidents.note_scaling(before, after)
+                if old["spec"]["template"] != body["spec"]["template"] and not self._rollouts:
+                    self.incidents.note_new_template()
+            self._note_availability()
+
+    def note_pod(self, body: Object, *, is_gone: bool) -> None:
+        pod = self._pods.get(body["metadata"]["uid"])
+        if pod and pod.is_live and (is_gone or "deletionTimestamp" in body["metadata"]) and not self._expects_loss(pod):
+            with suppress(TargetError):  # a scale-down may reach the other watch later
+                self.note_change(self.namespace.get(self.spec.resource, self.name))
+        with self._lock:
+            if pod is None:
+                pod = self._pods[body["metadata"]["uid"]] = Pod(body)
+            was_live, was_ready, started_ns, member = pod.is_live, pod.is_ready, pod.started_ns, self.member_of(pod)
+            exits = pod.update(body, is_gone=is_gone)
+            if is_gone:
+                del self._pods[pod.uid]
+            if member and pod.started_ns != started_ns:
+                member.process.started_ns = pod.started_ns
+            self._note_incidents(member.name if member else self.name, pod, exits, was_live, was_ready)
+            if member and not pod.is_live:
+                member.process.pod, member.process.ended_ns = None, time.monotonic_ns()
+            self._fill_members()
+            self._logs.follow(pod, self.log_path_of(pod))
+            self._note_availability()
+
+    def log_path_of(self, pod: Pod | None) -> Path:
+        """A pod that fills no member writes to the log of its last one, or else of the first."""
+        member = self.member_of(pod) if pod else None
+        known = self._logs.path_of(pod) if pod else None
+        return member.process.log_path if member else known or self.members[0].process.log_path
+
+    def _expects_loss(self, pod: Pod) -> bool:
+        return bool(pod.removed_ns or self._rollouts or self.closed.is_set())
+
+    def _note_incidents(self, subject: str, pod: Pod, exits: list[Exit], was_live: bool, was_ready: bool) -> None:
+        if pod.is_live:
+            for one in exits:
+                if one.container not in pod.expected_exits:
+                    self.incidents.note_exit(subject, pod, one)
+            if was_ready and not (pod.is_ready or exits or pod.expected_exits):
+                self.incidents.note_unready(subject, pod)
+            pod.expected_exits -= {one.container for one in exits}
+        elif was_live and not self._expects_loss(pod):
+            is_surplus = sum(one.is_live for one in self.pods) >= self.replicas
+            if not (is_surplus and pod.is_terminating):
+                self.incidents.note_loss(subject, pod)
+
+    def _fill_members(self) -> None:
+        """The pod of a StatefulSet has its member's name. Any pod of a Deployment can fill any member."""
+        spare = [pod for pod in self.pods if pod.is_live and not self.member_of(pod)]
+        for member in (member for member in self.members if member.pod is None):
+            fitting = [pod for pod in spare if self.spec.kind != STATEFUL_SET or pod.name == member.name]
+            if pod := max(fitting, key=lambda pod: pod.is_ready, default=None):
+                spare.remove(pod)
+                slot = member.process
+                slot.pod, slot.starts, slot.started_ns, slot.is_paused = pod, slot.starts + 1, pod.started_ns, False
+                slot.command = [f"pod {pod.name}", *(one["image"] for one in pod.body["spec"]["containers"])]
+                self._logs.note(slot.log_path, f"{member.name} is pod {pod.name}")
+                self._logs.follow(pod, slot.log_path)
+
+    def _note_availability(self) -> None:
+        is_available = self.is_available()
+        self._unavailable_since_ns = None if is_available else self._unavailable_since_ns or time.monotonic_ns()
+        self.incidents.note_recovery(is_available=is_available)
