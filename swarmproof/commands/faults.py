@@ -14,6 +14,7 @@ def faults() -> None:
     """
     from swarmproof.faults.catalogue import CATALOGUE
     from swarmproof.network.proxy.toxics import TOXICS
+    from swarmproof.network.proxy.toxics._http import EXAMPLES, REPLACE, STATUS
 
     width = max(map(len, CATALOGUE))
     for name, kind in CATALOGUE.usable().items():
@@ -23,6 +24,7 @@ def faults() -> None:
         say(f"{name:<{width}}  {kind.summary}\n{'':<{width}}  {on}{options}")
     say("a service with instances: app (all of them), app2, random of app")
     say("toxics of `link`: " + ", ".join(kind.example for kind in TOXICS.values()))
+    say(f"for HTTP: {EXAMPLES[STATUS]} or {EXAMPLES[REPLACE]}, with " + ", ".join(list(EXAMPLES.values())[2:]))
     for problem in CATALOGUE.problems():
         say(f"not usable: {problem}")
 
@@ -37,7 +39,8 @@ def proxy(
             "--toxic",
             metavar="[up:|down:|both:]TOXIC",
             help="latency=50ms±10ms, jitter, bandwidth=100KB/s, drop, stall, timeout=5s, reset, slicer=64, corrupt=1%, "
-            "limit_data=10KB; on framed streams duplicate=5%, reorder, swap. Repeatable.",
+            "limit_data=10KB; on framed streams duplicate=5%, reorder, swap; on HTTP status=503 or replace=503, with "
+            "share=20%, path=/charges, method=POST, first=3, retry_after=2s. Repeatable.",
         ),
     ] = None,
 ) -> None:

@@ -84,7 +84,7 @@ def _for_plan(words: Sequence[str], equip: _Equip, root: Path, printer: Printer)
 
 
 def _with(table: TargetTable, *, links: bool, disks: bool, clocks: bool) -> TargetTable:
-    changed = {"links": links or table.links, "clock": clocks or table.clock}
+    changed = {"links": links or table.links, "clock": table.clock or (clocks and not table._outside_address)}
     if disks and isinstance(table, DataTable) and not table.disk and DATA in table.capabilities:
         changed["disk"] = True
     return table.model_copy(update=changed)

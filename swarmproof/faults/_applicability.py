@@ -13,10 +13,12 @@ from swarmproof.faults.schedule import FaultMistake, FaultSpec
 from swarmproof.faults.selection import split_target
 from swarmproof.network.packet_toxics import PACKET_TOXICS, read_toxics
 from swarmproof.network.proxy.toxics import needs_frames
+from swarmproof.network.proxy.toxics._http import split_http
 from swarmproof.stores import systems
 
 _FROM_HINT = "to cut it off from another service, use a partition with from=NAME"
 NAMESPACES_HINT = 'start it with network = "namespaces" in the plan'
+_ON_THE_WAY = ("link", "partition", "partition-in", "partition-out", "disconnect")
 # Selectors that need several nodes.
 NODES_FOR = {"follower": 2, "halves": 2, "bridge": 3}
 
@@ -59,8 +61,10 @@ def check_fit(spec: FaultSpec, victims: Sequence[Victim], cluster: Victim | None
     wanted = max(NODES_FOR.get(split_target(spec.target)[0], 1), fault.min_nodes)
     if fault.takes_a_service(dict(spec.options)) and len(victims) > 1:
         raise FaultMistake(f"{what}: name one service: {', '.join(victim.name for victim in victims)}")
+    _check_external(spec, victims)
     _check_network(spec, victims)
-    proxied = [victim for victim in victims if not _has_packet_peers(victim, cluster)]
+    _check_http(spec, victims)
+    proxied = [victim for victim in victims if not (victim.is_external or _has_packet_peers(victim, cluster))]
     for capability in () if spec.source else fault.requires:
         _require(what, capability, proxied if capability == systems.PEER_LINKS else victims)
     if (nodes := sum(victim.nodes for victim in victims)) < wanted:
@@ -83,6 +87,29 @@ def check_fit(spec: FaultSpec, victims: Sequence[Victim], cluster: Victim | None
             f"{what}: swap exchanges frames of two connections, and a link between nodes has one; use "
             "reorder, or links = clients"
         )
+
+
+def _check_external(spec: FaultSpec, victims: Sequence[Victim]) -> None:
+    """Nothing is done to a service that the run did not start, by a plugin's fault either."""
+    for victim in victims:
+        if victim.is_external and (spec.kind not in _ON_THE_WAY or needs_packets(spec) or spec.links == PEER_LINKS):
+            raise FaultMistake(
+                f"{spec.what}: {victim.name} is external, so faults act only on the TCP connections to it: "
+                f"{', '.join(_ON_THE_WAY)}; `link` has all toxics but loss"
+            )
+
+
+def _check_http(spec: FaultSpec, victims: Sequence[Victim]) -> None:
+    if (rule := split_http(spec.toxics)[0]) is None:
+        return
+    for victim in victims:
+        # The clients of the built-in stores and servers have protocols of their own.
+        is_built_in = not systems.SYSTEMS.plugin(victim.kind) and systems.SYSTEMS[victim.kind].protocol
+        if is_built_in or systems._NOT_HTTP in victim.offers:
+            raise FaultMistake(
+                f"{spec.what}: {rule.kind} needs HTTP/1 without TLS, and the clients of {victim.name or victim.kind} "
+                "use another protocol; use a toxic such as reset or stall"
+            )
 
 
 def _has_packet_peers(victim: Victim, cluster: Victim | None) -> bool:

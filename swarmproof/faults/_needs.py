@@ -12,6 +12,7 @@ from swarmproof.faults.fault import CLIENT_LINKS, PEER_LINKS, implied_links
 from swarmproof.faults.schedule import FaultSpec
 from swarmproof.faults.selection import LEADER_SELECTORS, Service, resolve, split_target
 from swarmproof.network.packet_toxics import Loss, acts_on_packets, read_toxics
+from swarmproof.network.proxy.toxics._http import split_http
 from swarmproof.runtime.errors import NoSuchTarget
 from swarmproof.stores import systems
 from swarmproof.targets.base import Target
@@ -33,6 +34,10 @@ class Victim(NamedTuple):
         """The capabilities that a fault can use. A target without a data folder lacks `DATA`."""
         found = systems.SYSTEMS[self.kind].capabilities if self.capabilities is None else self.capabilities
         return found if self.has_data else found - {systems.DATA}
+
+    @property
+    def is_external(self) -> bool:
+        return systems._EXTERNAL in self.offers
 
 
 class Wiring(NamedTuple):
@@ -65,7 +70,7 @@ class TargetProfile:
     @classmethod
     def of_running(cls, target: Target, wiring: Wiring | None) -> "TargetProfile":
         """The profile of a started target, with the capabilities that it was started with."""
-        nodes = [member.name for member in target.members]
+        nodes = [member.name for member in target._selectable]
         has_data = all(member.data is not None for member in target.members)
         is_cluster = isinstance(target, ClusterTarget)
         return cls(target.name, target.kind, nodes, is_cluster, target.capabilities, has_data, wiring=wiring)
@@ -112,7 +117,14 @@ class ResolvedFault:
 def resolve_fault(spec: FaultSpec, profiles: Sequence[TargetProfile]) -> ResolvedFault:
     """Look up the fault's target and source. This does not check whether they support the fault."""
     services = [
-        Service(one.name, one.nodes, one.is_cluster, systems.LEADER in one.capabilities, one.companions)
+        Service(
+            one.name,
+            one.nodes,
+            one.is_cluster,
+            systems.LEADER in one.capabilities,
+            one.companions,
+            one.victim.is_external,
+        )
         for one in profiles
     ]
     try:
@@ -134,7 +146,10 @@ def resolve_fault(spec: FaultSpec, profiles: Sequence[TargetProfile]) -> Resolve
 def needed_links(spec: FaultSpec, victims: Sequence[Victim]) -> str | None:
     """The links that a fault acts on: PEER_LINKS, CLIENT_LINKS, or None if it does not affect the network."""
     if spec.kind != "link" or spec.source:
-        return CATALOGUE[spec.kind].links_for(dict(spec.options))
+        links = CATALOGUE[spec.kind].links_for(dict(spec.options))
+        return CLIENT_LINKS if links and any(victim.is_external for victim in victims) else links
+    if split_http(spec.toxics)[0] is not None:
+        return CLIENT_LINKS
     found = {implied_links(victim.offers, victim.nodes) for victim in victims}
     return spec.links or (PEER_LINKS if PEER_LINKS in found else CLIENT_LINKS)
 

@@ -7,7 +7,7 @@ from typing import Final
 
 PLACEHOLDERS: Final = (
     *("main", "name", "several", "leader", "follower", "majority"),
-    *("bridge", "halves", "parent", "companion", "caller"),
+    *("bridge", "halves", "parent", "companion", "caller", "http_caller"),
 )
 
 # Reasons why a correct system need not survive a fault.
@@ -35,7 +35,8 @@ class Recipe:
     #: `{main}` is a cluster's leader, or else the first node or instance; `{name}` is the service's name; `{several}`
     #: is all its nodes if it has more than one. `{leader}`, `{follower}`, `{majority}`, `{bridge}` and `{halves}` are
     #: those selectors. `{parent}` is a process with children, `{companion}` a helper such as a Sentinel, and `{caller}`
-    #: each service that has its address. A service for which a placeholder has no value is skipped.
+    #: each service that has its address; `{http_caller}` only if they speak HTTP. A service for which a placeholder
+    #: has no value is skipped.
     arguments: str = "{main}"
     #: How long the fault lasts. An instant fault has no duration, whatever this says.
     hold: Hold = Hold.FAILOVER

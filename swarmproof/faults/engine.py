@@ -279,7 +279,7 @@ class FaultEngine:
             if active.silences and any(member in members for member in active.choice.members):
                 victims = ", ".join(member.name for member in active.choice.members)
                 return f"{active.record.kind} {victims} is active; wait until it is healed, or heal it"
-        down = sorted(member.name for member in members if member.process.state in _DOWN)
+        down = sorted(member.name for member in members if member.process.state in _DOWN and not member._is_external)
         return f"{', '.join(down)} is not running" if down else ""
 
     def _not_yet(self, target: str, choice: Choice) -> str:

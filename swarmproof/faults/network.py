@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import ClassVar
 
+from swarmproof.faults._http import HttpEffect
 from swarmproof.faults._recipes import Hold, Recipe
 from swarmproof.faults.cuts import count_links, silencing, what_is_lost
 from swarmproof.faults.fault import CLIENT_LINKS, PEER_LINKS, Fault, Injection, NoEffect, implied_links, names_of
@@ -19,6 +20,7 @@ from swarmproof.network.links import OTHERS, Counters, is_client_link
 from swarmproof.network.packet_toxics import Loss, acts_on_packets, impairment_of, read_toxics
 from swarmproof.network.packets import Impairment, PacketNetwork, Route
 from swarmproof.network.proxy.toxics import Toxic, hits_of, is_silent, needs_frames, parse_toxic
+from swarmproof.network.proxy.toxics._http import split_http
 from swarmproof.runtime.errors import TargetError
 from swarmproof.stores import systems
 from swarmproof.targets.base import Member
@@ -40,7 +42,7 @@ class _NetworkFault(Fault):
         return CLIENT_LINKS if FROM.name in options else self.needs_links
 
     def silences_in(self, injection: Injection) -> bool:
-        return self.silences and FROM.name not in injection.options
+        return self.silences and not _source_of(injection)
 
 
 class _LinkFault(_NetworkFault):
@@ -140,19 +142,21 @@ class _Cut(_LinkFault):
         return PacketEffect(injection, network, dict.fromkeys(routes, self.impairment), f"cut {sides}")
 
     def _inject_by_proxy(self, injection: Injection) -> None:
-        if source := injection.options.get(FROM.name):
+        if source := _source_of(injection):
             injection.memory["words"] = f"{source} | {', '.join(member.name for member in injection.members)}"
             drops = tuple(f"{way}:drop" for way in self.directions)
             self._apply(injection, dict.fromkeys(_client_links(injection), drops))
+            if FROM.name not in injection.options:  # as with `from`, the evidence comes only with the next request
+                injection.in_force_ns = time.monotonic_ns()
         else:
             self._apply(injection, silencing(self._silenced(injection), injection.required_links().names))
 
     def _proxy_window_s(self, injection: Injection) -> float:
         """Unlike nodes, services send no heartbeats."""
-        return (injection.heal_after_s or RARE_WITHIN_S) if FROM.name in injection.options else self.effect_within_s
+        return (injection.heal_after_s or RARE_WITHIN_S) if _source_of(injection) else self.effect_within_s
 
     def _why_unseen_by_proxy(self, injection: Injection) -> str:
-        source = injection.options.get(FROM.name)
+        source = _source_of(injection)
         return f"there was no traffic on the connections of {source}" if source else ""
 
     def _proxy_evidence(self, injection: Injection) -> Sequence[str | None]:
@@ -230,8 +234,10 @@ class PartitionIn(_Cut):
 
 class Toxics(_LinkFault):
     name = "link"
-    summary = "toxics on the links of the selected nodes: latency, jitter, bandwidth, drop, stall, reset, corrupt ..."
+    summary = "toxics on the links of the selected nodes: latency, jitter, drop, stall, reset, status, replace ..."
     recipes = (
+        Recipe("{name} replace=503 from={http_caller}", rank=65),
+        Recipe("{name} status=503 from={http_caller}", rank=115),
         Recipe("{main} latency=200ms", rank=200),
         Recipe("{main} loss=10%", rank=210),
     )
@@ -249,14 +255,17 @@ class Toxics(_LinkFault):
         link_control, victims = injection.required_links(), {member.name for member in injection.choice.members}
         peers = [name for name in link_control.names if not is_client_link(name) and victims & set(name.split(">"))]
         names = _client_links(injection) if links_of(injection) == CLIENT_LINKS else sorted(peers)
-        texts = [_with_direction(text, self._default_direction(injection)) for text in injection.toxics]
-        injection.memory["asked"] = _acting(dict(zip(injection.toxics, map(parse_toxic, texts), strict=True)))
+        rule, others = split_http(injection.toxics)
+        texts = [_with_direction(text, self._default_direction(injection)) for text in others]
+        injection.memory["asked"] = _acting(dict(zip(others, map(parse_toxic, texts), strict=True)))
         unframed = [name for name in names if name not in link_control.framed]
         if unframed and needs_frames(toxic for text in texts for toxic in parse_toxic(text)):
             raise NoEffect(
                 f"{', '.join(injection.toxics)}: the link {unframed[0]} does not carry length-prefixed frames"
             )
         self._apply(injection, dict.fromkeys(names, texts))
+        if rule is not None:
+            HttpEffect(injection, rule, names)
 
     def _proxy_evidence(self, injection: Injection) -> Sequence[str | None]:
         """One text for each toxic that has really done something since the injection."""
@@ -273,6 +282,8 @@ class Toxics(_LinkFault):
             for text, toxics in asked.items():
                 if any(map(is_silent, toxics)):
                     seen[text] = seen[text] and words and f"{text}: {words}"
+        if http := HttpEffect.of(injection):
+            seen[http.rule.text] = http.evidence()
         injection.memory["unseen"] = [text for text, said in seen.items() if said is None]
         return list(seen.values())
 
@@ -284,21 +295,32 @@ class Toxics(_LinkFault):
                 hits = self._hits_by_link(injection, injection.required_links().counters())
                 asked = injection.memory["asked"]
                 counted = {text: sum(hits[text]) for text in asked if not any(map(is_silent, asked[text]))}
-        super().end(injection)
+        http = HttpEffect.of(injection)
+        try:
+            totals = http.end() if http else ""
+        finally:
+            super().end(injection)
+        if http:
+            http.wait_for_retries()
         told = ", ".join(f"{text} {count} times" for text, count in counted.items() if count > 1)
-        return f"; in total {told}" if told else ""
+        return totals + (f"; in total {told}" if told else "")
 
     def unseen(self, injection: Injection, seen: Sequence[str | None]) -> str:
         return f"{super().unseen(injection, seen)} ({', '.join(injection.memory.get('unseen', injection.toxics))})"
 
     def _why_unseen_by_proxy(self, injection: Injection) -> str:
+        if (http := HttpEffect.of(injection)) and (why := http.why_unseen()):
+            return why
         now = injection.required_links().counters()
         if any(now[name]["accepted"] for name in injection.memory["toxics"]):
-            return ""
+            return "no request was sent" if http and not http.evidence() else ""
         return "no connection has used its link; a client that connects to the target's own port bypasses it"
 
     def _proxy_window_s(self, injection: Injection) -> float:
-        toxics = [toxic for text in injection.toxics for toxic in parse_toxic(text)]
+        rule, others = split_http(injection.toxics)
+        if rule is not None:  # requests must not be answered for longer than was asked
+            return injection.heal_after_s or RARE_WITHIN_S
+        toxics = [toxic for text in others for toxic in parse_toxic(text)]
         later_s = max((toxic.delay_s for toxic in toxics if toxic.kind == "reset"), default=0.0)
         rare = any(toxic.share < 1 or toxic.kind == "limit_data" for toxic in toxics)
         return max((RARE_WITHIN_S if rare else self.effect_within_s) + later_s, injection.heal_after_s or 0.0)
@@ -359,7 +381,7 @@ class Disconnect(_NetworkFault):
 
 def links_of(injection: Injection) -> str:
     """Peers or clients: as asked for, or what the victims have."""
-    if FROM.name in injection.options:
+    if _source_of(injection) or split_http(injection.toxics)[0] is not None:
         return CLIENT_LINKS
     cluster, network = injection.choice.cluster, network_of(injection.members, injection.targets)
     if network is not None and CLIENT_LINKS not in network.endpoints:
@@ -367,6 +389,12 @@ def links_of(injection: Injection) -> str:
     return injection.links or (
         implied_links(cluster.capabilities, len(cluster.members)) if cluster is not None else CLIENT_LINKS
     )
+
+
+def _source_of(injection: Injection) -> str:
+    """Whose connections the fault is limited to: those of `from`, or all that are made to an external service."""
+    is_external = any(member._is_external for member in injection.members)
+    return injection.options.get(FROM.name, "its clients" if is_external else "")
 
 
 def _client_links(injection: Injection) -> list[str]:

@@ -17,6 +17,7 @@ from swarmproof.faults.selection import CLUSTER_SELECTORS, normal_target, split_
 from swarmproof.faults.sources import FROM
 from swarmproof.network.packet_toxics import LINK_TOXICS, read_toxics
 from swarmproof.network.proxy.toxics import ToxicMistake
+from swarmproof.network.proxy.toxics._http import EXAMPLES, REPLACE, STATUS, split_http
 from swarmproof.records.periods import parse_duration_s, parse_period_s, show_s
 from swarmproof.registry import PluginError
 
@@ -240,9 +241,12 @@ def check_spec(spec: FaultSpec) -> None:
         raise FaultMistake(f"{spec.kind} takes no toxics; the fault `link` does: link leader latency=50ms @10s")
     if spec.kind == "link":
         if not spec.toxics:
-            raise FaultMistake(f"link {spec.target} has no toxics; give it one or more of: {', '.join(LINK_TOXICS)}")
+            names = ", ".join((*LINK_TOXICS, STATUS, REPLACE))
+            raise FaultMistake(f"link {spec.target} has no toxics; give it one or more of: {names}")
         try:
             read_toxics(spec.toxics)
+            if spec.links == PEER_LINKS and (rule := split_http(spec.toxics)[0]):
+                raise ToxicMistake(f"{rule.kind} acts on the links of clients, so leave out `peers`")
         except ToxicMistake as error:
             raise FaultMistake(f"link {spec.target}: {error}") from error
     if spec.links is not None and (spec.kind != "link" or spec.links not in (PEER_LINKS, CLIENT_LINKS)):
@@ -267,6 +271,11 @@ def option_of(kind: str, name: str) -> Option[object]:
     options = {option.name: option for option in CATALOGUE[kind].accepts}
     if kind == "link" and name in LINK_TOXICS:
         raise FaultMistake(f'{name} belongs in the list of toxics, as in toxics = ["latency=100ms"]')
+    if kind == "link" and name in EXAMPLES:
+        example = ", ".join(
+            f'"{EXAMPLES[one]}"' for one in dict.fromkeys((REPLACE if name == REPLACE else STATUS, name))
+        )
+        raise FaultMistake(f"{name} belongs in the list of toxics, as in toxics = [{example}]")
     if name not in options:
         allowed = ", ".join(f"{option.name}={option.example}" for option in options.values()) or "none"
         raise FaultMistake(f"{kind} has no option {name!r}; its options are: {allowed}")
@@ -316,7 +325,7 @@ def _arguments(kind: str, words: Sequence[str]) -> tuple[list[str], list[str], s
     for word in re.sub(r"(?i) from (?=\S)", " from=", " ".join(words)).split():
         name, equals, value = word.partition("=")
         bare = name.rpartition(":")[2].lower().replace("-", "_")
-        if kind == "link" and bare != FROM.name and (equals or bare in LINK_TOXICS):
+        if kind == "link" and bare != FROM.name and (equals or bare in LINK_TOXICS or bare in (STATUS, REPLACE)):
             toxics.append(word)
         elif equals:
             options.append((name.lower(), value))

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from swarmproof.runtime.errors import NoSuchTarget
 from swarmproof.runtime.node import State
-from swarmproof.stores.systems import LEADER
+from swarmproof.stores.systems import _EXTERNAL, LEADER
 from swarmproof.targets.base import Member, Target, member_named
 from swarmproof.targets.cluster import ClusterTarget
 
@@ -40,6 +40,7 @@ class Service(NamedTuple):
     is_cluster: bool = False
     has_leader: bool = False
     companions: Sequence[str] = ()
+    is_external: bool = False
 
 
 def normal_target(text: str) -> str:
@@ -83,7 +84,8 @@ def resolve(services: Sequence[Service], text: str) -> tuple[list[int], str | No
     wanted, name = split_target(text)
     clusters = {service.name: service.nodes for service in services if service.is_cluster}
     if wanted == "all" and name is None and not clusters:
-        return list(range(len(services))), None
+        started = [place for place, one in enumerate(services) if not one.is_external]
+        return started or list(range(len(services))), None
     homes = {node: place for place, one in enumerate(services) for node in (*one.nodes, *one.companions)}
     places = {service.name: place for place, service in enumerate(services)}
     if name is None and wanted not in homes and _NODE.fullmatch(wanted):  # a service may be called `node1`
@@ -130,7 +132,7 @@ def find_member(targets: Sequence[Target], text: str) -> Member:
 def candidates(targets: Sequence[Target], text: str) -> list[Member]:
     """The process that `text` names, or else all among which it selects. Errors: NoSuchTarget."""
     places, node = resolve([_service(target) for target in targets], text)
-    return [member for place in places for member in targets[place].members if node in (None, member.name)]
+    return [member for place in places for member in targets[place]._selectable if node in (None, member.name)]
 
 
 def check_target(targets: Sequence[Target], text: str) -> None:
@@ -188,8 +190,9 @@ def _choose_by_role(cluster: ClusterTarget, wanted: str, rng: random.Random) -> 
 
 
 def _service(target: Target) -> Service:
-    nodes = [member.name for member in target.members]
-    return Service(target.name, nodes, isinstance(target, ClusterTarget), LEADER in target.capabilities)
+    nodes = [member.name for member in target._selectable]
+    has_leader, is_external = LEADER in target.capabilities, _EXTERNAL in target.capabilities
+    return Service(target.name, nodes, isinstance(target, ClusterTarget), has_leader, is_external=is_external)
 
 
 def _cluster(services: Sequence[Service], wanted: str, name: str | None) -> Service:

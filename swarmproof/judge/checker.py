@@ -15,7 +15,7 @@ from swarmproof.judge.run_events import RunEvents
 from swarmproof.judge.transactions.columns import without_gc
 from swarmproof.judge.transactions.levels import LEVELS, SERIALIZABLE
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, Verdict, plural
-from swarmproof.records.faults import FaultPeriod
+from swarmproof.records.faults import FaultPeriod, _InjectedStatus
 from swarmproof.records.history import is_write
 from swarmproof.records.operations import OK, HistoryError
 from swarmproof.records.workloads import SPECS, installed
@@ -59,6 +59,8 @@ class Asked:
     lost_workers: Sequence[str] = ()
     #: From each fault to its recovery deadline. None for a history file, whose faults are unknown.
     _fault_windows: Sequence[tuple[float, float]] | None = None
+    #: The HTTP statuses that faults have injected.
+    _injected: Sequence[_InjectedStatus] = ()
 
     @property
     def level(self) -> str:

@@ -8,11 +8,12 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 from typing import Final
 
-from swarmproof.judge.case import Case
+from swarmproof.judge.case import NS_PER_S, Case
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, Check
 from swarmproof.records._file_list import RECORDS_JSON
 from swarmproof.records._formats import OBSERVATIONS_FORMAT, TRAFFIC_FORMAT
 from swarmproof.records.clocks import CLOCKS_JSON
+from swarmproof.records.faults import _InjectedStatus
 from swarmproof.records.ledgers import LEDGER
 from swarmproof.records.run_directory import FAULTS_JSONL, RUN_JSON
 
@@ -42,7 +43,9 @@ _EDIT_COUNTS: Final = frozenset({"lost_edits", "came_back", "wrong_contents", "r
 def softened(check: Check, case: Case) -> Check:
     """Return a check of keys or of the run as far as the records support it."""
     if check.name in _OF_HISTORY:
-        return with_damaged_history(unproven(check, case.unsalvaged_workers), case.damage)
+        return with_damaged_history(
+            unproven(_unless_reply_was_replaced(check, case), case.unsalvaged_workers), case.damage
+        )
     if _affects(case.damage, _DEPENDS_ON.get(check.name.partition(" ")[0], _TIMELINE)):
         return _undecided(check)
     if check.name == "protocol" and _affects(case.damage, _REPLIES):
@@ -67,6 +70,23 @@ def unproven(check: Check, lost: Sequence[str]) -> Check:
     reason = f"{check.reason} - but {workers} on another machine died with unrecorded operations"
     evidence = {**check.evidence, "unsalvaged_workers": len(lost)}
     return replace(check, verdict=UNKNOWN, reason=reason, evidence=evidence)
+
+
+def _unless_reply_was_replaced(check: Check, case: Case) -> Check:
+    """A store's client may take an injected status for a definite failure, although its request was applied."""
+    if check.verdict != INVALID or case.latency is None:
+        return check
+    for one in _InjectedStatus.all_of(case.faults):
+        end_s = None if one.to_ns is None else one.to_ns // NS_PER_S + 2
+        if one.was_forwarded and case.latency.outcomes(None, one.from_ns // NS_PER_S, end_s)[1]:
+            reason = (
+                f"{check.reason} - but operations counted as definitely failed while replace={one.status} was active, "
+                "and may have been applied; have the store treat that status as unknown"
+            )
+            undecided = _undecided(check)
+            del undecided.evidence["incomplete_records"]
+            return replace(undecided, reason=reason)
+    return check
 
 
 def _affects(damage: Collection[str], sources: Collection[str]) -> bool:

@@ -14,6 +14,8 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple, Protocol
 
+from swarmproof.network._outside import Outside, Reachability
+from swarmproof.network.proxy.toxics._http import HttpCounts, HttpRule
 from swarmproof.runtime._unix_sockets import connect, reserve
 from swarmproof.runtime.control import MAX_LINE_BYTES
 from swarmproof.runtime.errors import TargetError, TargetNotStarted
@@ -41,6 +43,7 @@ class LinkPlan(NamedTuple):
     `part`: which one, of a link with several ports. `host`: where it listens, if not where the others do.
     `upstream_host`: where the upstream port is, if not there either.
     `rewrite`: bytes in a caller's first message and their replacement, for a server that announces its own address.
+    `outside`: set if the upstream is a service that the run did not start; its host may then be a name.
     """
 
     name: str
@@ -51,6 +54,7 @@ class LinkPlan(NamedTuple):
     host: str = ""
     upstream_host: str = ""
     rewrite: tuple[bytes, bytes] | None = None
+    outside: Outside | None = None
 
     @property
     def full_name(self) -> str:
@@ -136,6 +140,8 @@ class LinkControl:
                 "upstream": [p.upstream_host or host, p.upstream_port],
                 "framed": p.framed,
                 "rewrite": [part.hex() for part in p.rewrite or ()],
+                "http": is_client_link(p.name) and not p.framed and (p.outside is None or bool(p.outside.http_host)),
+                "outside": p.outside,
             }
             for p in plans
         ]
@@ -195,6 +201,19 @@ class LinkControl:
             for part in parts:
                 total.update(found[part])
         return totals
+
+    def _add_rule(self, owner: int, names: Sequence[str], rule: HttpRule, seed: int) -> None:
+        """Apply an HTTP rule to these links, until `_count_rule` ends it."""
+        parts = [part for name in names for part in self._parts_of(name)]
+        self._ask({"command": "rule", "owner": owner, "links": parts, "text": rule.text, "seed": seed})
+
+    def _count_rule(self, owner: int, *, ends: bool = False) -> HttpCounts:
+        return HttpCounts(*self._ask({"command": "rule-counts", "owner": owner, "end": ends})["counts"])
+
+    def _reachability(self, name: str) -> list[Reachability]:
+        """For each link to the service `name`, which the run did not start."""
+        parts = [plan.full_name for plan in self._opened() if plan.name.partition(">")[2] == name]
+        return [Reachability(*one) for one in self._ask({"command": "reachability", "links": parts})["links"]]
 
     def _parts_of(self, name: str) -> set[str]:
         return self._parts.get(name, {name})

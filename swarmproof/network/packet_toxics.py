@@ -5,6 +5,7 @@ from typing import Final
 
 from swarmproof.network.packets import Impairment
 from swarmproof.network.proxy.toxics import TOXICS, Toxic, parse_toxic
+from swarmproof.network.proxy.toxics._http import split_http
 from swarmproof.network.proxy.toxics.kind import Kind
 from swarmproof.network.proxy.toxics.values import parse_share
 
@@ -27,7 +28,10 @@ PACKET_TOXICS: Final = "latency, jitter, loss and drop"
 def read_toxics(texts: Iterable[str], *, both_ways: bool = False) -> list[Toxic]:
     """The last of each kind and direction. Loss acts both ways by default. Errors: ToxicMistake."""
     found: dict[tuple[str, str], Toxic] = {}
-    for text in texts:
+    rule, others = split_http(texts)
+    if rule is not None:
+        found[rule.kind, "down"] = Toxic(rule.kind, "down")
+    for text in others:
         toxics = parse_toxic(text, "down", LINK_TOXICS)
         if both_ways or toxics[0].kind == Loss.name:
             toxics += parse_toxic(text, "up", LINK_TOXICS)

@@ -122,7 +122,7 @@ def _targets_in(info: RunInfo) -> list[_Target]:
         _Target(
             target.name,
             target.kind,
-            frozenset(member.name for member in target.members),
+            frozenset([member.name for member in target.members] or [target.name]),  # an external one has none
             _ports(target.address) | _ports(ready.get(target.name, "")),
             protocol=_protocol(target),
             is_cluster=target.cluster,

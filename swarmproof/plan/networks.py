@@ -156,6 +156,8 @@ def _obstacle(plan: Plan, launch: Launch, isolated: Mapping[str, str]) -> str | 
     for table in plan.target:
         if PACKETS in table.capabilities and NAMESPACES not in table.capabilities:
             return f"{_name(table)} has a network of its own, which cannot be reached from them"
+        if table._outside_address and table._outside_address[0] not in LOCAL_HOSTS:
+            return f"the external target {_name(table)} cannot be reached from them; use a tunnel on 127.0.0.1"
     moved = {port: _name(one) for one in plan.target if _name(one) in isolated for port in assigned_ports([one])}
     for host, port in load_addresses(plan):
         if host not in LOCAL_HOSTS:

@@ -2,12 +2,19 @@
 
 import json
 from dataclasses import asdict, dataclass, field, fields
-from typing import Any, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from swarmproof.records._appending import append_text
 from swarmproof.records._salvage import parsed_lines
 from swarmproof.records.run_directory import FAULTS_JSONL, RunDirectory
 from swarmproof.redaction import redact_data
+
+# The figures of a `link` fault with the toxic `status` or `replace`.
+_HTTP_STATUS: Final = "http_status"
+_HTTP_ANSWERED: Final = "http_answered"
+_HTTP_REPLACED: Final = "http_replaced"
+_HTTP_PASSED: Final = "http_passed"
+_HTTP_UNPARSED_BYTES: Final = "http_unparsed_bytes"
 
 
 @dataclass(slots=True)
@@ -54,6 +61,28 @@ class FaultPeriod(NamedTuple):
     def of(cls, fault: FaultRecord) -> "FaultPeriod":
         title = f"{fault.kind} {fault.chosen or fault.target}"
         return cls(title, fault.requested_ns, fault.effect_ns or fault.requested_ns, fault.healed_ns)
+
+
+class _InjectedStatus(NamedTuple):
+    """A status that clients got from a fault. `was_forwarded`: the service has seen those requests."""
+
+    status: int
+    was_forwarded: bool
+    from_ns: int
+    to_ns: int | None
+
+    @classmethod
+    def all_of(cls, faults: "list[FaultRecord]") -> "list[_InjectedStatus]":
+        """Also of a fault without a recorded effect: it may have acted in its last moment."""
+        return [
+            cls(int(status), bool(one.figures.get(_HTTP_REPLACED)), one.requested_ns, one.healed_ns)
+            for one in faults
+            if (status := one.figures.get(_HTTP_STATUS))
+            and (one.figures.get(_HTTP_ANSWERED) or one.figures.get(_HTTP_REPLACED))
+        ]
+
+    def overlaps(self, call_ns: int, end_ns: int) -> bool:
+        return end_ns >= self.from_ns and (self.to_ns is None or call_ns <= self.to_ns)
 
 
 def append_fault(run: RunDirectory, record: FaultRecord) -> None:

@@ -1,6 +1,6 @@
 """Ledgers in the event history (events.py): the model is "ledger" and the key is the ledger's name.
 
-    declare  {"format": 1, "within_s": 30.0, "follows": "orders"}; any process may repeat it
+    declare  {"format": 1, "within_s": 30.0, "follows": "orders", "refused": [503]}; any process may repeat it
     write    the ref, or [ref, id, attempts] once acknowledged; `error` describes the request and its response;
              a fourth item is the entry's value (`_entry_values.py`)
     change   [ref or id, value]; a third item, true, says that an earlier attempt may still take effect
@@ -155,8 +155,11 @@ class LedgerLog(NamedTuple):
     log: EventLog
     name: str
 
-    def declare(self, *, within_s: float | None = None, follows: str | None = None) -> None:
-        self._note(DECLARE, {FORMAT_KEY: 1, "within_s": within_s, "follows": follows})
+    def declare(
+        self, *, within_s: float | None = None, follows: str | None = None, refused: Iterable[int] = ()
+    ) -> None:
+        listed = {"refused": statuses} if (statuses := sorted(refused)) else {}
+        self._note(DECLARE, {FORMAT_KEY: 1, "within_s": within_s, "follows": follows, **listed})
 
     def _declare_edits(self, *, reads_may_be_stale: bool = False) -> None:
         """Call it before the first value, change or deletion."""

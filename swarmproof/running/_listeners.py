@@ -66,6 +66,7 @@ class Listeners:
                 self._planned[member.name] = [member.endpoint] if member.endpoint else places
         self._is_certain = {one.name for target in targets for one in target.members if one.endpoint}
         self._links = list(links)
+        self._external = [one.name for target in targets for one in target._selectable if one._is_external]
         self._seen: dict[str, set[str]] = {name: set() for name in self.nodes}
         self._hidden: dict[str, set[str]] = {name: set() for name in self.nodes}
         self.ports = frozenset(port for places in self._planned.values() for _, port in places)
@@ -93,8 +94,11 @@ class Listeners:
         found = [self._member(name) for name in self.nodes]
         by_address = {address: member for member in found for address in member.addresses}
         for link in self._links:
-            if member := _at(by_address, link.upstream_host, link.upstream_port):
+            if link.outside is None and (member := _at(by_address, link.upstream_host, link.upstream_port)):
                 member.addresses = sorted({*member.addresses, address_of(link.host, link.port)})
+        for name in self._external:  # the run sees no more of it than its links
+            links = [link for link in self._links if link.name.partition(">")[2] == name]
+            found.append(Listener(name, name, sorted(address_of(link.host, link.port) for link in links), []))
         return found
 
     def _member(self, name: str) -> Listener:

@@ -232,6 +232,7 @@ class ServiceWatch:
         threads += [threading.Thread(target=self._observe, args=(one, deadline), daemon=True) for one in self._targets]
         for thread in threads:
             start_or_run(thread)
+        self._check_external()
         self._settle_children(_CHILDREN_WAIT_S if within_s else 0.0)
         for thread in threads:
             join(thread)
@@ -244,6 +245,20 @@ class ServiceWatch:
 
     def not_checked(self) -> list[str]:
         return [*self._not_checked, *(one for watch in self._children for one in watch.not_checked())]
+
+    def _check_external(self) -> None:
+        """Only the clients' own connections show whether an external service was there; it gets no probe."""
+        for target in self._targets:
+            try:
+                found = target._reachability()
+            except TargetError:  # the proxy's exit is reported
+                continue
+            count = f"{found.failed} of {found.attempts} connections failed"
+            if found.has_last_failed:
+                text = f"the external target {target.name} could not be reached: {found.error}; {count}"
+                self._failures.append(Observation(FAILED_HARNESS, target.name, text))
+            elif found.failed:
+                self._not_checked.append(f"an outage of the external target {target.name}: {count} ({found.error})")
 
     def _poll_children(self) -> None:
         for watch in self._children:

@@ -10,7 +10,7 @@ from swarmproof.launcher._inspection import LocustfileInfo, inspect_locustfile
 from swarmproof.plan.outside import addresses_in
 from swarmproof.redaction import redact, remember
 from swarmproof.runtime.errors import TargetError
-from swarmproof.stores.systems import SYSTEMS
+from swarmproof.stores.systems import _EXTERNAL, SYSTEMS
 from swarmproof.targets.base import Target
 from swarmproof.targets.cluster import ClusterTarget
 from swarmproof.targets.references import expand
@@ -84,7 +84,8 @@ def hosts_for_own(
 
 def _refuse_unrouted_host(host: str | None, env: Mapping[str, str], targets: Sequence[Target]) -> None:
     """Raise TargetError if the plan's `host`, as written, has no reference and no port that leads to the run."""
-    if not host or not targets or not all(target._is_only_routed for target in targets):
+    started = [target for target in targets if _EXTERNAL not in target.capabilities]
+    if not host or not started or not all(target._is_only_routed for target in started):
         return
     routed = {address.rpartition(":")[2] for target in targets for address in target._routed_addresses()}
     ports = {str(address.port) for address in addresses_in(host) if address.port}
@@ -134,8 +135,8 @@ def _hosts_of_each(
 
 
 def _with_address(targets: Sequence[Target]) -> list[Target]:
-    """A command without a port, such as a setup step, is not a host."""
-    return [target for target in targets if target.address]
+    """A command without a port, such as a setup step, is not a host. Nor is somebody else's service, unless named."""
+    return [target for target in targets if target.address and _EXTERNAL not in target.capabilities]
 
 
 def _first(kinds: Sequence[str], targets: Sequence[Target]) -> Target | None:

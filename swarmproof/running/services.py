@@ -9,7 +9,6 @@ from typing import Final
 from weakref import WeakKeyDictionary
 
 from swarmproof.plan.graph import Edges
-from swarmproof.redaction import redact
 from swarmproof.runtime.ending import undisturbed
 from swarmproof.runtime.errors import TargetError
 from swarmproof.runtime.memory import start_or_run
@@ -51,7 +50,7 @@ def start_all(
         if started_ns := max((member.process.started_ns for member in target.members), default=0):
             _start_times_s[target] = round((time.monotonic_ns() - started_ns) / 1e9, 3)
         if target._is_in_service():
-            say(f"{target.name} ready at {redact(target.address)}" if target.address else f"{target.name} ready")
+            say(target._ready_line())
 
     walk = _Walk(start)
     try:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 from urllib.parse import urlsplit
 
 from swarmproof.disks.disk import Disk
+from swarmproof.network._outside import Reachability
 from swarmproof.network.links import Network
 from swarmproof.network.packets import PacketNetwork
 from swarmproof.records._observations import Observation
@@ -94,6 +95,8 @@ class Member(ABC):
     paused_by: ClassVar[str] = "SIGSTOP"
     #: Whether it runs a program of the user's, whose workers may fail unnoticed. Built-in systems supervise theirs.
     _has_unknown_children: ClassVar[bool] = False
+    #: Whether it only stands for a service that the run did not start, at the far end of a link.
+    _is_external: ClassVar[bool] = False
     #: Sets its wall clock; None unless a fault needs that.
     clock: NodeClock | None = None
     #: Its host and port, if the server that listens there may be a process other than its own.
@@ -212,6 +215,11 @@ class Target(ABC):
         """Its processes."""
         return self._members
 
+    @property
+    def _selectable(self) -> Sequence[Member]:
+        """What faults can select: its members, or the far end of the links to an external service."""
+        return self.members
+
     @abstractmethod
     def start(self) -> None:
         """Start everything and wait until it answers. Errors: TargetError, with nothing left running."""
@@ -225,6 +233,14 @@ class Target(ABC):
     def _is_in_service(self) -> bool:
         """False if its start succeeded without it running, as for an optional service that failed."""
         return True
+
+    def _ready_line(self) -> str:
+        """What is printed when it has started."""
+        return f"{self.name} ready at {redact(self.address)}" if self.address else f"{self.name} ready"
+
+    def _reachability(self) -> Reachability:
+        """For an external service: how its clients' connections have fared. Errors: TargetError."""
+        return Reachability()
 
     def _routed_addresses(self) -> list[str]:
         """The addresses besides `address` that lead to it from the run's processes."""

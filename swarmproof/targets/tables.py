@@ -131,6 +131,11 @@ class TargetTableBase(BaseModel):
         return SYSTEMS[self.kind].capabilities
 
     @property
+    def _outside_address(self) -> tuple[str, int] | None:
+        """The host and port of a service that the plan does not start."""
+        return None
+
+    @property
     def own_networks(self) -> Set[str]:
         """The container networks that it is on. Network faults act between targets that share one."""
         return frozenset()

@@ -16,6 +16,8 @@ FAULT = CATALOGUE["link"]
 
 
 class FakeMember:
+    _is_external = False
+
     def __init__(self, name: str) -> None:
         self.name = name
 

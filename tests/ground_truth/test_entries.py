@@ -28,7 +28,8 @@ def test_every_claim_has_an_entry_and_a_workload_that_decides_it() -> None:
 
 
 def test_every_target_kind_has_an_entry_and_a_real_run() -> None:
-    assert set(TARGET_KINDS) == {*entries.TARGET_KINDS, *(case.target for case in CLUSTER_CASES)}
+    # The runs of the kind `external` are in tests/end_to_end/test_http_faults.py.
+    assert set(TARGET_KINDS) - {"external"} == {*entries.TARGET_KINDS, *(case.target for case in CLUSTER_CASES)}
     assert set(entries.TARGET_KINDS) == {case.target for case in cases.CASES} - {cases.EXTERNAL}
 
 

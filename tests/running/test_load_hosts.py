@@ -15,7 +15,7 @@ from swarmproof.runtime.errors import TargetError
 
 
 def target(kind: str, address: str) -> Any:
-    return SimpleNamespace(kind=kind, address=address, members=(), default_host=lambda: address)
+    return SimpleNamespace(kind=kind, address=address, members=(), capabilities=(), default_host=lambda: address)
 
 
 ENVELOPE = target("envelope", "tcp://127.0.0.1:19001")
@@ -73,8 +73,13 @@ def test_a_users_own_file_is_not_taken_for_the_scenario_of_its_name(name: str, t
 
 
 def test_a_host_must_lead_to_the_run_if_its_targets_have_only_routed_ports() -> None:
-    routed: Any = SimpleNamespace(_is_only_routed=True, _routed_addresses=lambda: ["tcp://127.0.0.1:19010"])
-    direct: Any = SimpleNamespace(_is_only_routed=False)
+    routed: Any = SimpleNamespace(
+        capabilities=(), _is_only_routed=True, _routed_addresses=lambda: ["tcp://127.0.0.1:19010"]
+    )
+    external: Any = SimpleNamespace(capabilities={"external"}, _routed_addresses=list)
+    with pytest.raises(TargetError):
+        _refuse_unrouted_host("http://localhost:1", {}, [routed, external])
+    direct: Any = SimpleNamespace(capabilities=(), _is_only_routed=False)
     _refuse_unrouted_host("http://127.0.0.1:19010", {}, [routed])
     _refuse_unrouted_host("http://127.0.0.1:19011", {}, [routed, direct])
     with pytest.raises(TargetError):

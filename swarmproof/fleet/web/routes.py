@@ -252,7 +252,8 @@ def _refuse_if_in_vain(live: Live, kind: str, target: str, options: str) -> None
     from swarmproof.faults.selection import CLUSTER_SELECTORS, normal_target, split_target
 
     is_between_nodes = kind == "partition" and "from" not in f"{target} {options}".replace("=", " ").split()
-    if is_between_nodes and not status.reply.get("links"):
+    is_external = any(row.get("name") == target.strip() and row.get("kind") == "external" for row in status.nodes)
+    if is_between_nodes and not (is_external or status.reply.get("links")):
         raise BadRequest(
             "a partition requires proxies between the nodes: set `links = true` in the plan's [[target]]", 409
         )

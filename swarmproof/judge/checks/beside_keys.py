@@ -7,8 +7,9 @@ from swarmproof.judge.case import Case
 from swarmproof.judge.checker import Asked, Checker, checker_of
 from swarmproof.judge.claims import ESTABLISHED_BY, KEYS, NO_LOST_WRITES, claim_for
 from swarmproof.judge.counterexamples.store_terms import explain_behind_application, explain_gone, explain_transactions
-from swarmproof.judge.gaps import unproven
+from swarmproof.judge.gaps import _unless_reply_was_replaced, unproven
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, plural
+from swarmproof.records.faults import _InjectedStatus
 from swarmproof.records.ledgers import LEDGER
 from swarmproof.records.operations import OK, HistoryError
 from swarmproof.records.workloads import SPECS
@@ -32,6 +33,7 @@ def _run_checker(case: Case, workload: str) -> list[Check]:
     asked = Asked(claim_for(workload, case.stated), start_ns=case.start_ns, outdated=case.read_back.outdated)
     windows = [(begin, end) for begin, end, _ in Accounting(case).windows]
     asked = replace(asked, faults=case.fault_periods, lost_workers=case.unsalvaged_workers, _fault_windows=windows)
+    asked = replace(asked, _injected=_InjectedStatus.all_of(case.faults))
     try:
         with SPECS.blaming(workload):
             found = checker.check_run(case.events, asked)
@@ -45,6 +47,8 @@ def _run_checker(case: Case, workload: str) -> list[Check]:
     except Exception as error:  # a checker's bug must not cost the run its other checks and its report
         return [Check(workload, UNKNOWN, f"the checker failed: {error!r}")]
     found = [_unless_unread(case, workload, check) for check in found]
+    if workload != LEDGER:  # which knows the status that each write got
+        found = [_unless_reply_was_replaced(check, case) for check in found]
     lost = () if checker.handles_gaps else case.unsalvaged_workers
     return [unproven(_explained(case, check, checker), lost) for check in found]
 

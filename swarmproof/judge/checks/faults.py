@@ -17,7 +17,7 @@ from swarmproof.judge.verdict import NOT_APPLICABLE, UNKNOWN, VALID, Check, Exam
 from swarmproof.outages.affected import Clients
 from swarmproof.records._observations import Observation
 from swarmproof.records._service_kinds import FAILED_HEAL
-from swarmproof.records.faults import FaultRecord
+from swarmproof.records.faults import _HTTP_UNPARSED_BYTES, FaultRecord
 from swarmproof.records.ledgers import LEDGER
 
 NAME = "faults"
@@ -68,6 +68,8 @@ def check(case: Case) -> Check:
             detail["error"] = fault.error
             text = f"{_title(case, fault)} was not healed as planned: {fault.error}"
             unhealed.append(Observation(FAILED_HEAL, fault.chosen or fault.target, text))
+        if fault.took_effect and (unparsed := fault.figures.get(_HTTP_UNPARSED_BYTES)):
+            skipped += (f"{plural(int(unparsed), 'byte')} that passed {_title(case, fault)}: they were not HTTP/1",)
         if age_ms := detail.get("newest_write_age_ms"):
             age = lasting(age_ms * 1_000_000)
             skipped += (f"the loss of writes younger than {age} in {_title(case, fault)}: the users sent none",)

@@ -9,6 +9,7 @@ from collections.abc import Callable, Sequence
 from swarmproof.network.proxy.link import Link
 from swarmproof.network.proxy.loop import Loop
 from swarmproof.network.proxy.toxics import ToxicMistake, needs_frames, parse_toxics
+from swarmproof.network.proxy.toxics._http import ActiveRule, split_http
 
 MAX_PORT = 65535
 
@@ -37,7 +38,13 @@ def resolve(address: tuple[str, int], option: str) -> tuple[str, int]:
 
 def serve_alone(listen: str, upstream: str, toxics: Sequence[str], say: Callable[[str], None]) -> int:
     """Carry until SIGINT or SIGTERM, then say what was carried; the exit code. Errors: ToxicMistake."""
-    chosen = parse_toxics(toxics)
+    rule, others = split_http(toxics)
+    chosen = parse_toxics(others)
+    if rule and needs_frames(chosen):
+        raise ToxicMistake(
+            f"{rule.kind} needs HTTP, and the other toxics need length-prefixed frames; use only one kind"
+        )
+    rules = [ActiveRule(rule, seed=1)] if rule else []
     address = parse_address(listen, "--listen")
     asked = parse_address(upstream, "--upstream")
     if asked[1] == 0:
@@ -46,11 +53,12 @@ def serve_alone(listen: str, upstream: str, toxics: Sequence[str], say: Callable
     raise_descriptor_limit()
     loop = Loop()
     try:
-        link = Link(loop, "proxy", address, target, framed=needs_frames(chosen))
+        link = Link(loop, "proxy", address, target, framed=needs_frames(chosen), follows_http=bool(rules))
     except (OSError, UnicodeError) as error:
         reason = getattr(error, "strerror", None) or str(error)
         raise ToxicMistake(f"cannot listen on {listen}: {reason}; choose another port (0 picks a free one)") from error
     link.set_toxics(chosen)
+    link.set_rules(rules)
     loop.stop_on([signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
     words = f", {', '.join(toxics)}" if toxics else ""
     say(f"proxy listening on {link.address[0]}:{link.address[1]} for {asked[0]}:{asked[1]}{words}")
@@ -63,6 +71,8 @@ def serve_alone(listen: str, upstream: str, toxics: Sequence[str], say: Callable
         f"on {counters['accepted']} connections; changed {counters['changed']}, "
         f"dropped {counters['up_swallowed_bytes'] + counters['down_swallowed_bytes']} bytes"
     )
+    for one in rules:
+        say(f"{one.rule.text} {one.counts().describe(one.rule.kind)}")
     return 0
 
 

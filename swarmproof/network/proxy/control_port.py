@@ -1,10 +1,13 @@
 """How the proxy's owner speaks with it: a Unix socket (mode 0600), one JSON line there, one JSON line back.
 
-{"command": "open", "links": [{"name", "listen": [host, port], "upstream": [host, port], "framed", "rewrite"}]}
-                                                                   links with one port: see shared_port.py
+{"command": "open", "links": [{"name", "listen": [host, port], "upstream": [host, port], "framed", "rewrite",
+                               "http", "outside"}]}                links with one port: see shared_port.py
 {"command": "set", "links": {name: ["up:latency=50ms", ...]}}      replaces their toxics, all in one turn
 {"command": "reset", "links": [name, ...]}                         resets the connections that are open
 {"command": "counters"}
+{"command": "rule", "owner": 1, "links": [name, ...], "text": "status=503", "seed": 7}      adds an HTTP rule
+{"command": "rule-counts", "owner": 1, "end": false}               what it has done; `end` also removes it
+{"command": "reachability", "links": [name, ...]}                  of links to services outside the run
 """
 
 import contextlib
@@ -14,11 +17,14 @@ from collections import Counter
 from pathlib import Path
 from typing import Any
 
+from swarmproof.network._outside import Outside
+from swarmproof.network.proxy._remote import Remote
 from swarmproof.network.proxy.callers import Callers
 from swarmproof.network.proxy.link import Link
 from swarmproof.network.proxy.loop import READ, Loop
 from swarmproof.network.proxy.shared_port import SharedPort
 from swarmproof.network.proxy.toxics import merge_toxics
+from swarmproof.network.proxy.toxics._http import ActiveRule, split_http
 from swarmproof.runtime import _unix_sockets
 from swarmproof.runtime.control import MAX_LINE_BYTES, may_speak
 
@@ -31,6 +37,7 @@ class ControlPort:
 
     def __init__(self, loop: Loop, path: Path) -> None:
         self.links: dict[str, Link] = {}
+        self._rules: dict[int, ActiveRule] = {}
         self._loop = loop
         self._path = path
         self._callers = Callers(path.parent.parent)
@@ -64,9 +71,34 @@ class ControlPort:
                 return {"reset": sum(self._link(name).reset_all() for name in links)}
             if command == "counters":
                 return {"counters": {name: link.counters() for name, link in self.links.items()}}
+            if command == "rule":
+                return self._add_rule(request["owner"], request["text"], request["seed"], links)
+            if command == "rule-counts":
+                return self._count_rule(request["owner"], ends=request["end"])
+            if command == "reachability":
+                return {"links": [remote.reachability for name in links if (remote := self._link(name).remote)]}
         except (ValueError, TypeError, KeyError, AttributeError, RecursionError) as error:
             return {"error": str(error) or type(error).__name__}
         return {"error": f"there is no command {command!r}"}
+
+    def _add_rule(self, owner: int, text: str, seed: int, names: list[str]) -> dict[str, Any]:
+        rule, links = split_http([text])[0], [self._link(name) for name in names]
+        if rule is None:
+            return {"error": f"{text!r} is not an HTTP rule"}
+        if others := [link.name for link in links if not link.follows_http]:
+            return {"error": f"the link {others[0]} does not carry HTTP"}
+        self._rules[owner] = active = ActiveRule(rule, seed)
+        for link in links:
+            link.set_rules((active, *link.rules))  # as with other toxics, the latest comes first
+        return {"set": len(links)}
+
+    def _count_rule(self, owner: int, *, ends: bool) -> dict[str, Any]:
+        active = self._rules.pop(owner) if ends else self._rules[owner]
+        active.is_active = not ends
+        for link in self.links.values():
+            if ends and active in link.rules:
+                link.set_rules([one for one in link.rules if one is not active])
+        return {"counts": active.counts()}
 
     def _open(self, wanted: list[dict[str, Any]]) -> dict[str, Any]:
         if len(self.links) + len(wanted) > MAX_LINKS:
@@ -84,7 +116,13 @@ class ControlPort:
                 if port is None and ports[tuple(listen)] > 1:
                     port = shared[address] = SharedPort(self._loop, address, behind, self._callers)
                 link = Link(
-                    self._loop, name, port.listener if port else address, behind, framed=bool(entry.get("framed"))
+                    self._loop,
+                    name,
+                    port.listener if port else address,
+                    behind,
+                    framed=bool(entry.get("framed")),
+                    follows_http=bool(entry.get("http")),
+                    remote=Remote(self._loop, behind, Outside(*entry["outside"])) if entry.get("outside") else None,
                 )
                 if port is not None:
                     port.add(link)

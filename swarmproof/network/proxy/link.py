@@ -3,7 +3,6 @@
 Connections that lost bytes to `drop` are reset when it is healed, because TCP never delivers a stream with a gap.
 """
 
-import errno
 import random
 import socket
 import time
@@ -11,10 +10,13 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Final
 
+from swarmproof.network.proxy._connection import Connection
+from swarmproof.network.proxy._remote import Remote
 from swarmproof.network.proxy.listener import Listener
-from swarmproof.network.proxy.loop import READ, WRITE, Loop
-from swarmproof.network.proxy.stream import Flow, Stream, close_socket
+from swarmproof.network.proxy.loop import Loop
+from swarmproof.network.proxy.stream import Flow, close_socket
 from swarmproof.network.proxy.toxics import TOXICS, Toxic, hits_of
+from swarmproof.network.proxy.toxics._http import STATUS, ActiveRule
 from swarmproof.network.proxy.toxics.kind import Mode
 
 # One link: more connections than one address can have to another; beyond it new ones are reset.
@@ -27,6 +29,7 @@ class Link:
     """Accepts until closed. `framed`: the streams are `u32 length | body` frames, and are followed from the first byte.
 
     With a Listener in the place of `listen` somebody else owns the port, and gives it its clients by `take`.
+    With `follows_http`, it can be given HTTP rules. `remote` leads to a service that the run did not start.
     Errors: OSError when the port cannot be had.
     """
 
@@ -39,11 +42,16 @@ class Link:
         *,
         framed: bool = False,
         rng: random.Random | None = None,
+        follows_http: bool = False,
+        remote: Remote | None = None,
     ) -> None:
         self.loop = loop
         self.name = name
         self.upstream = upstream
         self.framed = framed
+        self.follows_http = follows_http
+        self.remote = remote
+        self.rules: Sequence[ActiveRule] = ()
         self.rng = rng or random.Random(name)
         self.up, self.down = Flow("up"), Flow("down")
         self.connections: set[Connection] = set()
@@ -69,10 +77,23 @@ class Link:
             connection.apply_toxics()
             self._end_later(connection)
 
+    def set_rules(self, rules: Sequence[ActiveRule]) -> None:
+        """Replace the HTTP rules, on open connections too. The first that selects a request acts on it."""
+        self.rules = rules
+        if self.answers:
+            self._listener.open()
+        for connection in list(self.connections):
+            connection.apply_rules()
+
+    @property
+    def answers(self) -> bool:
+        """Whether it answers some requests itself, for which it needs no server."""
+        return any(one.rule.kind == STATUS for one in self.rules)
+
     def refused(self) -> None:
-        """The server refused a connection; so does the link, from now on."""
+        """The server refused a connection; so does the link, unless it would have to poll a remote service."""
         self.unreachable += 1
-        if self.up.mode == "carry":
+        if self.up.mode == "carry" and not self.answers and self.remote is None:
             self._listener.shut()
 
     def reset_all(self) -> int:
@@ -127,7 +148,7 @@ class Link:
         if connection in self.connections:
             self._end_later(connection)
 
-    def _end_later(self, connection: "Connection") -> None:
+    def _end_later(self, connection: Connection) -> None:
         if self._end_after is None:
             return
         after_s, reset = self._end_after
@@ -143,129 +164,3 @@ class Link:
             self.loop.call_at(time.monotonic() + after_s, end)
         else:
             end()
-
-
-class Connection:
-    """A client's socket and ours to the upstream, with a stream in each direction."""
-
-    def __init__(self, link: Link, client: socket.socket) -> None:
-        self.link = link
-        self.loop = link.loop
-        self.client: socket.socket | None = client
-        self.server: socket.socket | None = None
-        self.connected = False
-        self.lost_bytes = False
-        self.up = Stream(self, link.up)
-        self.down = Stream(self, link.down)
-
-    def begin(self) -> None:
-        assert self.client is not None
-        self.client.setblocking(False)
-        self.client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.up.source = self.down.sink = self.client
-        self.up.set_pipeline()
-        self.down.set_pipeline()
-        if self.link.up.mode == "swallow":
-            self.lost_bytes = True  # a connection that never reached anybody
-            self.link.up.hits.update(self.link.up.silent)
-        else:
-            self._dial()
-        self.update()
-
-    def apply_toxics(self) -> None:
-        """The link's toxics have changed."""
-        if self.lost_bytes and "swallow" not in (self.link.up.mode, self.link.down.mode):
-            self.end(reset=True)
-            return
-        self.up.set_pipeline()
-        self.down.set_pipeline()
-        self.update()
-
-    def end(self, *, reset: bool) -> None:
-        """Close both sides. Idempotent."""
-        if self not in self.link.connections:
-            return
-        self.link.connections.discard(self)
-        self.link.resets += reset
-        for sock in (self.client, self.server):
-            self._close(sock, reset=reset)
-        self.client = self.server = None
-
-    def broken(self, source: socket.socket | None) -> None:
-        """One side is gone without a goodbye. A link that swallows does not tell the other one."""
-        if "swallow" not in (self.link.up.mode, self.link.down.mode):
-            self.end(reset=True)
-            return
-        self.lost_bytes = True
-        self._close(source, reset=True)
-        if source is self.client:
-            self.client = self.up.source = self.down.sink = None
-        else:
-            self.server = self.up.sink = self.down.source = None
-            self._set_connected(False)
-        if self.client is None and self.server is None:
-            self.end(reset=True)
-
-    def finished(self) -> None:
-        """A stream has passed on its end."""
-        if self.up.done and self.down.done:
-            self.end(reset=False)
-
-    def update(self) -> None:
-        """Wait for what can be done now on either socket."""
-        if self not in self.link.connections:
-            return
-        up, down = self.up, self.down
-        if self.client is not None:
-            mask = (READ if up.wants_to_read() else 0) | (WRITE if down.backlog else 0)
-            self.loop.watch(self.client, mask, self._client_ready)
-        if self.server is not None:
-            mask = (READ if down.wants_to_read() else 0) | (WRITE if up.backlog else 0)
-            self.loop.watch(self.server, mask if self.connected else WRITE, self._server_ready)
-
-    def _close(self, sock: socket.socket | None, *, reset: bool) -> None:
-        if sock is not None:
-            self.loop.forget(sock)
-            close_socket(sock, reset=reset)
-
-    def _dial(self) -> None:
-        host, port = self.link.upstream
-        sock = socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET, socket.SOCK_STREAM)
-        sock.setblocking(False)
-        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.server = self.up.sink = self.down.source = sock
-        result = sock.connect_ex((host, port))
-        if result == 0:
-            self._set_connected(True)
-        elif result != errno.EINPROGRESS:
-            self._unreachable()
-
-    def _set_connected(self, connected: bool) -> None:
-        self.connected = connected
-        self.up.set_plain()
-        self.down.set_plain()
-
-    def _unreachable(self) -> None:
-        """The one client that came before the link knew: its connection is reset. Those after it are refused."""
-        self.link.refused()
-        self.broken(self.server)
-
-    def _client_ready(self, mask: int) -> None:
-        if mask != WRITE:  # an end or an error is seen by reading
-            self.up.pull()
-        if mask != READ and self.client is not None and self.down.backlog:
-            self.down.flush()
-
-    def _server_ready(self, mask: int) -> None:
-        if not self.connected:
-            assert self.server is not None
-            if self.server.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
-                self._unreachable()
-                return
-            self._set_connected(True)
-            self.up.flush()
-            return
-        if mask != WRITE:
-            self.down.pull()
-        if mask != READ and self.server is not None and self.up.backlog:
-            self.up.flush()

@@ -1,11 +1,13 @@
 """An event loop on epoll or poll, with timers. `selectors` would add a large part of a link's cost per event."""
 
+import contextlib
 import heapq
 import itertools
 import select
 import signal
 import socket
 import time
+from collections import deque
 from collections.abc import Callable, Sequence
 
 READ = 1  # EPOLLIN and POLLIN
@@ -27,6 +29,7 @@ class Loop:
         self._masks: dict[int, int] = {}
         self._timers: list[tuple[float, int, Callable[[], None]]] = []
         self._order = itertools.count()
+        self._from_threads: deque[Callable[[], None]] = deque()
         self._stopped = False
         self._awake, self._alarm = socket.socketpair()
         self._awake.setblocking(False)
@@ -62,6 +65,12 @@ class Loop:
         """`due_s` as `time.monotonic` has it. It cannot be taken back: the callback looks whether it still counts."""
         heapq.heappush(self._timers, (due_s, next(self._order), callback))
 
+    def call_from_thread(self, callback: Callable[[], None]) -> None:
+        """Have `run` call it soon. May be called from any thread, also after `close`."""
+        self._from_threads.append(callback)
+        with contextlib.suppress(OSError):
+            self.wake()
+
     def run(self) -> None:
         """Serve until `stop`."""
         epoll, timers, now_s, callbacks = self._epoll, self._timers, time.monotonic, self._callbacks
@@ -92,3 +101,5 @@ class Loop:
 
     def _empty(self, mask: int) -> None:
         self._awake.recv(4096)
+        while self._from_threads:
+            self._from_threads.popleft()()

@@ -14,7 +14,7 @@ from swarmproof.network.proxy.toxics.kind import Direction, Mode, Toxic
 from swarmproof.network.proxy.toxics.swap import Exchange
 
 if TYPE_CHECKING:
-    from swarmproof.network.proxy.link import Connection
+    from swarmproof.network.proxy._connection import Connection
 
 READ_BYTES: Final = 64 * 1024
 # One thread, one recv at a time: a buffer of its own for each would only be allocated and thrown away.
@@ -68,7 +68,7 @@ class Stream:
             self._pipeline = None
             if held:
                 self._send(held)
-            self._finish_if_empty()  # a close may have been waiting behind that data
+            self.finish_if_empty()  # a close may have been waiting behind that data
         if self.flow.toxics:
             rest = self._tracker.rest_bytes if self._tracker is not None else None
             self._pipeline = Pipeline(
@@ -78,16 +78,27 @@ class Stream:
 
     def set_plain(self) -> None:
         """Whether bytes may go from one socket to the other without being looked at."""
-        flow = self.flow
-        self._plain = (
-            flow.mode == "carry" and self._pipeline is None and self._tracker is None and self.connection.connected
-        )
+        http = self.connection.http
+        is_read = self._pipeline is not None or self._tracker is not None or not (http is None or http.is_transparent)
+        self._plain = self.flow.mode == "carry" and not is_read and self.connection.connected
+
+    @property
+    def has_ended(self) -> bool:
+        return self._ended
+
+    @property
+    def held_bytes(self) -> int:
+        return len(self.backlog) + (self._pipeline.held_bytes if self._pipeline is not None else 0)
+
+    def end_here(self) -> None:
+        """Read no more, and pass on the end after what is held."""
+        self._ended = True
+        self.finish_if_empty()
 
     def wants_to_read(self) -> bool:
         if self._ended or self.flow.mode == "stall":
             return False
-        held = len(self.backlog) + (self._pipeline.held_bytes if self._pipeline is not None else 0)
-        return held < MAX_HELD_BYTES if self._pipeline is not None else not self.backlog
+        return self.held_bytes < MAX_HELD_BYTES if self._pipeline is not None else not self.backlog
 
     def holds_back(self) -> bool:
         """Whether the source has sent something that was not read."""
@@ -123,7 +134,7 @@ class Stream:
             return
         if self._rewrite is not None:
             (old, new), self._rewrite = self._rewrite, None
-            self._pass_on(bytes(_VIEW[:count]).replace(old, new, 1))
+            self.pass_on(bytes(_VIEW[:count]).replace(old, new, 1))
             return
         if self._plain and not self.backlog:  # nothing wrong with this link: the bytes of one recv in one send
             self.flow.carried_bytes += count
@@ -139,17 +150,19 @@ class Stream:
                 self.flow.carried_bytes -= count - sent
                 self.connection.update()
             return
-        self._pass_on(bytes(_VIEW[:count]))
+        if self.connection.http is not None and self.flow.mode != "swallow":
+            self.connection.read_http(self, bytes(_VIEW[:count]))
+        else:
+            self.pass_on(bytes(_VIEW[:count]))
 
     def _end_of_source(self) -> None:
-        self._ended = True
         if self.flow.mode == "swallow":
-            self.connection.lost_bytes = True
+            self._ended = self.connection.lost_bytes = True
         else:
-            self._finish_if_empty()
+            self.connection.source_ended(self)
         self.connection.update()
 
-    def _pass_on(self, data: bytes) -> None:
+    def pass_on(self, data: bytes) -> None:
         flow = self.flow
         if self._tracker is not None:
             self._tracker.skip(data)
@@ -170,12 +183,12 @@ class Stream:
         if data:
             self._send(data)
         self._drain()
-        self._finish_if_empty()
+        self.finish_if_empty()
         self.connection.update()
 
     def _send(self, data: bytes | bytearray) -> None:
         flow = self.flow
-        if self.backlog or not self.connection.connected:
+        if self.backlog or not self.connection.can_send(self):
             self.backlog += data
             self.connection.update()
             return
@@ -207,7 +220,7 @@ class Stream:
             self._end(reset=pipeline.ends_with_reset)
             return
         self._schedule()
-        self._finish_if_empty()
+        self.finish_if_empty()
         self.connection.update()
 
     def _end(self, *, reset: bool) -> None:
@@ -236,9 +249,9 @@ class Stream:
 
         self.connection.loop.call_at(due_s, wake)
 
-    def _finish_if_empty(self) -> None:
+    def finish_if_empty(self) -> None:
         empty = not self.backlog and (self._pipeline is None or self._pipeline.next_due_s() is None)
-        if not self._ended or self._resets or self.done or not empty or not self.connection.connected:
+        if not self._ended or self._resets or self.done or not empty or not self.connection.can_finish(self):
             return
         if self._pipeline is not None:
             rest = self._pipeline.release()

@@ -1,6 +1,7 @@
 """Applies the recipes to a plan: which fault can be injected into which service, and why the others are left out."""
 
 import functools
+import re
 from collections.abc import Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, replace
 from string import Formatter
@@ -14,7 +15,7 @@ from swarmproof.plan.fault_table import FaultTable
 from swarmproof.plan.networks import choose_network, why_isolation_may_break
 from swarmproof.plan.schema import Plan
 from swarmproof.search.explore.recipes import ranked_recipes
-from swarmproof.stores.systems import DATA, LEADER
+from swarmproof.stores.systems import _HTTP, DATA, LEADER
 from swarmproof.targets.tables import TargetTable
 
 _why_no_disks = functools.cache(disk.why_unavailable)
@@ -83,19 +84,28 @@ def _words(plan: Plan, table: TargetTable, parents: Set[str]) -> dict[str, list[
     of = f" of {name}" if sum(bool(one.cluster_size) for one in plan.target) > 1 else ""
     words = {role: [f"{role}{of}"] for role, exists in roles.items() if exists}
     routes = plan._services.routes
-    callers = [
-        other.name or other.kind
+    callers = {
+        other.name or other.kind: other
         for other in services_of(plan)
         if routes.get(other.names_among(plan.target)[0], set()) & {name, *table.instance_fields}
-    ]
+    }
     return words | {
         "name": [name],
         "main": words.get("leader", nodes[:1] if len(nodes) > 1 else [name]),
         "several": [f"all of {name}"] if len(nodes) > 1 else [],
-        "caller": callers,
+        "caller": list(callers),
+        "http_caller": [caller for caller, other in callers.items() if _speaks_http(other, table)],
         "parent": nodes[:1] if nodes[0] in parents and not size else [],
         "companion": table.companions[:1],
     }
+
+
+def _speaks_http(caller: TargetTable, service: TargetTable) -> bool:
+    """Whether the service is known to, or the caller is given its address as `http://127.0.0.1:{NAME.port}`."""
+    names = "|".join(map(re.escape, (service.name or service.kind, *service.instance_fields)))
+    url = re.compile(rf"\bhttp://[^\s/]*\{{(?:{names})\.(?:port|nodes)\}}")
+    texts = (text for _, text in (*caller.templates(), *caller.file_templates()))
+    return _HTTP in service.capabilities or any(map(url.search, texts))
 
 
 def _filled(template: str, words: Mapping[str, Sequence[str]]) -> Iterator[str]:

@@ -7,7 +7,7 @@ from typing import Annotated, Literal, Self
 
 from pydantic import BeforeValidator, Field, PrivateAttr, field_validator, model_validator
 
-from swarmproof.stores.systems import DATA, LEADER, PEER_LINKS
+from swarmproof.stores.systems import _HTTP, _NOT_HTTP, DATA, LEADER, PEER_LINKS
 from swarmproof.systems.command.cluster import CommandCluster
 from swarmproof.systems.command.files import Template, check_use, read_templates
 from swarmproof.systems.command.node_lists import NODES, OTHERS, check_patterns, listed_ports, port_keys
@@ -125,6 +125,7 @@ class CommandTable(DataTable):
     def capabilities(self) -> Set[str]:
         has_data = self.data is not None or "data" in keys_in(*self._inputs())
         offered = set(super().capabilities)
+        offered |= self._protocol()
         if self.nodes:
             offered |= {PEER_LINKS} if self.leader is False else {PEER_LINKS, LEADER}
         return offered - (set() if has_data and not self._shares_data else {DATA})
@@ -174,6 +175,15 @@ class CommandTable(DataTable):
     @property
     def _shares_data(self) -> bool:
         return len(self.member_names) > 1 and self.data is not None and not _varies(self.data, "data")
+
+    def _protocol(self) -> set[str]:
+        """What the address for its clients shows about their protocol."""
+        scheme, has_scheme, _ = (self.host or "").lower().partition("://")
+        if not self.host:
+            return {_HTTP} if self.ready.startswith(("http:", f"{{{self._name}.url}}")) else set()
+        if not has_scheme or scheme in ("tcp", "ws"):
+            return set()
+        return {_HTTP if scheme == "http" else _NOT_HTTP}
 
     def _files(self) -> list[Template]:
         self.read_files(Path())  # a table that is not part of a plan has not read them yet

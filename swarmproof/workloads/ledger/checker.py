@@ -37,6 +37,7 @@ from swarmproof.workloads.ledger._doubts import undecided_among, why_undecided
 from swarmproof.workloads.ledger._entries import Entry, entries_of
 from swarmproof.workloads.ledger._entry_audit import EntryAudit, release_deleted, reopen_deletions, step_counts
 from swarmproof.workloads.ledger._excuses import Excuses
+from swarmproof.workloads.ledger._injected import excuse_writes, reopen_steps
 from swarmproof.workloads.ledger._resource_checks import resource_checks
 from swarmproof.workloads.ledger._value_check import CAME_BACK, LOST_EDITS, STALE_READS, WRONG_CONTENTS
 from swarmproof.workloads.ledger.attempts import had_success
@@ -101,8 +102,11 @@ class _Audit:
         #: The rows of the writes that a follower has, although the other ledger neither has nor requires them.
         self.orphans: list[int] = []
         self._undecided, self._interrupted = "", 0
+        self._injection_doubt = ""
         #: The number of a follower's entries whose writes cannot be looked for in the other ledger, for lack of an id.
         self._unmatched = 0
+        self._refused: Sequence[int] = leader._refused if leader else ledger._refused
+        of_edits = reopen_steps(ledger._steps, asked._injected)
         reopen_deletions(ledger._steps, asked)
         self._entries: Sequence[Entry] = leader._entries if leader else entries_of(ledger)
         self._steps: Sequence[_Step] = leader._steps if leader else ledger._steps
@@ -126,6 +130,9 @@ class _Audit:
             self.gap = "the reader's values match both refs and ids; use refs that cannot be mistaken for ids"
             return
         self.tally = counted
+        before = required.copy()
+        self._injection_doubt = excuse_writes(self.writes, counted, self._refused, asked._injected)
+        self.outcomes[counted.outcomes != before] = INDETERMINATE
         if without_id := int((counted.missing & ~counted.visible).sum()):
             self.gap = f"the reader uses ids, but none was assigned to {plural(without_id, 'write')} that must exist"
         if leader:
@@ -153,6 +160,7 @@ class _Audit:
             self.gap = next(filter(None, reasons), "")
         if self._edits:
             self.gap = self.gap or self._edits.gap
+        self.gap = self._injection_doubt or of_edits or self.gap
 
     def _completed(self, rows: Iterable[int]) -> list[int]:
         """Leave out the writes whose user was stopped or killed in its block, and may have had a step left to make."""
@@ -238,6 +246,8 @@ class _Audit:
         if self.gap:
             check.evidence["lost_at_least"] = True
             check.evidence["lost"] = facts["lost"] or None
+        if self._injection_doubt:
+            check.evidence["duplicated"] = facts["duplicated"] or None
         call = np.asarray(self.writes.call_ns)
         period = (int(call.min()), int(call.max())) if len(call) else None
         what = f"writes found in {self.ledger.follows}" if self.ledger.follows else "acknowledged writes"

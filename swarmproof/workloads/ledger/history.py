@@ -118,6 +118,8 @@ class LedgerHistory:
     #: The changes, the deletions and what was passed to `saw`.
     _steps: list[_Step] = field(default_factory=list)
     _reads_may_be_stale: bool = False
+    #: The statuses that its `refused` lists.
+    _refused: list[int] = field(default_factory=list)
     _resource: "ResourceFacts | None" = None
 
 
@@ -182,6 +184,7 @@ def _complete(ledger: LedgerHistory, events: list[Event]) -> None:
             continue
         within_s, follows = event.value.get("within_s"), event.value.get("follows")
         ledger.within_s = None if within_s is None else float(within_s)
+        ledger._refused += map(int, event.value.get("refused", ()))
         ledger.follows = None if follows is None else str(follows)
     if retracted := {one.value[0] for one in by_kind[DETAIL] if _UNOBSERVED_EDIT in one.value[3:]}:
         ledger._steps = [

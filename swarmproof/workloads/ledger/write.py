@@ -99,7 +99,7 @@ class Writer:
         observe_sockets()
         notice_opaque_clients()
         if log := self.log:
-            log.declare(within_s=within_s)
+            log.declare(within_s=within_s, refused=statuses.refused)
         else:
             self.warn("writes outside a running test, such as in a test_start listener, are not checked")
 

@@ -39,12 +39,12 @@ TOXICS: Final[dict[str, type[Kind]]] = {kind.name: kind for kind in _KINDS}
 
 def needs_frames(toxics: Iterable[Toxic]) -> bool:
     """Whether any of them must see where frames begin and end."""
-    return any(TOXICS[toxic.kind].needs_frames(toxic) for toxic in toxics)
+    return any(TOXICS.get(toxic.kind, Kind).needs_frames(toxic) for toxic in toxics)
 
 
 def is_silent(toxic: Toxic) -> bool:
     """Whether nothing is carried with it."""
-    return TOXICS[toxic.kind].mode(toxic) != "carry"
+    return TOXICS.get(toxic.kind, Kind).mode(toxic) != "carry"
 
 
 def hits_of(direction: str, kind: str) -> str:

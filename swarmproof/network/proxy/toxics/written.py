@@ -7,6 +7,7 @@ directions.
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
+from swarmproof.network.proxy.toxics._http import REPLACE, STATUS
 from swarmproof.network.proxy.toxics.kind import Direction, Kind, Toxic, ToxicMistake
 from swarmproof.network.proxy.toxics.table import TOXICS
 
@@ -42,7 +43,7 @@ def parse_toxic(text: str, default: Direction = "down", kinds: Mapping[str, type
     name, equals, value = words.partition("=")
     kind = name.strip().lower().replace("-", "_")
     if kind not in kinds:
-        raise ToxicMistake(f"there is no toxic {name.strip()!r}; there are: {', '.join(kinds)}")
+        raise ToxicMistake(f"there is no toxic {name.strip()!r}; there are: {', '.join((*kinds, STATUS, REPLACE))}")
     found = kinds[kind]
     value = value.strip()
     if not value and (found.needs_value or equals):

@@ -1,0 +1,93 @@
+"""Verdicts under injected HTTP statuses. The truth is the payment service's own log."""
+
+import json
+import subprocess
+import sys
+from collections import Counter
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from swarmproof.exit_codes import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
+from tests.faults.sandbox import PROGRAM, Sandbox, sandbox
+
+pytestmark = pytest.mark.extended
+PASSWORD = "s3cret-Key-91"
+LOCUSTFILE = """
+import os
+from locust import HttpUser, constant, task
+from swarmproof import Ledger
+
+charges = Ledger("charges", read=lambda client: client.get(os.environ["PAYMENTS"] + "/charges").json(), {options})
+
+class Buyer(HttpUser):
+    wait_time = constant(0.05)
+
+    @task
+    def buy(self):
+        with charges.write() as ref:
+            self.client.post("/charges", data=str(ref))
+"""
+
+
+def run(folder: Path, targets: str, fault: str, *, host: str, options: str = "") -> tuple[int, dict[str, Any], str]:
+    """Return the exit code, the ledger's evidence and everything that was printed or stored."""
+    (folder / "buyers.py").write_text(LOCUSTFILE.format(options=options))
+    load = f'[load]\nlocustfile = "buyers.py"\nusers = 2\nspawn_rate = 10\nrun_time = "4s"\nhost = "{host}"\n'
+    (folder / "plan.toml").write_text(load + 'env = {PAYMENTS = "{payments.url}"}\n' + targets)
+    command = [sys.executable, "-m", "swarmproof.cli", "run", "plan.toml", "--out", "runs", "--fault", fault]
+    done = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=120, check=False)
+    print(done.stdout, done.stderr)
+    verdict = json.loads(next((folder / "runs").glob("*/verdict.json")).read_text())
+    (ledger,) = (one for one in verdict["checks"] if one["name"] == "ledger charges")
+    stored = [path.read_text(errors="replace") for path in (folder / "runs").rglob("*") if path.is_file()]
+    return done.returncode, ledger["evidence"], "".join([done.stdout, done.stderr, *stored])
+
+
+def charged_twice(service: Sandbox) -> int:
+    return sum(count > 1 for count in Counter(service.logged("charged")).values())
+
+
+@pytest.mark.parametrize(
+    ("toxic", "key", "code"),
+    [
+        ("replace=503", "without-key", EXIT_INVALID),
+        ("replace=503", "with-key", EXIT_VALID),
+        ("status=503", "without-key", EXIT_VALID),
+        ("replace=503 path=/refunds", "without-key", EXIT_UNKNOWN),
+    ],
+)
+def test_a_retry_charges_twice_only_after_a_replaced_reply_and_without_a_key(
+    tmp_path: Path, toxic: str, key: str, code: int
+) -> None:
+    command = json.dumps([*PROGRAM, "shop", "{port}", "{payments.url}", key])
+    shop = f'[[target]]\nkind = "command"\nname = "shop"\ncommand = {command}\nready = "http://127.0.0.1:{{port}}/"\n'
+    with sandbox(tmp_path, tls=True) as service:
+        fault = f"link payments {toxic} from=shop @1.5s for 0.7s"
+        found, evidence, _ = run(tmp_path, service.table + shop, fault, host="{shop.url}")
+    assert (found, evidence["duplicated"]) == (code, charged_twice(service))
+    assert bool(charged_twice(service)) == (code == EXIT_INVALID)
+
+
+@pytest.mark.parametrize(
+    ("toxic", "options", "code"),
+    [
+        ("replace=503", "", EXIT_VALID),
+        ("status=503", "refused=[503]", EXIT_VALID),
+        ("replace=503", "refused=[503]", EXIT_UNKNOWN),
+        ("status=422", "acknowledged=[422]", EXIT_UNKNOWN),
+    ],
+)
+def test_a_status_injected_into_the_load_never_accuses_a_correct_service(
+    tmp_path: Path, toxic: str, options: str, code: int
+) -> None:
+    with sandbox(tmp_path) as service:
+        table, fault = (
+            service.table.replace("://", f"://shop:{PASSWORD}@"),
+            f"link payments {toxic} method=POST @1.5s for 0.7s",
+        )
+        found, evidence, output = run(tmp_path, table, fault, host="{payments.url}", options=options)
+    assert (found, evidence["found"]) == (code, len(service.logged("charged")))
+    assert not any(evidence[name] for name in ("lost", "duplicated", "refused_present"))
+    assert PASSWORD not in output
