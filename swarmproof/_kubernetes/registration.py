@@ -15,28 +15,28 @@ from swarmproof.process_identity import this_process
 from swarmproof.runtime.errors import TargetError
 from swarmproof.stores.run_notes import RunNote
 
-PERMISSIONS: Final = tuple(Permission(verb, "leases") for verb in ("create", "patch", "delete"))
+PERMISSIONS: Final = tuple(Permission(verb, "leases") for verb in ("create", "patch"))
 ROLE: Final = "registration"
 RENEW_EVERY_S: Final = 5.0
 _NOTE: Final = "swarmproof/note"
 
 
 class Registration:
-    """Create it before the run's first change in the namespace. Errors: TargetError."""
+    """Kubernetes removes it together with `owner`, if that is given. Errors: TargetError."""
 
-    def __init__(self, namespace: Namespace, run: str) -> None:
+    def __init__(self, namespace: Namespace, run: str, owner: Object | None = None) -> None:
         self._namespace, self._name = namespace, f"swarmproof-{run}-{secrets.token_hex(2)}"
         self._ended = threading.Event()
-        metadata = {"name": self._name, "labels": {labels.RUN: run, labels.ROLE: ROLE}, **_annotations()}
+        metadata: Object = {"name": self._name, "labels": {labels.RUN: run, labels.ROLE: ROLE}, **_annotations()}
+        if owner is not None:
+            reference = {key: owner[key] for key in ("apiVersion", "kind")}
+            metadata["ownerReferences"] = [reference | {key: owner["metadata"][key] for key in ("name", "uid")}]
         namespace.create("leases", {"metadata": metadata})
         threading.Thread(target=self._renew, name="registration", daemon=True).start()
 
-    def end(self, *, is_clean: bool = True) -> None:
-        """Unless everything has been undone (`is_clean`), the Lease stays, and lets `swarmproof clean` do the rest."""
+    def end(self) -> None:
+        """Stop renewing it. It stays until its namespace or owner is removed, in case that fails."""
         self._ended.set()
-        with suppress(TargetError):
-            if is_clean:
-                self._namespace.delete("leases", self._name)
 
     def _renew(self) -> None:
         while not self._ended.wait(RENEW_EVERY_S):

@@ -1,16 +1,27 @@
 """`swarmproof clean`: remove what runs have left in an existing cluster."""
 
 import os
+from pathlib import Path
 from typing import Annotated
 
 import typer
 
 from swarmproof.commands.options import say
+from swarmproof.runtime.errors import TargetError
 
 
 def clean(
     *,
-    host: Annotated[str, typer.Option("--host", "-H", metavar="URL", help="The cluster URL that the run used.")],
+    host: Annotated[
+        str | None, typer.Option("--host", "-H", metavar="URL", help="The cluster URL that the run used.")
+    ] = None,
+    context: Annotated[
+        str | None, typer.Option(metavar="NAME", help="Instead of --host: the Kubernetes context to clean.")
+    ] = None,
+    namespace: Annotated[str | None, typer.Option(metavar="NAME", help="With --context: only this namespace.")] = None,
+    kubeconfig: Annotated[
+        Path | None, typer.Option(metavar="FILE", help="With --context. Default: $KUBECONFIG, or ~/.kube/config.")
+    ] = None,
     run: Annotated[
         str | None, typer.Option(metavar="MARK", help="Only this run; its preflight printed the mark.")
     ] = None,
@@ -20,10 +31,29 @@ def clean(
 ) -> None:
     """Remove the data of runs that were killed, or used --keep-data, from a cluster. Nothing else is changed.
 
-    Example: `swarmproof clean --host postgres://app@n1,n2,n3/orders`
+    Examples: `swarmproof clean --host postgres://app@n1,n2,n3/orders`, `swarmproof clean --context staging`
     """
+    if (host is None) == (context is None):
+        raise TargetError("give either --host URL for a store, or --context NAME for Kubernetes")
+    if host is not None:
+        if namespace is not None or kubeconfig is not None:
+            raise TargetError("--namespace and --kubeconfig apply only with --context")
+        _clean_store(host, run, tls_ca, force=force, dry_run=dry_run)
+        return
+    if tls_ca is not None:
+        raise TargetError("--tls-ca applies only with --host")
+    if "" in (namespace, run):  # an unset variable must not select everything
+        raise TargetError("--namespace and --run need a value")
+    if force and run is None:
+        raise TargetError("others may be using the cluster, so --force needs --run MARK; --dry-run lists the marks")
+    from swarmproof._kubernetes import Cluster
+    from swarmproof.systems.kubernetes.leftovers import Cleaner
+
+    Cleaner(Cluster(context or "", kubeconfig), say, only=run or "", force=force, dry_run=dry_run).clean(namespace)
+
+
+def _clean_store(host: str, run: str | None, tls_ca: str | None, *, force: bool, dry_run: bool) -> None:
     from swarmproof.protocols.host import BadHost
-    from swarmproof.runtime.errors import TargetError
     from swarmproof.stores.address import PASSWORD_VARIABLE
     from swarmproof.stores.housekeeping import ClusterError, Housekeeper
     from swarmproof.stores.run_notes import RunNote, is_mark

@@ -64,4 +64,5 @@ def check_variant(spec: FaultSpec, targets: Sequence[_OfKind]) -> None:
 
 def use_of(spec: FaultSpec, targets: Sequence[_OfKind]) -> _FaultUse:
     """Describe the fault to the targets, which cannot import this package."""
-    return _FaultUse(spec.kind, spec.what, [target.name for target in targets], spec.source, dict(spec.options))
+    names, repeats = [target.name for target in targets], spec.every_s is not None
+    return _FaultUse(spec.kind, spec.what, names, spec.source, dict(spec.options), spec.target, repeats)

@@ -73,6 +73,9 @@ class _FaultUse(NamedTuple):
     #: Its option `from`.
     source: str | None
     options: Mapping[str, str]
+    #: Its target as written, which may be the name of one member.
+    selector: str = ""
+    repeats: bool = False
 
 
 class Member(ABC):

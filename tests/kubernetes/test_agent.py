@@ -15,6 +15,7 @@ from swarmproof.systems.kubernetes.agent.container import PROCESSES, TRAFFIC, Co
 from swarmproof.systems.kubernetes.agent.inside.lease import KILLED_AFTER_S, LEASE_S
 from swarmproof.systems.kubernetes.agent.network import PodNetwork
 from swarmproof.systems.kubernetes.agent.processes import PodProcesses
+from swarmproof.systems.kubernetes.agent.routes import Place
 from tests.kubernetes import peers
 from tests.kubernetes.cluster import CONTEXT, SLOWLY, apply, kubectl, new_namespace, objects
 from tests.kubernetes.peers import ask, call
@@ -41,9 +42,9 @@ def site(python_image):
             lambda: len({call(addresses["web"], addresses["db"]).get("pod") for _ in range(8)} - {None}) == 2,
             "the Service",
         )
-        yield SimpleNamespace(
-            name=name, containers=containers, pods=found, network=PodNetwork(containers, lambda: found), **addresses
-        )
+        places = [Place(frozenset({key}), pod) for key, pod in found.items()]
+        network = PodNetwork(containers, found.keys(), lambda: places)
+        yield SimpleNamespace(name=name, containers=containers, pods=found, network=network, **addresses)
         containers.closed.set()
 
 
@@ -127,8 +128,9 @@ def test_the_faults_of_a_killed_or_stopped_agent_end_and_are_errors(site, number
     wait_until(lambda: "pod" in call(site.web, site.db1) and "pod" in ask(site.db2), "the end", within_s)
     with pytest.raises(TargetError, match="cut short"):
         site.network.withdraw(1)
+    processes.resume()
     with pytest.raises(TargetError, match="cut short"):
-        processes.resume()
+        processes.interruption()
 
 
 @pytest.mark.parametrize(("name", "ports"), [("db1", [8000]), ("db2", [8000, 8001])])
@@ -138,7 +140,8 @@ def test_a_pause_keeps_the_processes_and_a_kill_ends_them_without_sigterm(site, 
     processes.pause(pod)
     assert processes.is_paused()
     assert all("error" in ask(address, port=port) for port in ports)
-    assert not processes.resume()
+    processes.resume()
+    assert not processes.interruption()
     assert [ask(address, port=port, timeout_s=5)["boot"] for port in ports] == before
 
     processes.kill(pod)

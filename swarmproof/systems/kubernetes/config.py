@@ -11,6 +11,7 @@ from swarmproof._kubernetes import ApiError, Cluster, Namespace, Object, Permiss
 from swarmproof.runtime.errors import TargetError
 from swarmproof.runtime.guard import Guard
 from swarmproof.systems.kubernetes import isolation, preflight
+from swarmproof.systems.kubernetes.agent.container import DEFAULT_IMAGE
 from swarmproof.systems.kubernetes.definition import RESOURCES, Definition, WorkloadSpec
 from swarmproof.systems.kubernetes.manifests import read_manifests, remember_secrets, title
 from swarmproof.systems.kubernetes.names import Names
@@ -44,6 +45,8 @@ class KubernetesTable(TargetTableBase):
     """With `manifests`: hosts outside the namespace that its pods may use, such as `"mail.tools.svc"`."""
     ready_within: Duration = Field(120.0, gt=0)
     """How long the workloads may take to become ready, at the start and after a fault."""
+    fault_image: str = Field(DEFAULT_IMAGE, pattern=r"^\S+$")
+    """An image with `python3` 3.11 or later. `kill`, `pause` and network faults run it in the pods."""
 
     _definition: Definition | None = PrivateAttr(None)
     _names: Names | None = PrivateAttr(None)
@@ -72,6 +75,7 @@ class KubernetesTable(TargetTableBase):
             cluster = Cluster(self.context, (folder / self.kubeconfig).absolute() if self.kubeconfig else None)
             objects = _existing(cluster.namespace(self.namespace)) if self.namespace else self._read_manifests(folder)
             self._definition = Definition(cluster, self.namespace, objects, self.workloads)
+            self._definition.fault_image = self.fault_image
         except TargetError as error:
             raise ValueError(str(error)) from error
         except (AttributeError, KeyError, TypeError) as error:
@@ -117,6 +121,7 @@ class KubernetesTable(TargetTableBase):
         return list(isolation.differences(self.definition, self._names)) if self._names else []
 
     def _preflight(self, faults: Sequence[_FaultUse]) -> list[str]:
+        self.definition.planned_faults = [fault for fault in faults if preflight.concerns(self.definition, fault)]
         return preflight.check_plan(self.definition, self.namespace or "swarmproof-new", faults)
 
     def build(self, context: Context) -> Stack:

@@ -6,6 +6,7 @@ from typing import Final, NamedTuple
 
 from swarmproof._kubernetes import Cluster, Object
 from swarmproof.plan._literal_braces import choices
+from swarmproof.targets.base import _FaultUse
 
 DEPLOYMENT: Final = "Deployment"
 STATEFUL_SET: Final = "StatefulSet"
@@ -54,6 +55,9 @@ class Definition:
         #: The ports of Services that the plan refers to, and the Ingresses.
         self.used_ports: set[tuple[str, int]] = set()
         self.used_ingresses: set[str] = set()
+        #: The plan's faults on these workloads, and the image of the agents that some of them need.
+        self.planned_faults: Sequence[_FaultUse] = ()
+        self.fault_image = ""
 
     @property
     def is_fresh(self) -> bool:

@@ -7,6 +7,8 @@ from typing import Final
 from swarmproof._kubernetes import Permission
 from swarmproof.faults._variants import Variant
 from swarmproof.faults.schedule import FaultSpec
+from swarmproof.systems.kubernetes.agent import container, needs
+from swarmproof.systems.kubernetes.agent.signals import Kill, Pause
 from swarmproof.systems.kubernetes.deletion import Delete
 from swarmproof.targets.base import _FaultUse
 
@@ -40,6 +42,21 @@ class PodFault(Variant):
 _REPLACED: Final = "Kubernetes replaces a pod at once, and the fault ends when the new one is ready"
 
 FAULTS: Final[Mapping[str, PodFault]] = {
+    "kill": PodFault(
+        fault=Kill(),
+        permissions=container.PERMISSIONS,
+        touches="kill the containers of {targets}, which adds to their restart counts",
+        no_duration="the kubelet decides when to restart a container, and the fault ends when the pod is ready",
+        refused_options={"cut_links": "it needs a cluster with a leader; use a partition before the kill"},
+    ),
+    "pause": PodFault(fault=Pause(), permissions=container.PERMISSIONS, touches="pause the containers of {targets}"),
+    **dict.fromkeys(
+        needs.NETWORK_FAULTS,
+        PodFault(
+            permissions=[*container.PERMISSIONS, Permission("list", "services")],
+            touches="impair the packets between {targets} and other pods",
+        ),
+    ),
     "term": PodFault(
         fault=Delete(),
         permissions=[Permission("delete", "pods")],

@@ -4,10 +4,11 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from swarmproof._kubernetes import Permission, labels
+from swarmproof._kubernetes import Permission, labels, registration
 from swarmproof.faults.commands import COMMAND
 from swarmproof.runtime.errors import TargetError
 from swarmproof.systems.kubernetes import isolation
+from swarmproof.systems.kubernetes.agent import needs
 from swarmproof.systems.kubernetes.definition import Definition
 from swarmproof.systems.kubernetes.faults import FAULTS
 from swarmproof.targets.base import _FaultUse
@@ -25,6 +26,8 @@ def check_plan(definition: Definition, namespace: str, faults: Sequence[_FaultUs
         raise lacking(definition.cluster.context, missing, "in the cluster, as `manifests` requires")
     needed = [*_to_run(definition), *(one for fault in faults for one in _permissions(fault))]
     require(definition, namespace, needed)
+    for fault in faults:
+        needs.check(definition, fault)
     cluster = definition.cluster
     where = f"the existing namespace {namespace}" if definition.namespace else "a fresh namespace"
     lines = [f"read {', '.join(definition.workloads)}, with their pods, logs and events"]
@@ -33,6 +36,7 @@ def check_plan(definition: Definition, namespace: str, faults: Sequence[_FaultUs
         made = ", ".join(f"{count} {kind}" for kind, count in counts.items())
         lines = [f"create the namespace with {made}, and delete it at the end"]
     lines += dict.fromkeys(line for fault in faults for line in _describe(fault))
+    lines += needs.describe(definition, faults)
     return [f"Kubernetes context {cluster.context} ({cluster.server}), {where}:", *(f"  will {one}" for one in lines)]
 
 
@@ -41,6 +45,7 @@ def check_fault(definition: Definition, namespace: str, fault: _FaultUse) -> Non
     if concerns(definition, fault):
         _check_label(definition)
         require(definition, namespace, _permissions(fault))
+        needs.check(definition, fault)
 
 
 def concerns(definition: Definition, fault: _FaultUse) -> bool:
@@ -77,6 +82,7 @@ def _to_run(definition: Definition) -> Iterator[Permission]:
     yield from (Permission("get", "pods", "log"), Permission("list", "services"))
     if definition.used_ingresses:
         yield Permission("list", "ingresses")
+    yield from registration.PERMISSIONS if definition.is_fresh else ()
     for body in isolation.to_create(definition) if definition.is_fresh else ():
         yield Permission("create", isolation.KINDS[body["kind"]])
         if body["kind"] == "Job":

@@ -10,12 +10,14 @@ from pathlib import Path
 from typing import Final
 
 from swarmproof._kubernetes import ApiError, Object, labels
+from swarmproof._kubernetes.registration import Registration
 from swarmproof.records._observations import Observation
 from swarmproof.records._service_kinds import FAILED_HARNESS, UNHEALTHY_AT_END
 from swarmproof.runtime.errors import TargetError, TargetNotReady, TargetNotStarted
 from swarmproof.runtime.process import LOG_NAME, describe_log
 from swarmproof.systems.kubernetes import cleanup, isolation, preflight
 from swarmproof.systems.kubernetes.addresses import Answer, Way, try_all, ways_to
+from swarmproof.systems.kubernetes.agent.agents import Agents
 from swarmproof.systems.kubernetes.definition import Definition
 from swarmproof.systems.kubernetes.events import Events, describe
 from swarmproof.systems.kubernetes.logs import Logs
@@ -60,6 +62,8 @@ class Stack(Target):
             spec.name: Workload(spec, self.namespace, around.nodes_dir, **shared)  # type: ignore[arg-type]
             for spec in definition.workloads.values()
         }
+        self.agents = Agents(definition, self.namespace, self.run, self.workloads)
+        self._registration: Registration | None = None
         #: In a fresh namespace, the pods of Jobs and the like.
         self._other_pods: dict[str, Pod] = {}
         self._watches: list[Watch] = []
@@ -92,6 +96,7 @@ class Stack(Target):
 
     def _permit(self, fault: _FaultUse) -> None:
         preflight.check_fault(self.definition, self.namespace.name, fault)
+        self.agents.note_injection(fault)
 
     def limits(self) -> list[str]:
         return list(self._logs.omissions.values())
@@ -108,6 +113,7 @@ class Stack(Target):
                 self._await_workloads(deadline)
                 if self.needs_local_addresses:
                     self._find_ways(deadline)
+                self.agents.start()
                 for workload in self.workloads.values():
                     workload.incidents.is_started = True
             except BaseException:
@@ -117,6 +123,7 @@ class Stack(Target):
 
     def cancel_start(self) -> None:
         self._cancelled.set()
+        self.agents.close()
 
     def stop(self) -> None:
         self.cancel_start()
@@ -124,6 +131,8 @@ class Stack(Target):
             self._closed.set()
             for workload in self.workloads.values():
                 workload.close()
+            if self._registration:
+                self._registration.end()
             if self._exists:
                 cleanup.remove_namespace(self.cluster, self.namespace.name, self.run)
                 self._exists = False
@@ -134,6 +143,7 @@ class Stack(Target):
         self._exists = True
         more = isolation.namespace_labels(self.definition.objects) | {labels.FAULTS: labels.FAULTS_ALLOWED}
         self.cluster.create_namespace(self.namespace.name, self.run, more)
+        self._registration = Registration(self.namespace, self.run)
         self._around.say(f"created the namespace {self.namespace.name}")
 
     def _create_objects(self, names: Names) -> None:

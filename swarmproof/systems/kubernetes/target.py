@@ -16,6 +16,7 @@ class WorkloadTarget(Target):
         self.name, self.stack, self.workload = name, stack, stack.workloads[name]
         self._members = self.workload.members
         self.address = ""
+        self.packet_network = stack.agents.network
 
     def references(self) -> Mapping[str, str]:
         """The stack has the addresses of all Services."""

@@ -15,6 +15,7 @@ from swarmproof.runtime.errors import TargetError
 
 DEFAULT_IMAGE: Final = "docker.io/library/python:3.13-slim"
 PERMISSIONS: Final = (
+    Permission("get", "pods"),
     Permission("patch", "pods", "ephemeralcontainers"),
     Permission("get", "pods", "attach"),
     Permission("create", "pods", "attach"),
@@ -25,6 +26,7 @@ START_WITHIN_S: Final = 90.0
 _PROGRAM_WITHIN_S: Final = 20
 _POLL_S: Final = 0.2
 _EVENTS_SHOWN: Final = 3
+_MAX_DETAIL_CHARS: Final = 300
 _STILL_STARTING: Final = ("ContainerCreating", "PodInitializing")
 _IMAGE_ADVICE: Final = "`fault_image` must name an image that the node can pull, with `python3` 3.11 or later"
 # The agent is a child, because PID 1 would ignore the signals that end it. An ignored SIGTERM would also delay the
@@ -83,6 +85,9 @@ class Containers:
         self.namespace, self._run, self._image = namespace, run, image
         #: Set when the run ends. Nothing is added from then on.
         self.closed = threading.Event()
+        self._first = threading.Lock()
+        self._has_started = False
+        self._bad_image: TargetError | None = None
 
     def check(self, pod: Object, program: Program) -> None:
         """Ask whether the container would be admitted. This changes nothing."""
@@ -90,6 +95,16 @@ class Containers:
 
     def start(self, pod: Object, program: Program, argument: str, beside: str = "") -> str:
         """Return the container's name once it runs. `beside`: the container whose processes it must see."""
+        with self._first:  # alone, so that a bad image leaves its entry in only one pod
+            if self._bad_image:
+                raise self._bad_image
+            if not self._has_started:
+                name = self._start(pod, program, argument, beside)
+                self._has_started = True
+                return name
+        return self._start(pod, program, argument, beside)
+
+    def _start(self, pod: Object, program: Program, argument: str, beside: str) -> str:
         name, deadline = self._add(pod, program, argument, beside), time.monotonic() + START_WITHIN_S
         while not self.closed.wait(_POLL_S):
             if (now := self.current(pod)) is None:
@@ -100,7 +115,10 @@ class Containers:
                 return name
             stuck = state.get("terminated") or state.get("waiting") or {}
             if (reason := stuck.get("reason")) and reason not in _STILL_STARTING:
-                raise self._failure(pod, program, f"{reason}; {_IMAGE_ADVICE}{self._events(pod, name)}")
+                detail = redact(f" ({stuck['message'][:_MAX_DETAIL_CHARS]})" if stuck.get("message") else "")
+                error = self._failure(pod, program, f"{reason}{detail}; {_IMAGE_ADVICE}{self._events(pod, name)}")
+                self._bad_image = error if "Image" in reason else None
+                raise error
             if time.monotonic() > deadline:
                 why = f"its container did not start within {START_WITHIN_S:g} s{self._events(pod, name)}"
                 raise self._failure(pod, program, why)

@@ -4,19 +4,19 @@ import itertools
 import threading
 import time
 import zlib
-from collections.abc import Callable, Collection, Mapping, Sequence, Set
+from collections.abc import Callable, Mapping, Sequence, Set
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import Final
 
-from swarmproof._kubernetes import Object
 from swarmproof.network.packets import Impairment, PacketCounts, Route, total
 from swarmproof.runtime.errors import TargetError
 from swarmproof.systems.kubernetes.agent.connection import Agent
 from swarmproof.systems.kubernetes.agent.container import TRAFFIC, Containers, is_ending
 from swarmproof.systems.kubernetes.agent.inside.traffic import Rule
-from swarmproof.systems.kubernetes.agent.routes import Path, backends_of, paths_at
+from swarmproof.systems.kubernetes.agent.routes import Path, Place, backends_of, paths_at
 
 _FOLLOW_EVERY_S: Final = 0.1
 _SERVICES_EVERY_S: Final = 3.0
@@ -38,31 +38,27 @@ class _Fault:
     reached: set[tuple[str, str]] = field(default_factory=set)
     is_in_force: bool = False
 
-    @property
+    @cached_property
     def ends(self) -> set[str]:
         return {name for route in self.counts for name in route}
 
 
 @dataclass
 class _Attached:
-    name: str
-    pod: Object
+    place: Place
     agent: Future[Agent]
     #: The number of each rule that the agent has, by owner and path.
     rules: dict[tuple[int, Path], int] = field(default_factory=dict)
 
-    @property
-    def key(self) -> tuple[str, str]:
-        return _key(self.pod)
+    def has_failed(self) -> bool:
+        return self.agent.done() and (self.agent.exception() is not None or not self.agent.result().works())
 
 
 class PodNetwork:
-    """`pods` returns the latest state of each endpoint's pod, or None while it has none. It must not block."""
+    """`pods` returns the latest state of the endpoints' pods, and must not block."""
 
-    def __init__(self, containers: Containers, pods: Callable[[], Mapping[str, Object | None]]) -> None:
-        self._containers, self._pods = containers, pods
-        #: The endpoints of the planned faults. Others get an agent, which cannot be removed, only with a live fault.
-        self.expected: Set[str] = frozenset()
+    def __init__(self, containers: Containers, endpoints: Set[str], pods: Callable[[], Sequence[Place]]) -> None:
+        self._containers, self.endpoints, self._pods = containers, endpoints, pods
         self._attached: dict[tuple[str, str], _Attached] = {}
         self._faults: dict[int, _Fault] = {}
         self._services: dict[str, set[str]] = {}
@@ -71,18 +67,14 @@ class PodNetwork:
         self._lock = threading.RLock()
         self._pool = ThreadPoolExecutor(_STARTS_AT_ONCE, "network agent")
 
-    @property
-    def endpoints(self) -> Set[str]:
-        return self._pods().keys()
-
     def prepare(self) -> None:
-        self._start_agents(self.expected)
+        """A container cannot be removed from a pod, so only `start_agents` and `apply` add one, where it is needed."""
 
     def apply(self, owner: int, impairments: Mapping[Route, Impairment], seed: int = 0) -> None:
         fault = _Fault(impairments, seed, dict.fromkeys(impairments, PacketCounts()))
         if unknown := fault.ends - self.endpoints:
             raise TargetError(f"network faults act between pods, and {min(unknown)} is not one")
-        self._start_agents(fault.ends)
+        self.start_agents(fault.ends)
         self._read_services()
         with self._lock:
             fault.began_s, self._faults[owner] = time.monotonic(), fault
@@ -105,8 +97,10 @@ class PodNetwork:
         with self._lock:
             if (fault := self._faults.get(owner)) is None:
                 return ()
-            missed = [one for one in self._attached.values() if one.name in fault.ends and one.key not in fault.reached]
-            late = [f"the fault ended before it reached the new pod of {one.name}" for one in missed]
+            new = [one for one in self._places() if one.key not in fault.reached and not is_ending(one.pod)]
+            late = [
+                f"the fault ended before it reached the new {one.title}" for one in new if one.endpoints <= fault.ends
+            ]
             return [*fault.interruptions, *late]
 
     def withdraw(self, owner: int) -> Mapping[Route, PacketCounts]:
@@ -120,24 +114,24 @@ class PodNetwork:
                 del self._faults[owner]
             return _counts_of(fault)
 
-    def _start_agents(self, names: Collection[str]) -> None:
+    def start_agents(self, names: Set[str]) -> None:
         """Wait until these endpoints have working agents, except those without a pod. Errors: TargetError."""
         with self._lock:
             for one in list(self._attached.values()):
-                if one.name in names and one.agent.done() and (one.agent.exception() or not one.agent.result().works()):
+                if one.place.endpoints <= names and one.has_failed():
                     self._lose(one)
             self._attach(names)
-            starting = [one for one in self._attached.values() if one.name in names]
+            starting = [one for one in self._attached.values() if one.place.endpoints <= names]
         wait([one.agent for one in starting])
         for one in starting:
-            if (error := one.agent.exception()) and self._containers.current(one.pod):
+            if (error := one.agent.exception()) and self._containers.current(one.place.pod):
                 raise error
 
-    def _attach(self, names: Collection[str]) -> None:
-        for name, pod in self._live_pods().items():
-            if name in names and not is_ending(pod) and _key(pod) not in self._attached:
-                agent = self._pool.submit(Agent, self._containers, pod, TRAFFIC, pod["status"]["podIP"])
-                self._attached[_key(pod)] = _Attached(name, pod, agent)
+    def _attach(self, names: Set[str]) -> None:
+        for place in self._places():
+            if place.endpoints <= names and not is_ending(place.pod) and place.key not in self._attached:
+                agent = self._pool.submit(Agent, self._containers, place.pod, TRAFFIC, place.address)
+                self._attached[place.key] = _Attached(place, agent)
 
     def _follow(self, owner: int) -> None:
         """Keep the fault applied while pods come and go."""
@@ -157,8 +151,7 @@ class PodNetwork:
     def _read_services(self) -> None:
         namespace = self._containers.namespace
         services, pods = namespace.list("services"), namespace.list("pods")
-        names = {pod["metadata"]["uid"]: name for name, pod in self._pods().items() if pod}
-        found = backends_of(services, pods, names)
+        found = backends_of(services, pods, self._pods())
         with self._lock:
             # A Service whose only pod is being replaced must stay impaired.
             before = {one["spec"].get("clusterIP") for one in services} & self._services.keys()
@@ -166,17 +159,18 @@ class PodNetwork:
 
     def _configure(self, *, for_counts: bool = False) -> None:
         """Bring the rules of all running agents up to date. Errors go to the faults concerned."""
-        pods = self._live_pods()
-        peers = {pod["status"]["podIP"]: {name} for name, pod in pods.items()} | self._services
-        for one in [one for one in self._attached.values() if one.agent.done()]:
-            if one.agent.exception() or one.agent.result().failure or one.key not in map(_key, pods.values()):
+        places = self._places()
+        current = {place.key: place for place in places}
+        for key, one in [(key, one) for key, one in self._attached.items() if one.agent.done()]:
+            if one.agent.exception() or one.agent.result().failure or key not in current:
                 self._lose(one)
                 continue
-            faults = {owner: fault for owner, fault in self._faults.items() if one.name in fault.ends}
+            one.place = current[key]
+            faults = {owner: fault for owner, fault in self._faults.items() if one.place.endpoints <= fault.ends}
             wanted = [
                 (owner, path)
                 for owner, fault in faults.items()
-                for path in paths_at(one.name, one.key[1], fault.impairments, peers)
+                for path in paths_at(one.place, fault.impairments, places, self._services)
             ]
             try:
                 if set(wanted) != one.rules.keys() or (wanted and for_counts):
@@ -185,19 +179,19 @@ class PodNetwork:
                 self._lose(one)
                 continue
             for fault in faults.values():
-                if fault.is_in_force and fault.impairments and one.key not in fault.reached:
+                if fault.is_in_force and fault.impairments and key not in fault.reached:
                     fault.interruptions.append(
-                        f"the fault reached the new pod of {one.name} after {time.monotonic() - fault.began_s:.1f} s; "
+                        f"the fault reached the new {one.place.title} after {time.monotonic() - fault.began_s:.1f} s; "
                         "its first packets may have passed"
                     )
-                fault.reached.add(one.key)
+                fault.reached.add(key)
 
     def _send(self, one: _Attached, wanted: Sequence[tuple[int, Path]]) -> None:
         before = {number: rule for rule, number in one.rules.items()}
         one.rules = {rule: one.rules[rule] if rule in one.rules else next(self._numbers) for rule in wanted}
         request: list[Rule] = []
         for (owner, path), number in one.rules.items():
-            seed = self._faults[owner].seed ^ zlib.crc32(repr((one.name, path.routes)).encode())  # independent losses
+            seed = self._faults[owner].seed ^ zlib.crc32(repr(path.routes).encode())  # independent losses
             request.append((number, path.source, path.destination, seed, path.impairment))
         for number, fields in one.agent.result().ask(request):
             if number in before and (fault := self._faults.get(before[number][0])):
@@ -212,34 +206,29 @@ class PodNetwork:
 
     def _lose(self, one: _Attached) -> None:
         """Forget an agent. Unless it has gone with its pod, the faults in that pod have failed."""
-        del self._attached[one.key]
+        del self._attached[one.place.key]
         agent = None if one.agent.exception() else one.agent.result()
-        faults = [fault for fault in self._faults.values() if one.name in fault.ends]
+        faults = [fault for fault in self._faults.values() if one.place.endpoints <= fault.ends]
         why = agent.failure if agent else str(one.agent.exception())
         if agent:
             agent.close()
         if faults and why and not (agent and agent.has_expired):
             with suppress(TargetError):
-                why = why if self._containers.current(one.pod) else ""
+                why = why if self._containers.current(one.place.pod) else ""
         for fault in faults:
             if why:
                 lasted = f" ({agent.lasted(fault.began_s)})" if agent else ""
                 fault.failure = fault.failure or f"it was cut short{lasted}: {why}"
-            elif one.key in fault.reached:
+            elif one.place.key in fault.reached:
                 gone_s = time.monotonic() - fault.began_s
-                fault.interruptions.append(f"{one.name} lost its pod after {gone_s:.1f} s")
+                fault.interruptions.append(
+                    f"the fault ended in {one.place.title} after {gone_s:.1f} s, with its deletion"
+                )
 
-    def _live_pods(self) -> dict[str, Object]:
+    def _places(self) -> list[Place]:
         """Those that have an address. That of a finished pod may already belong to another."""
-        return {
-            name: pod
-            for name, pod in self._pods().items()
-            if pod and pod["status"].get("podIP") and pod["status"].get("phase") not in ("Succeeded", "Failed")
-        }
-
-
-def _key(pod: Object) -> tuple[str, str]:
-    return pod["metadata"]["uid"], pod["status"]["podIP"]
+        addressed = [place for place in self._pods() if place.pod["status"].get("podIP")]
+        return [place for place in addressed if place.pod["status"].get("phase") not in ("Succeeded", "Failed")]
 
 
 def _counts_of(fault: _Fault) -> dict[Route, PacketCounts]:

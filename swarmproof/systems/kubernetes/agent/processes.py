@@ -30,6 +30,7 @@ class PodProcesses:
         self._containers = containers
         self._agents: dict[str, Agent] = {}
         self._paused: dict[str, Agent] = {}
+        self._ended_early: dict[str, Agent] = {}
         self._paused_pod: Object = {}
         self._paused_s = 0.0
         self._starting, self._pausing = threading.Lock(), threading.Lock()
@@ -72,12 +73,14 @@ class PodProcesses:
             return bool(agents) and all(agent.ask(COUNT) for agent in agents)
         return False
 
-    def resume(self) -> str:
-        """Return how Kubernetes has cut the pause short, or "". It is an error if something else has."""
+    def resume(self) -> None:
         with self._pausing:
             paused, self._paused = self._paused, {}
-        ended = {key: agent for key, agent in paused.items() if not _resume(agent)}
-        if not ended:
+            self._ended_early = {key: agent for key, agent in paused.items() if not _resume(agent)}
+
+    def interruption(self) -> str:
+        """Return how Kubernetes cut the last pause short, or "". It is an error if something else did."""
+        if not (ended := self._ended_early):
             return ""
         first = min(ended.values(), key=lambda agent: agent.answered_s)
         cut_short = f"was cut short ({first.lasted(self._paused_s)})" if first.failure else "was cut short"
@@ -89,7 +92,7 @@ class PodProcesses:
                 if ended.keys().isdisjoint(running_containers(pod)):
                     return f"{cut_short}, because its container was killed"
                 time.sleep(_POLL_S)
-        raise TargetError(f"the pause {cut_short}: {first.failure or 'its processes are not stopped'}")
+        raise TargetError(f"{cut_short}: {first.failure or 'its processes are not stopped'}")
 
 
 def _resume(agent: Agent) -> bool:

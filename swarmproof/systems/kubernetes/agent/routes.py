@@ -25,8 +25,29 @@ class Path(NamedTuple):
     impairment: Impairment
 
 
-def backends_of(services: Sequence[Object], pods: Sequence[Object], names: Mapping[str, str]) -> dict[str, set[str]]:
-    """The endpoints behind each cluster IP that has any. `names`: the endpoint of each pod, by UID."""
+class Place(NamedTuple):
+    """A pod in the network. One that fills no member, as in a surge, stands for all members of its workload."""
+
+    endpoints: frozenset[str]
+    pod: Object
+
+    @property
+    def address(self) -> str:
+        return str(self.pod["status"]["podIP"])
+
+    @property
+    def key(self) -> tuple[str, str]:
+        """A pod whose sandbox is created anew has another network."""
+        return self.pod["metadata"]["uid"], self.address
+
+    @property
+    def title(self) -> str:
+        return f"pod {self.pod['metadata']['name']}"
+
+
+def backends_of(services: Sequence[Object], pods: Sequence[Object], places: Sequence[Place]) -> dict[str, set[str]]:
+    """The endpoints behind each cluster IP that has any."""
+    endpoints = {place.pod["metadata"]["uid"]: place.endpoints for place in places}
     found: dict[str, set[str]] = {}
     for service in services:
         address, selector = service["spec"].get("clusterIP") or "", service["spec"].get("selector")
@@ -34,22 +55,25 @@ def backends_of(services: Sequence[Object], pods: Sequence[Object], names: Mappi
             continue
         for pod in pods:
             if selector.items() <= (pod["metadata"].get("labels") or {}).items() and not is_ending(pod):
-                name = names.get(pod["metadata"]["uid"], OTHER_POD)
                 conditions = pod["status"].get("conditions") or ()
-                if name or any(one["type"] == "Ready" and one["status"] == "True" for one in conditions):
-                    found.setdefault(address, set()).add(name)
+                is_ready = any(one["type"] == "Ready" and one["status"] == "True" for one in conditions)
+                if behind := endpoints.get(pod["metadata"]["uid"], {OTHER_POD} if is_ready else ()):
+                    found.setdefault(address, set()).update(behind)
     return found
 
 
 def paths_at(
-    name: str, address: str, impairments: Mapping[Route, Impairment], peers: Mapping[str, Set[str]]
+    here: Place, impairments: Mapping[Route, Impairment], places: Sequence[Place], services: Mapping[str, Set[str]]
 ) -> Iterator[Path]:
-    """The impaired paths of the endpoint's pod with this address. `peers`: the endpoints behind each address."""
-    for other, behind in peers.items():
-        if routes := _alike([Route(name, one) for one in sorted(behind)], impairments):
-            yield Path(address, other, routes, impairments[routes[0]])
-        if routes := _alike([Route(one, name) for one in sorted(behind)], impairments):
-            yield Path(other, address, routes, impairments[routes[0]])
+    """The paths of a pod on which every packet has the same impairment."""
+    peers = {place.address: place.endpoints for place in places if place.key != here.key}
+    for other, behind in (*peers.items(), *services.items()):
+        # A Service may lead back to the caller, and that way is never impaired.
+        pairs = [(a, b) for a in sorted(here.endpoints) for b in sorted(behind) if a != b or other in services]
+        if routes := _alike([Route(a, b) for a, b in pairs], impairments):
+            yield Path(here.address, other, routes, impairments[routes[0]])
+        if routes := _alike([Route(b, a) for a, b in pairs], impairments):
+            yield Path(other, here.address, routes, impairments[routes[0]])
 
 
 def _alike(routes: Collection[Route], impairments: Mapping[Route, Impairment]) -> tuple[Route, ...]:

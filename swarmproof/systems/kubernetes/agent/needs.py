@@ -1,0 +1,90 @@
+"""Which pods need which agent for a fault, and whether they can have it."""
+
+from collections.abc import Sequence
+from typing import Final
+
+from swarmproof._kubernetes import Object
+from swarmproof.runtime.errors import TargetError
+from swarmproof.systems.kubernetes.agent.container import (
+    PROCESSES,
+    TRAFFIC,
+    Containers,
+    Program,
+    is_ending,
+    why_unsupported,
+)
+from swarmproof.systems.kubernetes.definition import Definition, WorkloadSpec
+from swarmproof.targets.base import _FaultUse
+
+NETWORK_FAULTS: Final = ("partition", "partition-in", "partition-out", "reject", "link")
+
+
+def program_for(kind: str) -> Program | None:
+    return TRAFFIC if kind in NETWORK_FAULTS else PROCESSES if kind in ("kill", "pause") else None
+
+
+def network_endpoints(definition: Definition) -> set[str]:
+    """The members that network faults can reach. A partition from all others leaves out the rest."""
+    able = [one for one in definition.workloads.values() if not why_unsupported(_template(definition, one), TRAFFIC)]
+    return {name for workload in able for name in workload.member_names}
+
+
+def members_for(definition: Definition, fault: _FaultUse) -> set[str]:
+    """The members whose pods may need an agent."""
+    selected = {name for target in fault.targets for name in _members_named(definition, target)}
+    if fault.selector in selected:
+        selected = {fault.selector}
+    if program_for(fault.kind) is not TRAFFIC:
+        return selected
+    return selected | (_members_named(definition, fault.source) if fault.source else network_endpoints(definition))
+
+
+def workloads_for(definition: Definition, fault: _FaultUse) -> list[WorkloadSpec]:
+    members = members_for(definition, fault)
+    return [one for one in definition.workloads.values() if members.intersection(one.member_names)]
+
+
+def describe(definition: Definition, faults: Sequence[_FaultUse]) -> list[str]:
+    """The preflight's lines about the agents."""
+    lines = []
+    for program in (PROCESSES, TRAFFIC):
+        members = {name for one in faults if program_for(one.kind) is program for name in members_for(definition, one)}
+        if members:
+            names = [
+                name
+                for one in definition.workloads.values()
+                for name in ([one.name] if members.issuperset(one.member_names) else one.member_names)
+                if name == one.name or name in members
+            ]
+            lasting = "" if definition.is_fresh else "; its entry cannot be removed until the pod is replaced"
+            lines.append(
+                f"add an ephemeral container ({definition.fault_image}, as root with "
+                f"{' and '.join(program.capabilities)}) to the pods of {', '.join(names)}{lasting}"
+            )
+    return lines
+
+
+def check(definition: Definition, fault: _FaultUse) -> None:
+    """Raise TargetError if a pod cannot have the agent. Admission is tried where pods exist, and nothing is changed."""
+    if (program := program_for(fault.kind)) is None:
+        return
+    workloads = workloads_for(definition, fault)
+    for workload in workloads:
+        if why := why_unsupported(_template(definition, workload), program):
+            raise TargetError(f"{fault.what}: this fault does not apply to {workload.name}, because {why}")
+    if definition.namespace is not None:
+        containers = Containers(definition.cluster.namespace(definition.namespace), "check", definition.fault_image)
+        pods = [pod for pod in containers.namespace.list("pods") if not is_ending(pod)]
+        for workload in workloads:
+            if pod := next(filter(workload.owns, pods), None):
+                containers.check(pod, program)
+
+
+def _members_named(definition: Definition, name: str) -> set[str]:
+    workloads = definition.workloads.values()
+    return {member for one in workloads for member in one.member_names if name in (one.name, member)}
+
+
+def _template(definition: Definition, workload: WorkloadSpec) -> Object:
+    template: Object = definition.of_kind(workload.kind)[workload.name]["spec"]["template"]
+    return template
