@@ -11,6 +11,7 @@ from tests.components import require
 from tests.leftovers import swarmproof
 from tests.verdicts import assert_exit
 
+# The load outlasts the recovery deadline, because a rejoining node can stall etcd for seconds on a busy disk.
 PLAN = """
 seed = 3
 [[target]]
@@ -19,7 +20,7 @@ kind = "etcd"
 locustfile = "raft_kv"
 users = 8
 rate = 300
-run_time = "12s"
+run_time = "20s"
 options = {{ stale-reads = {stale} }}
 [[fault]]
 kind = "kill"

@@ -7,7 +7,8 @@ import pytest
 from tests.components import require_zookeeper
 from tests.end_to_end.shorter import run_shorter
 
-SHORTER = {'run_time = "25s"': 'run_time = "12s"', 'at = "5s"': 'at = "4s"', 'every = "3s"': 'every = "2s"'}
+# With a count, the last pause ends well before the load does, and its recovery can be seen.
+SHORTER = {'run_time = "25s"': 'run_time = "18s"', 'at = "5s"': 'at = "4s"', 'every = "3s"': 'every = "2s"\ncount = 4'}
 
 
 @pytest.mark.slow
