@@ -13,13 +13,13 @@ JOBS ?= 3
 # Offline tests of the codecs, records, plans and checkers.
 QUICK := $(addprefix tests/,judge/checks outages plan protocols records)
 
-.PHONY: setup demo shop quick test test-extended zoo lint format soak soak-truth soak-judge soak-disk soak-power soak-fleet soak-shop soak-search soak-healthy clean help
+.PHONY: setup demo shop quick test test-extended zoo lint format soak soak-truth soak-judge soak-disk soak-power soak-fleet soak-shop soak-rollout soak-search soak-healthy clean help
 
 help:
 	@echo "make demo   run the main job: all protocols under load, the Raft leader killed twice, percentiles and a verdict"
 	@echo "make shop   run the example shop with a common setting that fails, then with its fix; PAIR=lost-orders selects the plans"
 	@echo "make quick  run the fast offline tests"
-	@echo "make test   run all tests except those marked extended, stores or soak, in JOBS=3 processes; TESTS=tests/judge selects some"
+	@echo "make test   run all tests except those marked extended, stores, containers, kubernetes or soak, in JOBS=3 processes; TESTS=tests/judge selects some"
 	@echo "make test-extended   run the tests marked extended: further end-to-end cases"
 	@echo "make zoo    plant every known bug, 20 seeds each with healthy twins, and see whether the judge notices (hours; SEEDS=2 is short)"
 	@echo "make lint   ruff, mypy --strict, import layers"
@@ -30,6 +30,7 @@ help:
 	@echo "make soak-power   cut the power of our Raft nodes a hundred times under load: nothing acknowledged may be lost"
 	@echo "make soak-fleet   run master and workers for DURATION=1h and see whether memory, files, threads and greenlets stay flat"
 	@echo "make soak-shop   run each plan of the example shop RUNS=10 times and compare the counts with its tables; PLANS selects some"
+	@echo "make soak-rollout   as root, run the shop's rollout pair RUNS=10 times on a private Kubernetes"
 	@echo "make soak-search   explore must find the known bugs and nothing in healthy clusters, and shrink must shorten them (two hours)"
 	@echo "make soak-healthy   at least 49 of 50 runs of healthy plans must be VALID (half an hour)"
 	@echo "make setup  create .venv from requirements.lock (done by all the others when needed)"
@@ -104,6 +105,9 @@ soak-fleet: setup
 soak-shop: JOBS = 2
 soak-shop: setup
 	@set -f; $(BIN)/python -m tests.examples.soak_shop --runs $(or $(RUNS),10) --jobs $(JOBS) $(PLANS)
+
+soak-rollout: setup
+	@.ci/with-kubernetes $(or $(CLUSTER_DIR),build/kubernetes) $(BIN)/python -m tests.kubernetes.shop $(or $(RUNS),10)
 
 soak-search: setup
 	@$(BIN)/python -m tests.search.soak

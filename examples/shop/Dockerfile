@@ -3,5 +3,5 @@ FROM $PYTHON_IMAGE
 WORKDIR /shop
 COPY requirements.txt ./
 RUN pip install --no-cache-dir -r requirements.txt
-COPY *.py ./
+COPY *.py schema.sql ./
 USER nobody

@@ -64,9 +64,9 @@ WORKLOADS = {
 
 #: The test server is itself the target of kind "command". Every other kind of TARGET_KINDS is a service behind it.
 COMMAND, SERVER, CLUSTER = "command", "server", "cluster"
-COMPOSE = "compose"
+COMPOSE, KUBERNETES = "compose", "kubernetes"
 #: These kinds run the test server as several nodes; see clusters/.
-OWN_NODES = (COMMAND, COMPOSE)
+OWN_NODES = (COMMAND, COMPOSE, KUBERNETES)
 TARGET_KINDS = {
     "command": COMMAND,
     "envelope": SERVER,

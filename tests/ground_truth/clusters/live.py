@@ -1,4 +1,4 @@
-"""Runs three nodes as a command cluster or from a compose file, with one fault."""
+"""Runs three nodes as a command cluster, from a compose file or on Kubernetes, with one fault."""
 
 import json
 import sys
@@ -6,11 +6,14 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from tests.containers import images
-from tests.ground_truth.entries import COMMAND, OWN_NODES
+from tests.ground_truth.clusters import pods
+from tests.ground_truth.entries import COMMAND, COMPOSE, KUBERNETES, OWN_NODES
 from tests.ground_truth.harness import DEADLINE_S, Harness, json_lines, table
 from tests.ground_truth.live import USERS
 from tests.ground_truth.store import HEALTHY, LOSES
 from tests.ground_truth.truth import Truth
+from tests.kubernetes import images as pod_images
+from tests.kubernetes.cluster import CONTEXT, new_namespace
 from tests.leftovers import await_nothing_left
 from tests.processes import ROOT
 
@@ -59,16 +62,21 @@ class ClusterRun(Harness):
         (self._folder / "scenario.py").write_text(
             "from tests.ground_truth import users\n\nclass Client(users.Store):\n    pass\n"
         )
-        target, host = self._commands(case) if case.target == COMMAND else self._containers(case)
+        target, host = {COMMAND: self._commands, COMPOSE: self._containers, KUBERNETES: self._pods}[case.target](case)
+        is_pod = case.target == KUBERNETES
+        duration = None if is_pod and case.fault == "kill" else 2  # the kubelet decides when a container returns
         (self._folder / "plan.toml").write_text(
             table("[[target]]", kind=case.target, **target)
-            + table("[load]", locustfile="scenario.py", users=USERS, run_time=10, host=host)
+            + table("[load]", locustfile="scenario.py", users=USERS, run_time=16 if is_pod else 10, host=host)
             + table("[load.options]", keys=4, **{"catch-up": 2})
-            + table("[[fault]]", **FAULTS[case.fault][0], at=2, for_=2)
+            + table("[[fault]]", **FAULTS[case.fault][0], at=2, for_=duration)
         )
         code = self._start("main", "swarmproof", "run", "plan.toml").wait(DEADLINE_S)
         await_nothing_left(self._mark)
-        lines = [line for name in NODES for line in (self._run / "nodes" / name / "log").read_text().splitlines()]
+        if is_pod:
+            lines = pods.log_lines(target["namespace"])
+        else:
+            lines = [line for name in NODES for line in (self._run / "nodes" / name / "log").read_text().splitlines()]
         log = [json.loads(line) for line in lines if line.startswith('{"event"')]
         load = self._json("run.json")["load"]
         return Outcome(
@@ -98,3 +106,14 @@ class ClusterRun(Harness):
         }
         (self._folder / "compose.yaml").write_text(json.dumps({"services": services}))
         return {}, "tcp://" + ",".join(f"{{{address}}}" for address in addresses)
+
+    def _pods(self, case: Case) -> tuple[dict[str, Any], str]:
+        namespace = self.enter_context(new_namespace(**{"swarmproof/faults": "allowed"}))
+        addresses = [f"{name}:{CONTAINER_PORT}" for name in NODES]
+        commands = {
+            name: ["python3", "-m", MODULE, case.behaviour, str(number), "0.0.0.0", ",".join(addresses)]
+            for number, name in enumerate(NODES, 1)
+        }
+        pods.deploy(namespace, commands, CONTAINER_PORT)
+        target = {"context": CONTEXT, "namespace": namespace, "fault_image": pod_images.python()}
+        return target, "tcp://" + ",".join(f"{{{address}}}" for address in addresses)

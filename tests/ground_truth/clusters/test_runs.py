@@ -1,4 +1,4 @@
-"""Real runs of command clusters and compose files: verdict, losses and the fault's effect against the nodes' logs."""
+"""Real runs of a user's own nodes: verdict, losses and the fault's effect against the nodes' logs."""
 
 from itertools import pairwise, permutations
 from pathlib import Path
@@ -8,7 +8,7 @@ import pytest
 
 from tests.components import require_namespaces
 from tests.ground_truth.clusters.live import CASES, FAULTS, Case, ClusterRun, Outcome
-from tests.ground_truth.entries import COMMAND, COMPOSE
+from tests.ground_truth.entries import COMMAND, COMPOSE, KUBERNETES
 from tests.ground_truth.expected import EXIT_CODES, allowed_verdicts, assert_losses
 from tests.ground_truth.live import USERS
 from tests.ground_truth.store import LOSES
@@ -21,6 +21,8 @@ TCP_PACKETS = 15
 def mark_of(case: Case) -> pytest.MarkDecorator:
     if case.target == COMPOSE:
         return pytest.mark.containers
+    if case.target == KUBERNETES:
+        return pytest.mark.kubernetes
     return pytest.mark.extended if case.fault == "partition" else pytest.mark.soak
 
 
