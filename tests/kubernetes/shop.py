@@ -1,6 +1,6 @@
 """Runs the shop's rollout pair beside a client and a table reader that share no code with swarmproof.
 
-`python -m tests.kubernetes.shop RUNS` repeats it: the first plan must drop requests in 9 of 10 runs, the second in none.
+`python -m tests.kubernetes.shop RUNS` repeats it. The first plan must drop requests in 9 of 10 runs, the second never.
 """
 
 import json
@@ -59,7 +59,7 @@ def make_images() -> None:
     # The image has no /var/run/postgresql that its user could write to.
     entrypoint = POSTGRES_ENTRYPOINT.replace('"$@"', '"$@" -k /tmp').replace("\n", "\nexport PGHOST=/tmp\n", 1)
     root = images.root_layer(*postgres_files(), {"/entrypoint": entrypoint, "/etc/passwd": passwords})
-    images.make_image("postgres:15", [root], User="999", Entrypoint=["/entrypoint"], StopSignal="SIGINT")
+    images.make_image("postgres:15", [root], ["LC_ALL=C"], User="999", Entrypoint=["/entrypoint"], StopSignal="SIGINT")
 
 
 def run_rollout(plan: str, folder: Path) -> Rollout:
