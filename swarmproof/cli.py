@@ -5,7 +5,8 @@ and begin with "Usage:". Modules are imported inside the commands: `--help` shou
 """
 
 import sys
-from typing import Annotated, Any
+from collections.abc import Callable, Sequence
+from typing import Annotated, Any, Final
 
 import typer
 import typer.core
@@ -20,6 +21,22 @@ from swarmproof.runtime._home import with_home
 from swarmproof.runtime.program import Errors, run_as_program
 from swarmproof.zoo.commands import app as zoo_app
 
+#: The groups of `--help`, in order.
+_BY_TASK: Final[dict[str, Sequence[Callable[..., Any]]]] = {
+    "Start here": (new_app, run, plans, faults),
+    "Search for limits and bugs": (search.capacity, search.explore, search.shrink),
+    "Read results": (results.report, results.compare, results.check, results.export),
+    "Inject faults by hand": (targets.up, targets.status, targets.fault, targets.heal, targets.down, proxy),
+    "Clean up": (clean.clean,),
+    "Reference servers and self-tests": (
+        acceptance.integration_test,
+        acceptance.election_test,
+        results.trend,
+        raft_app,
+        zoo_app,
+    ),
+}
+
 
 class _Commands(typer.core.TyperGroup):
     """The top-level group. `swarmproof COMMAND --help` passes through its options first."""
@@ -31,44 +48,31 @@ class _Commands(typer.core.TyperGroup):
             option.default = False
         return option
 
+    def list_commands(self, ctx: Any) -> list[str]:
+        """In the order of `_BY_TASK`. Typer would put the commands that have subcommands last."""
+        listed = [command for commands in _BY_TASK.values() for command in commands]
+        names = [one.info.name if isinstance(one, typer.Typer) else one.__name__.replace("_", "-") for one in listed]
+        return sorted(self.commands, key=names.index)
+
 
 app = typer.Typer(
     name="swarmproof",
     cls=_Commands,
-    help="Load test a server or a replicated store, inject faults, and check that it behaved correctly.",
+    help="Load test an application or a store, inject faults, and check what its clients saw and what it lost.",
     no_args_is_help=True,
     add_completion=False,
     rich_markup_mode="markdown",
     pretty_exceptions_enable=False,
     context_settings={"help_option_names": ["-h", "--help"]},
 )
-app.add_typer(zoo_app)
-app.add_typer(raft_app)
-app.add_typer(new_app)
+_CLASSES: Final[dict[object, Any]] = {run: RunCommand, acceptance.integration_test: acceptance.BadClientsMayLackANumber}
 
-for command in (
-    targets.up,
-    run,
-    search.capacity,
-    search.explore,
-    search.shrink,
-    plans,
-    targets.status,
-    targets.fault,
-    faults,
-    targets.heal,
-    proxy,
-    targets.down,
-    clean.clean,
-    results.check,
-    results.report,
-    results.compare,
-    results.export,
-    results.trend,
-):
-    app.command(cls=RunCommand if command is run else None)(command)
-app.command("integration-test", cls=acceptance.BadClientsMayLackANumber)(acceptance.integration_test)
-app.command("election-test")(acceptance.election_test)
+for task, commands in _BY_TASK.items():
+    for command in commands:
+        if isinstance(command, typer.Typer):
+            app.add_typer(command, rich_help_panel=task)
+        else:
+            app.command(cls=_CLASSES.get(command), rich_help_panel=task)(command)
 
 
 def _say_version(wanted: bool) -> None:

@@ -33,6 +33,9 @@ def test_help_names_every_command() -> None:
     result = CliRunner().invoke(app, ["--help"])
     assert result.exit_code == 0
     assert all(command in result.output for command in COMMANDS)
+    listed = re.findall(r"^│ (\w[\w-]*)", result.output, re.MULTILINE)
+    assert listed[:2] == ["new", "run"], "what a newcomer needs comes first"
+    assert len(listed) == len(app.registered_commands) + len(app.registered_groups)
 
 
 @pytest.mark.parametrize(
