@@ -294,6 +294,7 @@ class ActiveFault:
         with self._lock:
             self.record.healed_ns = time.monotonic_ns()
             self.record.observed += more + self._injection.memory.get("after", "")
+            self.record.observed = self.record.observed.removeprefix("; ")
             if problems:
                 self.record.error = "; ".join([*([self.record.error] if self.record.error else []), *problems])
         self._healed.set()

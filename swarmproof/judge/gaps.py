@@ -73,15 +73,19 @@ def unproven(check: Check, lost: Sequence[str]) -> Check:
 
 
 def _unless_reply_was_replaced(check: Check, case: Case) -> Check:
-    """A store's client may take an injected status for a definite failure, although its request was applied."""
+    """A store's client may take an injected status for a refusal, and fail or repeat a write that was applied.
+
+    Its retries are not recorded, so only an unknown operation for each replaced reply shows that it did not.
+    """
     if check.verdict != INVALID or case.latency is None:
         return check
     for one in _InjectedStatus.all_of(case.faults):
         end_s = None if one.to_ns is None else one.to_ns // NS_PER_S + 2
-        if one.was_forwarded and case.latency.outcomes(None, one.from_ns // NS_PER_S, end_s)[1]:
+        _, failed, unknown, _ = case.latency.outcomes(None, one.from_ns // NS_PER_S, end_s)
+        if one.replaced and (failed or unknown < one.replaced):
             reason = (
-                f"{check.reason} - but operations counted as definitely failed while replace={one.status} was active, "
-                "and may have been applied; have the store treat that status as unknown"
+                f"{check.reason} - but the store's client may have taken a reply of replace={one.status} for a "
+                "refusal; keep that status out of `refusals`, and select only writes, as with method=PUT"
             )
             undecided = _undecided(check)
             del undecided.evidence["incomplete_records"]

@@ -64,10 +64,10 @@ class FaultPeriod(NamedTuple):
 
 
 class _InjectedStatus(NamedTuple):
-    """A status that clients got from a fault. `was_forwarded`: the service has seen those requests."""
+    """A status that clients got from a fault. `replaced` counts the replies that it took the place of."""
 
     status: int
-    was_forwarded: bool
+    replaced: int
     from_ns: int
     to_ns: int | None
 
@@ -75,7 +75,7 @@ class _InjectedStatus(NamedTuple):
     def all_of(cls, faults: "list[FaultRecord]") -> "list[_InjectedStatus]":
         """Also of a fault without a recorded effect: it may have acted in its last moment."""
         return [
-            cls(int(status), bool(one.figures.get(_HTTP_REPLACED)), one.requested_ns, one.healed_ns)
+            cls(int(status), int(one.figures.get(_HTTP_REPLACED) or 0), one.requested_ns, one.healed_ns)
             for one in faults
             if (status := one.figures.get(_HTTP_STATUS))
             and (one.figures.get(_HTTP_ANSWERED) or one.figures.get(_HTTP_REPLACED))

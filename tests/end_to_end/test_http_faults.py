@@ -31,14 +31,19 @@ class Buyer(HttpUser):
 """
 
 
+def swarmproof(folder: Path, fault: str) -> "subprocess.CompletedProcess[str]":
+    command = [sys.executable, "-m", "swarmproof.cli", "run", "plan.toml", "--out", "runs", "--fault", fault]
+    done = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=120, check=False)
+    print(done.stdout, done.stderr)
+    return done
+
+
 def run(folder: Path, targets: str, fault: str, *, host: str, options: str = "") -> tuple[int, dict[str, Any], str]:
     """Return the exit code, the ledger's evidence and everything that was printed or stored."""
     (folder / "buyers.py").write_text(LOCUSTFILE.format(options=options))
     load = f'[load]\nlocustfile = "buyers.py"\nusers = 2\nspawn_rate = 10\nrun_time = "4s"\nhost = "{host}"\n'
     (folder / "plan.toml").write_text(load + 'env = {PAYMENTS = "{payments.url}"}\n' + targets)
-    command = [sys.executable, "-m", "swarmproof.cli", "run", "plan.toml", "--out", "runs", "--fault", fault]
-    done = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=120, check=False)
-    print(done.stdout, done.stderr)
+    done = swarmproof(folder, fault)
     verdict = json.loads(next((folder / "runs").glob("*/verdict.json")).read_text())
     (ledger,) = (one for one in verdict["checks"] if one["name"] == "ledger charges")
     stored = [path.read_text(errors="replace") for path in (folder / "runs").rglob("*") if path.is_file()]
@@ -91,3 +96,39 @@ def test_a_status_injected_into_the_load_never_accuses_a_correct_service(
     assert (found, evidence["found"]) == (code, len(service.logged("charged")))
     assert not any(evidence[name] for name in ("lost", "duplicated", "refused_present"))
     assert PASSWORD not in output
+
+
+STORE = """
+import requests
+from locust import constant
+from swarmproof import StoreUser
+
+class Appender(StoreUser):
+    wait_time = constant(0.05)
+    refusals = {refusals}
+
+    def connect(self, node):
+        self.url = f"http://{{node.host}}:{{node.port}}/"
+        return requests.Session()
+
+    def get(self, key):
+        return self.connection.patch(self.url + key).text or None
+
+    def append(self, key, value):
+        self.connection.put(self.url + key, data=value * {copies}).raise_for_status()
+"""
+
+
+@pytest.mark.parametrize(
+    ("refusals", "copies", "code"),
+    [("(requests.HTTPError,)", 1, EXIT_UNKNOWN), ("()", 1, EXIT_VALID), ("()", 2, EXIT_INVALID)],
+    ids=["repeats refusals", "healthy", "appends twice"],
+)
+def test_a_store_is_not_blamed_for_what_its_client_repeats(
+    tmp_path: Path, refusals: str, copies: int, code: int
+) -> None:
+    (tmp_path / "store.py").write_text(STORE.format(refusals=refusals, copies=copies))
+    load = '[load]\nlocustfile = "store.py"\nusers = 2\nspawn_rate = 10\nrun_time = "5s"\nhost = "tcp://127.0.0.1:{payments.port}"\n'
+    with sandbox(tmp_path) as service:
+        (tmp_path / "plan.toml").write_text(load + service.table)
+        assert swarmproof(tmp_path, "link payments replace=503 method=PUT first=3 @1.5s for 1.5s").returncode == code

@@ -46,10 +46,23 @@ def log(**fields: object) -> None:
 
 class Service(Handler):
     charges: dict[object, str] = {}  # noqa: RUF012
+    values: dict[str, bytes] = {}  # noqa: RUF012
 
     def do_GET(self) -> None:
         log(method="GET", path=self.path, host=self.headers["Host"], login=self.headers["Authorization"])
+        if self.path.endswith("/events"):  # a stream without a length, until the client leaves
+            self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\n\r\ndata: 1\n\n")
+            self.rfile.read()
+            log(left=True)
+            return
         self.reply(200, json.dumps(list(self.charges.values())).encode())
+
+    def do_PUT(self) -> None:
+        """Append to a value, and return it."""
+        self.values[self.path] = self.values.get(self.path, b"") + self.body()
+        self.reply(200, self.values[self.path])
+
+    do_PATCH = do_PUT
 
     def do_POST(self) -> None:
         body, key = self.body(), self.headers["Idempotency-Key"] or object()

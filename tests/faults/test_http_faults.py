@@ -170,6 +170,30 @@ def test_a_pipeline_is_answered_in_order_and_a_half_close_ends_it(start: Start, 
     wait_until(lambda: not control.counters()["clients>payments"]["connections"], "the end of the connection")
 
 
+@pytest.mark.extended
+def test_an_open_stream_goes_on_and_a_new_one_is_replaced_without_its_end(start: Start, tls_service: Sandbox) -> None:
+    rig = start(tls_service.table)
+    with requests.get(f"{rig.url}/events", stream=True, timeout=10) as earlier:
+        record = rig.inject("link payments replace=503")
+        replaced = requests.get(f"{rig.url}/events", timeout=10)
+        assert (replaced.status_code, replaced.headers["Connection"]) == (503, "close")
+        wait_until(lambda: tls_service.logged("left"), "the end of the replaced stream")
+        assert (earlier.raw.read(7), len(tls_service.logged("left"))) == (b"data: 1", 1)
+    rig.heal()
+    assert counts(record) == [0, 1, 0]
+
+
+@pytest.mark.extended
+def test_a_client_that_never_reads_its_answers_is_stopped(start: Start, service: Sandbox) -> None:
+    rig, batch = start(service.table), b"GET / HTTP/1.1\r\n\r\n" * 10_000
+    record = rig.inject("link payments status=503")
+    with socket.create_connection(("127.0.0.1", rig.port), 2) as client, pytest.raises(TimeoutError):  # noqa: PT012
+        for _ in range(1000):
+            client.sendall(batch)
+    rig.heal()
+    assert 0 < record.figures["http_answered"] < 100_000  # the sockets' buffers, and 2 MiB
+
+
 NODE = """
 const http = require("http"), agent = new http.Agent({keepAlive: true, maxSockets: 1});
 for (const path of ["/charges", "/echo", "/charges"]) {

@@ -62,6 +62,32 @@ def shop(tmp_path):
     return Shop(tmp_path)
 
 
+@pytest.mark.parametrize(
+    ("figure", "status", "result", "copies", "refused", "verdict"),
+    [
+        ("http_replaced", FAIL, "503", 1, [503], "unknown"),
+        ("http_answered", FAIL, "503", 1, [503], "invalid"),  # the request never arrived, so the refusal was true
+        ("http_replaced", FAIL, "402", 1, [402], "invalid"),
+        ("http_replaced", OK, "503, 201", 2, [503], "unknown"),
+        ("http_replaced", OK, "503, 201", 2, [], "invalid"),
+        ("http_answered", OK, "503", 0, [], "unknown"),
+        ("http_answered", OK, "503, 201", 0, [], "invalid"),
+        ("http_passed", FAIL, "503", 1, [503], "invalid"),
+    ],
+)
+def test_a_finding_is_in_doubt_only_if_it_rests_on_an_injected_status(
+    shop, *, figure, status, result, copies, refused, verdict
+):
+    shop.orders.declare(refused=refused)
+    shop.write(["a"])
+    fault = FaultRecord(1, "link", "app", requested_ns=time.monotonic_ns(), figures={"http_status": 503, figure: 1})
+    shop.write(["b"], status, request=f"POST /orders -> {result}")
+    fault.healed_ns = time.monotonic_ns()
+    append_fault(shop.run, fault)
+    shop.read(["a", *["b"] * copies])
+    assert shop.ledgers()["orders"].verdict == verdict
+
+
 COPIES = st.sampled_from([1, 1, 1, 0, 2, 3])
 
 

@@ -27,10 +27,10 @@ def excuse_writes(writes: Writes, counted: Tally, refused: Sequence[int], inject
         for one in _seen_by(writes.requests[row] or "", writes.call_ns[row], int(ends[row]), injected):
             if is_lost[row] and _ended_with(writes.requests[row] or "", one.status):
                 counted.outcomes[row], doubts[row] = INDETERMINATE, _why(one, ACKNOWLEDGED)
-            if is_refused[row] and one.was_forwarded:
+            if is_refused[row] and one.replaced:
                 counted.outcomes[row], doubts[row] = INDETERMINATE, _why(one, REFUSED)
             # A script may repeat what it was told has not been applied.
-            if counted.copies[row] > 1 and one.was_forwarded and one.status in refused:
+            if counted.copies[row] > 1 and one.replaced and one.status in refused:
                 counted.copies[row], doubts[row] = 1, _why(one, REFUSED)
     return f"{plural(len(doubts), 'write')} cannot be judged: {next(iter(doubts.values()))}" if doubts else ""
 
@@ -41,7 +41,7 @@ def reopen_steps(steps: list[_Step], injected: Sequence[_InjectedStatus]) -> str
     for place, step in enumerate(steps if injected else ()):
         for one in _seen_by(step.request, step.call_ns, step.return_ns, injected) if step.kind != _SAW else ():
             is_acknowledged = step.outcome == ACKNOWLEDGED and _ended_with(step.request, one.status)
-            if is_acknowledged or (step.outcome == REFUSED and one.was_forwarded):
+            if is_acknowledged or (step.outcome == REFUSED and one.replaced):
                 steps[place] = step._replace(outcome=INDETERMINATE, return_ns=LARGEST)
                 doubts.append(_why(one, step.outcome))
                 break
