@@ -12,6 +12,7 @@ from contextlib import suppress
 from typing import Any
 
 from swarmproof.faults.catalogue import CATALOGUE
+from swarmproof.faults.commands import DIES_WITHIN_S
 from swarmproof.faults.fault import Fault, Injection, NoEffect
 from swarmproof.faults.probe import Probe
 from swarmproof.faults.sequences import BACK_WITHIN_S, LOOK_AGAIN_S, wait_until_back
@@ -29,8 +30,6 @@ from swarmproof.targets.leader_watch import ClusterWatch
 SETTLED_AFTER_HEAL_S = 2.0
 # An outage that lasts longer is reported without a new leader; the liveness of the cluster is judged elsewhere.
 OBSERVE_AFTER_HEAL_S = 15.0
-# A process that ends this soon after a command was ended by it, even if the fault does not name it.
-DIES_WITHIN_S = 2.0
 # A server that `heal` starts in the background gets this long to answer.
 REPLACED_WITHIN_S = 3.0
 
@@ -131,6 +130,7 @@ class ActiveFault:
         if not is_named and (self.record.target in names or not is_recent):
             return False
         self._ended.append(member)
+        self._injection.exited.add(member)
         self._say(f"{member.name} {member.process.describe_end()} during the command")
         return True
 
@@ -147,6 +147,7 @@ class ActiveFault:
         record, members = self.record, self.choice.members
         record.chosen = ", ".join(member.name for member in members) or record.target
         self._fault.before_injection(self._injection)
+        record.deploy = self._injection._deploy
         missed = self._fault.await_moment(members)
         if missed:
             record.error = missed
@@ -260,7 +261,7 @@ class ActiveFault:
         return self.record.healed_ns is not None and time.monotonic_ns() - self.record.healed_ns > seconds * 1e9
 
     def _wait_for_heal_time(self) -> None:
-        if self._fault.is_instant:
+        if self._fault.is_instant or self._injection._over_ns:
             return
         rest_s = self._injection.heal_after_s
         in_force_ns = self._injection.in_force_ns
@@ -292,7 +293,7 @@ class ActiveFault:
         for thread in threads:
             join(thread)
         with self._lock:
-            self.record.healed_ns = time.monotonic_ns()
+            self.record.healed_ns = self._injection._over_ns or time.monotonic_ns()
             self.record.observed += more + self._injection.memory.get("after", "")
             self.record.observed = self.record.observed.removeprefix("; ")
             if problems:

@@ -1,8 +1,8 @@
 """Commands of the user's own as faults, for a cluster that runs already: `ssh n1 systemctl kill ...`.
 
-They stand in the plan and nowhere else, and `sh` gets them as they stand there. Each may take a minute. What a command
+Only a plan may have them, and `sh` gets them with their references replaced. Each may take a minute. What a command
 leaves in the background ends with the fault; what `heal` is meant to undo is undone even if the supervisor is killed.
-A server that `heal` starts is the user's, and stays.
+A server that `heal` starts is the user's, and stays. Without `heal` or a duration, the fault ends with its command.
 """
 
 import time
@@ -18,6 +18,7 @@ from swarmproof.redaction._logs import quote_output
 from swarmproof.runtime.errors import TargetError
 from swarmproof.runtime.guard import Guard
 from swarmproof.runtime.process import ChildProcess
+from swarmproof.targets._shell import expand_for_shell
 from swarmproof.targets.base import Member
 
 COMMAND: Final = "command"
@@ -25,10 +26,12 @@ COMMAND: Final = "command"
 ENDS_WITHIN_S: Final = 60.0
 #: An effect may show late, as that of a full disk.
 EFFECT_WITHIN_S: Final = 30.0
+#: A process that ends this soon after a command was ended by it, even if the fault does not name it.
+DIES_WITHIN_S: Final = 2.0
 CHECK_AGAIN_S: Final = 0.1
 LOOK_AGAIN_S: Final = 0.01
 # The shell stays after the command has ended, and with it what that has left in the background.
-_AND_STAY: Final = 'sh -c "$1"; echo "$?" > "$2"; while :; do sleep 3600; done'
+_AND_STAY: Final = 'sh -c "$1"; echo "$?" > "$2"; exec sleep 2000000000'
 
 
 class CommandFailed(TargetError):
@@ -83,6 +86,8 @@ def read_command(text: str) -> str:
     """Errors: ValueError."""
     if not text.strip():
         raise ValueError("it is empty")
+    if "\0" in text:
+        raise ValueError("it contains a NUL character")
     return text
 
 
@@ -103,14 +108,17 @@ class UserCommand(Fault):
 
     def inject(self, injection: Injection) -> None:
         commands, name = _commands(injection), f"fault-{injection.owner}"
-        heal = injection.options.get("heal")
+        targets = {target.name: target for target in injection.targets}
+        # All at once, so that `heal` means the same leader as `command`.
+        texts = {key: expand_for_shell(text, targets) for key, text in injection.options.items()}
+        injection.memory["texts"], heal = texts, texts.get("heal")
         if heal is not None:
             commands.guard.run_when_killed(heal, commands.folder)
         injection.memory["began"] = True
-        injection.memory["left"] = commands.begin(name, injection.options["command"], injection.is_abandoned)
+        injection.memory["left"] = commands.begin(name, texts["command"], injection.is_abandoned)
 
     def evidence(self, injection: Injection) -> Sequence[str | None]:
-        check = injection.options.get("check")
+        check = injection.memory["texts"].get("check")
         if check is None:
             injection.memory["unseen_effect"] = True
             return ["effect not verified: the fault has no check"]
@@ -126,14 +134,32 @@ class UserCommand(Fault):
     def unseen(self, injection: Injection, seen: Sequence[str | None]) -> str:
         return f"{injection.target}: {injection.memory.get('unseen', 'its check did not run')}"
 
+    def follow(self, injection: Injection) -> None:
+        """A one-off command is over when its processes have exited, unless it has taken down one of the run's."""
+        if "heal" in injection.options or injection.heal_after_s is not None:
+            return
+        shell: ChildProcess = injection.memory["left"]
+        while len(shell.pids()) > 1:
+            if injection.healing.wait(CHECK_AGAIN_S):
+                return
+        over_ns = time.monotonic_ns()
+        if any(target.members for target in injection.targets):
+            injection.healing.wait(DIES_WITHIN_S)
+        if injection.exited:
+            while any(member.process.pid is None for member in tuple(injection.exited)):
+                if injection.healing.wait(CHECK_AGAIN_S):
+                    return
+            over_ns = time.monotonic_ns()
+        injection._over_ns = over_ns
+        injection.report("the command has finished")
+
     def end(self, injection: Injection) -> str:
         left: ChildProcess | None = injection.memory.get("left")
         if left is not None:
             left.kill()
-        heal = injection.options.get("heal")
-        if heal is None or not injection.memory.get("began"):
+        if "heal" not in injection.options or not injection.memory.get("began"):
             return ""
-        commands = _commands(injection)
+        commands, heal = _commands(injection), injection.memory["texts"]["heal"]
         try:
             commands.run(f"fault-{injection.owner}-heal", heal, lambda: False, leaves=True)
         finally:

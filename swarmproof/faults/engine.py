@@ -112,7 +112,7 @@ class FaultEngine:
         it cannot be done now.
         """
         check_spec(spec)
-        refuse_command(spec.kind)
+        refuse_command(spec.kind, spec.options)
         check_live(spec, self._targets, self._link_control, self._wiring)
         number = next(self._live_ids)
         record = FaultRecord(number, spec.kind, spec.target, requested_ns=time.monotonic_ns(), how=spec.how)

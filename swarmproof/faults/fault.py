@@ -17,6 +17,7 @@ from swarmproof.faults.options import Option
 from swarmproof.faults.selection import Choice
 from swarmproof.network.links import CLIENTS, PEERS, Network
 from swarmproof.protocols.kv import GET, KvRequest
+from swarmproof.records._deploys import Deploy
 from swarmproof.stores import systems
 from swarmproof.targets.base import Member, Target
 from swarmproof.targets.cluster import ClusterMember
@@ -82,6 +83,10 @@ class Injection:
     #: When it was fully applied, if its evidence comes only with later traffic. Its duration counts from then.
     in_force_ns: int | None = None
     _has_begun: bool = field(default=False, init=False)
+    #: When it was over, if it has ended by itself.
+    _over_ns: int | None = field(default=None, init=False)
+    #: For its record, from `before_injection` on.
+    _deploy: Deploy | None = field(default=None, init=False)
 
     @property
     def nodes(self) -> Sequence[Member]:
@@ -156,6 +161,8 @@ class Fault:
     recipes: Sequence[Recipe] | None = None
     # Whether an interrupted run waits for `end` before it stops the targets, since that may not undo the fault.
     _heals_before_shutdown = False
+    # Whether it accepts the options of `_deploy_options`.
+    _deploys = False
 
     def __init_subclass__(cls) -> None:
         cls.recipes = vars(cls).get("recipes")

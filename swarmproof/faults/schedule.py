@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from swarmproof.faults._deploy_options import check_options, needs_plan, shown_value, version_of
 from swarmproof.faults.catalogue import CATALOGUE, TARGET_FORMS
 from swarmproof.faults.commands import COMMAND
 from swarmproof.faults.fault import CLIENT_LINKS, MEMBER_TARGETS, PEER_LINKS
@@ -20,6 +21,7 @@ from swarmproof.network.proxy.toxics import ToxicMistake
 from swarmproof.network.proxy.toxics._http import EXAMPLES, REPLACE, STATUS, split_http
 from swarmproof.records.periods import parse_duration_s, parse_period_s, show_s
 from swarmproof.registry import PluginError
+from swarmproof.targets._rollouts import Version
 
 # A period of 1 ms over a day is a mistake, not a plan.
 MAX_SCHEDULED = 10_000
@@ -69,6 +71,12 @@ class FaultSpec:
         return dict(self.options).get(FROM.name) if FROM in CATALOGUE[self.kind].accepts else None
 
     @property
+    def _version(self) -> Version | None:
+        """What it deploys; None unless it is a restart with a change or a migration."""
+        version = version_of(dict(self.options)) if CATALOGUE[self.kind]._deploys else None
+        return version if version and (version.changes or version.migration) else None
+
+    @property
     def selection(self) -> str:
         """The target as a selector: `all of db` for `db`, if the kind applies to a whole service."""
         selector, service = split_target(self.target)
@@ -87,7 +95,9 @@ class FaultSpec:
         """`latency=50ms slicer=64`: toxics and options; "" for most kinds."""
         if self.kind == COMMAND:
             return f"`{dict(self.options)['command']}`"
-        return " ".join([*self.toxics, *(f"{name}={value}" for name, value in self.options)])
+        accepted = {option.name: option for option in CATALOGUE[self.kind].accepts} if self.options else {}
+        shown = [f"{name}={shown_value(accepted.get(name), value)}" for name, value in self.options]
+        return " ".join([*self.toxics, *shown])
 
     @property
     def condition(self) -> str:
@@ -118,10 +128,11 @@ class ScheduledFault(NamedTuple):
 
 
 def canonical(kind: str, target: str) -> tuple[str, str]:
-    """The registered kind and its target, for the spellings `rolling-term app` and `kill child of app`."""
+    """The registered kind and its target, for the spellings such as `rollout app` and `kill child of app`."""
     if kind == "kill" and (child := _CHILD_OF.fullmatch(target)):
         return "kill-child", child[1]
-    return {"rolling-term": "rolling-restart", "stop": "term", "delete": "term"}.get(kind, kind), target
+    spellings = {"rolling-term": "rolling-restart", "rollout": "rolling-restart", "stop": "term", "delete": "term"}
+    return spellings.get(kind, kind), target
 
 
 def check_kind(kind: str) -> str:
@@ -135,10 +146,13 @@ def check_kind(kind: str) -> str:
     return kind
 
 
-def refuse_command(kind: str) -> None:
+def refuse_command(kind: str, options: Sequence[tuple[str, str]] = ()) -> None:
     """Whoever may ask for faults may not run commands for that. Errors: FaultMistake."""
     if kind == COMMAND:
         raise FaultMistake("the fault `command` requires a [[fault]] table in a plan file")
+    for option in CATALOGUE[kind].accepts if options else ():
+        if needs_plan(option) and option.name in dict(options):
+            raise FaultMistake(f"`{option.name}` of {kind} requires a [[fault]] table in a plan file")
 
 
 def parse_fault(text: str) -> FaultSpec:
@@ -157,6 +171,7 @@ def parse_fault(text: str) -> FaultSpec:
     refuse_command(check_kind(kind))
     clauses = _clauses(rest.split())
     words, toxics, links, options = _arguments(kind, clauses.pop("target"))
+    refuse_command(kind, options)
     target = " ".join(words)
     if not target:
         raise FaultMistake(f"{text!r} names no target; it can be {TARGET_FORMS}")
@@ -264,6 +279,11 @@ def check_spec(spec: FaultSpec) -> None:
     for option in fault.accepts:
         if option.required and option.name not in dict(spec.options):
             raise FaultMistake(f"{spec.kind} needs {option.name}, such as {option.name}={option.example}")
+    if fault._deploys:
+        try:
+            check_options(dict(spec.options), is_repeated=spec.every_s is not None and spec.count != 1)
+        except ValueError as error:
+            raise FaultMistake(f"{spec.kind} {spec.target}: {error}") from error
 
 
 def option_of(kind: str, name: str) -> Option[object]:
@@ -278,7 +298,9 @@ def option_of(kind: str, name: str) -> Option[object]:
         raise FaultMistake(f"{name} belongs in the list of toxics, as in toxics = [{example}]")
     if name not in options:
         allowed = ", ".join(f"{option.name}={option.example}" for option in options.values()) or "none"
-        raise FaultMistake(f"{kind} has no option {name!r}; its options are: {allowed}")
+        is_deploy = kind in ("kill", "term", "rolling-kill") and name in ("command", "env", "image", "migrate")
+        hint = "; `restart` and `rolling-restart` deploy a new version" if is_deploy else ""
+        raise FaultMistake(f"{kind} has no option {name!r}; its options are: {allowed}{hint}")
     return options[name]
 
 

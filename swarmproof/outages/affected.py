@@ -36,7 +36,7 @@ class _Target(NamedTuple):
     is_cluster: bool
     #: Whether it may be in use: a target depends on it, `[load] env` refers to it, or the plan fixes its ports.
     is_shared: bool
-    has_dependencies: bool
+    dependencies: Sequence[str]
     #: The first word of its clients' operation names; "" if unknown, as for a command.
     protocol: str
 
@@ -67,6 +67,13 @@ class Clients:
     def is_behind_a_service(self, fault: FaultRecord) -> bool:
         """Whether the users address another target, and so reach what it hit only through that."""
         return bool(self._addressed) and not any(target in self._addressed for target in self._hit_by(fault))
+
+    def _is_on_the_way(self, fault: FaultRecord) -> bool:
+        """Whether the users address what it hit, or a target that depends on that, directly or through others."""
+        names = {target.name for target in self._addressed}
+        for _ in self._targets:
+            names |= {name for target in self._targets if target.name in names for name in target.dependencies}
+        return any(target.name in names for target in self._hit_by(fault))
 
     def misses(self, fault: FaultRecord) -> bool:
         """Whether it hit only clusters that neither the users nor another target use."""
@@ -101,7 +108,7 @@ class Clients:
         if loaded := self._loaded:
             # One address for all users. Anything may be behind an application; our own servers call nobody.
             is_used = target in loaded or any(
-                other.kind == COMMAND or other.has_dependencies for other in (target, *loaded)
+                other.kind == COMMAND or other.dependencies for other in (target, *loaded)
             )
             return self._names if is_used else ()
         others = [other for other in self._targets if other is not target and not self._is_unused(other)]
@@ -127,7 +134,7 @@ def _targets_in(info: RunInfo) -> list[_Target]:
             protocol=_protocol(target),
             is_cluster=target.cluster,
             is_shared=target.name in shared or target.in_load_env,
-            has_dependencies=bool(target.depends_on),
+            dependencies=target.depends_on,
         )
         for target in info.targets
     ]

@@ -25,7 +25,7 @@ __all__ = ["IN_TURN", "RECOVERY_BOUND_S", "ROLLING", "Impact", "Outage", "State"
 
 #: The kinds of fault that take several nodes down in turn.
 ROLLING: Final = "rolling-kill"
-IN_TURN: Final = (ROLLING, "rolling-restart")
+IN_TURN: Final = (ROLLING, "rolling-restart", "restart")
 
 _SLOWING_KINDS: Final = frozenset({"slow-fsync", "cpu-limit"})
 _SLOWING_TOXICS: Final = frozenset({"latency", "jitter", "bandwidth", "slicer"})

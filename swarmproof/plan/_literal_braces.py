@@ -23,6 +23,12 @@ def is_for_program(kind: object, key: object, text: str) -> bool:
     return kind == "command" and (key in ("command", "env") or (key == "ready" and text.startswith("log:")))
 
 
+def is_script_variable(name: str, text: str) -> bool:
+    """Whether an inline script in `text` defines this name, so that `{name.url}` is part of that script."""
+    word = re.escape(name)
+    return bool(re.search(rf"(?<![\w.?&-]){word} *=(?!=|['\"]?\{{{word}\.)|\b(?:as|for|import|lambda) +{word}\b", text))
+
+
 def doubts(text: str, fields: Mapping[str, Collection[str]]) -> Iterator[tuple[str, str]]:
     """(braces, warning) for those in `text` that may be a mistake. `fields`: those of each target."""
     keys = dict.fromkeys(keys_in(text))

@@ -6,7 +6,7 @@ from typing import Final
 
 from swarmproof.faults._applicability import check_applicable
 from swarmproof.faults._needs import ResolvedFault, TargetProfile, Wiring, resolve_fault
-from swarmproof.faults.schedule import FaultSpec
+from swarmproof.faults.schedule import FaultMistake, FaultSpec
 from swarmproof.plan.fault_table import FaultTable
 from swarmproof.plan.routes import routes_of
 from swarmproof.targets.disks import STRICT
@@ -58,7 +58,14 @@ class Aims:
 
     def check(self, fault: FaultTable) -> None:
         """Raise FaultMistake if the fault selects nothing, or its targets do not support it."""
-        check_applicable(self._resolve(fault.spec()), self._profiles)
+        spec = fault.spec()
+        check_applicable(self._resolve(spec), self._profiles)
+        if version := spec._version:
+            try:
+                for table in self.hit_by(fault):
+                    table._check_version(version)
+            except ValueError as error:
+                raise FaultMistake(f"{spec.kind} {spec.target}: {error}") from error
 
     def hit_by(self, fault: FaultTable) -> Sequence[TargetTable]:
         """The targets that the fault selects; none if its `target` is only a label, as for a `command` fault."""

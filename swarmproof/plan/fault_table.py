@@ -85,6 +85,11 @@ class FaultTable(BaseModel):
         self.spec()
         return self
 
+    def _templates(self) -> list[tuple[str, str]]:
+        """(key, text) for each text that may contain references."""
+        spec = self.spec()
+        return list(spec.options) if spec.kind == COMMAND else spec._version.texts() if spec._version else []
+
     def spec(self) -> FaultSpec:
         given = (self.model_extra or {}).items()
         return fault_spec(

@@ -3,7 +3,7 @@
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from graphlib import CycleError, TopologicalSorter
 
-from swarmproof.plan._literal_braces import choices, doubts, is_for_program
+from swarmproof.plan._literal_braces import choices, doubts, is_for_program, is_script_variable
 from swarmproof.plan.errors import Place, PlacedError
 from swarmproof.targets.references import (
     _ADDRESS_FIELDS,
@@ -70,6 +70,8 @@ class Graph:
         found = references_in(text, self._fields)
         if place[0] == "target" and is_for_program([*self._tables.values()][int(place[1])].kind, place[2], text):
             found = [reference for reference in found if self._is_meant(*reference)]
+        if place[0] == "fault":
+            found = [one for one in found if one.target in self._fields or not is_script_variable(one.target, text)]
         for reference in found:
             if reason := self._why_unknown(*reference):
                 message = f"unknown reference {reference}: {reason} (write {{{reference}}} for the literal text)"

@@ -21,6 +21,7 @@ from pydantic import (
 )
 
 from swarmproof.faults._needs import ResolvedFault
+from swarmproof.faults.commands import COMMAND
 from swarmproof.faults.schedule import FaultMistake, FaultSpec
 from swarmproof.judge._rules import parse_tolerance
 from swarmproof.judge._tolerance_subjects import OF_SERVICES, unknown_subjects
@@ -198,6 +199,9 @@ class Plan(BaseModel):
         graph = self._services.graph
         for variable, text in self.load.env.items():
             graph.references(text, ("load", "env", variable))
+        for number, fault in enumerate(self.fault):
+            for key, text in fault._templates():
+                graph.references(text, ("fault", number, key))
         return graph.references(self.load.host or "", ("load", "host"))
 
     def _check_tolerances(self) -> None:
@@ -216,12 +220,17 @@ class Plan(BaseModel):
             for number, table in enumerate(self.target)
         ]
         for number, fault in enumerate(self.fault):
-            commands += [(("fault", number), fault.kind, text) for _, text in fault.spec().options]
+            spec = fault.spec()
+            if version := spec._version:
+                texts = [*map(" ".join, (version.command, *version.migration)), *version.env.values()]
+            else:
+                texts = [text for _, text in spec.options]
+            commands += [(("fault", number), fault.kind, text) for text in texts]
         for place, kind, text in commands:
             try:
                 for table in self.target:
                     table.check_command(text, kind)
-                    if place[0] == "fault" or _needs_privileges(text):
+                    if (place[0], kind) == ("fault", COMMAND) or _needs_privileges(text):
                         table._check_unrouted(text)
             except ValueError as error:
                 raise PlacedError(str(error), place) from error

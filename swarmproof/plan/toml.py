@@ -16,7 +16,8 @@ MAX_WORD_CHARS: Final = 200
 #: Of a text that is parsed further, such as a rate or a threshold. Those in _PASSED_ON have no limit of their own.
 MAX_TEXT_CHARS: Final = 2_000
 _PASSED_ON: Final = frozenset(
-    {"title", "host", "command", "before", "init", "leader", "check", "heal", "arguments", "env", "options", "settings"}
+    {"title", "host", "command", "before", "init", "leader", "check", "heal", "migrate"}
+    | {"arguments", "env", "options", "settings"}
 )
 MAX_TABLES: Final = {"target": 256, "fault": 1_000}
 

@@ -14,13 +14,14 @@ from typing import Any, Final
 from swarmproof.plan._literal_braces import is_for_program, protect_script_variables
 from swarmproof.plan.errors import Place, PlacedError, PlanError
 from swarmproof.redaction import redact_data, remember
+from swarmproof.targets._shell import SHELL_PART
 from swarmproof.targets.command_lines import split_commands
 
 _REFERENCE: Final = re.compile(
     r"\{(?P<literal>\{env\.\w+\})\}|(?<!\$)\{env\.(?:(?P<name>[A-Za-z_]\w*)\}|(?P<malformed>[^{}\s'\"]{0,200})\})?",
     re.ASCII,
 )
-_SHELL_PART: Final = re.compile(r"""'[^']*'|"(?:[^"\\]|\\.)*+"|(?:[^'"\\]|\\.)++|.+""", re.DOTALL)
+_COMMAND_LISTS: Final = (("target", "before"), ("target", "init"), ("fault", "migrate"))
 #: Stands for a variable's value, to find out what that would be used as.
 _SAMPLE: Final = "samplevalue"
 _ADDRESS_NAME: Final = r"(?i:(?<![a-z])(?:host|hostname|hosts|url|urls|uri|dsn|addr|address|endpoint)(?![a-z]))"
@@ -45,12 +46,12 @@ class _Expansion:
         self.result = {key: self.expand(value, (key,)) for key, value in values.items()}
 
     def expand(self, value: Any, place: Place) -> Any:
-        if place[::2] in (("target", "before"), ("target", "init")) and len(place) == 3:  # split first, as below
+        if place[::2] in _COMMAND_LISTS and len(place) == 3:  # split first, as below
             try:
                 value = split_commands(value)
             except ValueError as error:
                 raise self._error(place, "", f"{place[2]}: {error}") from error
-        if place[::2] == ("target", "command") and len(place) == 3:
+        if is_command_line := self._is_command_line(place):
             value = self._with_script_variables(value, place)
         if isinstance(value, dict):
             return {key: self.expand(item, (*place, key)) for key, item in value.items()}
@@ -59,11 +60,11 @@ class _Expansion:
         if not isinstance(value, str) or "{env." not in value:
             return value
         match place:
-            case ("fault", _, "command" | "check" | "heal"):
-                return _SHELL_PART.sub(lambda part: self._for_shell(part[0], place), value)
+            case ("fault", _, "command" | "check" | "heal") if not is_command_line:
+                return SHELL_PART.sub(lambda part: self._for_shell(part[0], place), value)
             case ("target", _, "leader") if not value.startswith("log:"):
-                return _SHELL_PART.sub(lambda part: self._for_shell(part[0], place), value)
-            case ("target", _, "command"):  # split first: a value with spaces or quotes stays one argument
+                return SHELL_PART.sub(lambda part: self._for_shell(part[0], place), value)
+            case _ if is_command_line:  # split first: a value with spaces or quotes stays one argument
                 try:
                     return self.expand(shlex.split(value), place)
                 except ValueError as error:
@@ -74,6 +75,15 @@ class _Expansion:
             return found[0] if replacement is None else replacement
 
         return _REFERENCE.sub(replace, value)
+
+    def _is_command_line(self, place: Place) -> bool:
+        """Whether it is the command of a target, or of its new version. No shell runs those."""
+        match place:
+            case ("target", _, "command"):
+                return True
+            case ("fault", int(), "command"):
+                return bool(self._at(place[:2]).get("kind") != "command")
+        return False
 
     def _with_script_variables(self, command: Any, place: Place) -> Any:
         with suppress(ValueError):  # unbalanced quotes are reported later

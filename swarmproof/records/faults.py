@@ -5,6 +5,7 @@ from dataclasses import asdict, dataclass, field, fields
 from typing import Any, Final, NamedTuple
 
 from swarmproof.records._appending import append_text
+from swarmproof.records._deploys import Deploy
 from swarmproof.records._salvage import parsed_lines
 from swarmproof.records.run_directory import FAULTS_JSONL, RunDirectory
 from swarmproof.redaction import redact_data
@@ -26,6 +27,7 @@ class FaultRecord:
     ``figures`` holds seconds by name: ``detection_s``, ``new_leader_s``, ``first_ack_s``, ``recovery_s`` ...
     ``not_recovered`` lists the request names that were not seen to work again, once the run is over.
     ``is_deadly`` is true for a kind that ends a node, which may lose recent writes; older runs do not record it.
+    ``deploy`` is stored only for a restart with a new version or a migration, and for a controller's rollout.
     """
 
     id: int
@@ -47,6 +49,7 @@ class FaultRecord:
     was_checked: bool = True
     not_recovered: list[str] = field(default_factory=list)
     is_deadly: bool = False
+    deploy: Deploy | None = None
 
 
 class FaultPeriod(NamedTuple):
@@ -87,7 +90,8 @@ class _InjectedStatus(NamedTuple):
 
 def append_fault(run: RunDirectory, record: FaultRecord) -> None:
     """Add the present state of a fault; the last line of an id holds."""
-    append_text(run.file(FAULTS_JSONL), json.dumps(redact_data(asdict(record))) + "\n")
+    values = {key: value for key, value in asdict(record).items() if key != "deploy" or value}
+    append_text(run.file(FAULTS_JSONL), json.dumps(redact_data(values)) + "\n")
 
 
 def read_faults(run: RunDirectory) -> list[FaultRecord]:
@@ -101,6 +105,7 @@ def _record_in(line: str) -> FaultRecord | None:
     try:
         values = redact_data(json.loads(line))
         record = FaultRecord(**{item.name: values[item.name] for item in fields(FaultRecord) if item.name in values})
+        record.deploy = None if record.deploy is None else Deploy.from_json(record.deploy)
     except (ValueError, TypeError, KeyError, RecursionError):
         return None
     texts = (record.kind, record.target, record.chosen, record.why, record.observed, record.error, record.how)

@@ -7,6 +7,7 @@ from rich.text import Text
 
 from swarmproof.records.faults import FaultRecord
 from swarmproof.records.run_directory import REPORT_HTML, RunDirectory
+from swarmproof.report._deploys import deploy_lines
 from swarmproof.report._metrics import metric_lines
 from swarmproof.report.breakers import breaker_lines
 from swarmproof.report.contents import Contents, read_contents
@@ -32,7 +33,8 @@ from swarmproof.report.wording import encodable, fault_summary
 
 #: What stands before lines that are not of the table.
 _LABELS = frozenset(
-    ("verdict", "failed", "fault", "breaker", "report", "because", "detail", "clients", "lost", "note", "reply")
+    {"verdict", "failed", "fault", "deploy", "breaker", "report"}
+    | {"because", "detail", "clients", "lost", "note", "reply"}
 )
 
 
@@ -69,7 +71,7 @@ def report_lines(contents: Contents, *, with_races: bool = True, with_metrics: b
     if with_metrics and (metrics := metric_lines(contents.latency.metrics)):
         lines += [("bold", metrics[0]), *(("", text) for text in metrics[1:]), ("", "")]
     lines += failed_lines(contents.failures)
-    lines += [_fault(contents, fault) for fault in contents.faults]
+    lines += [line for fault in contents.faults for line in _fault(contents, fault)]
     lines += outage_lines({name: spread.to_json() for name, spread in contents.info.recovery.items()})
     lines += [("", labelled("breaker", text)) for text in breaker_lines(contents.breakers, contents.start_ns)]
     lines += [("", labelled("ledger", text)) for text in ledger_lines(contents.verdict)]
@@ -83,9 +85,10 @@ def report_lines(contents: Contents, *, with_races: bool = True, with_metrics: b
     return [(style, printable(encodable(text))) for style, text in lines]
 
 
-def _fault(contents: Contents, fault: FaultRecord) -> Line:
+def _fault(contents: Contents, fault: FaultRecord) -> list[Line]:
     style = "" if fault.took_effect else "yellow"
-    return style, labelled("fault", fault_summary(contents, fault))
+    deploy = [("", labelled("deploy", text)) for text in deploy_lines(contents, fault)]
+    return [(style, labelled("fault", fault_summary(contents, fault))), *deploy]
 
 
 def _verdict(contents: Contents, *, with_races: bool) -> list[Line]:

@@ -15,6 +15,7 @@ from swarmproof.records._resource_notes import RACE_KINDS, UNTRIED_RACE
 from swarmproof.records._run_info import Machine
 from swarmproof.records.ledgers import LEDGER
 from swarmproof.records.run_directory import REPORT_HTML, RunDirectory, write_atomically
+from swarmproof.report._deploys import side_by_side_bands
 from swarmproof.report._metrics import metric_series, metric_table
 from swarmproof.report._races import RACE_COLUMNS, race_of, races_of
 from swarmproof.report.comparing import start_time
@@ -60,6 +61,7 @@ def render_html(contents: Contents) -> str:
         "rate_counts": contents.info.load.rate_counts,
         "curves": percentile_curves(contents),
         "faults": fault_bands(contents),
+        "side_by_side": side_by_side_bands(contents),
         "unplanned": joined((row["from_s"], row["to_s"]) for row in _unplanned_outages(contents)),
         "ledgers": ledger_marks(contents.verdict),
         "leaders": leader_ribbon(contents),

@@ -8,6 +8,7 @@ from typing import Any, Final
 from swarmproof.judge.checks._outages import EVIDENCE
 from swarmproof.outages.recovery import SECONDS, WORDS, bound_of
 from swarmproof.records.faults import FaultRecord
+from swarmproof.report._deploys import deploy_lines, deploy_timeline
 from swarmproof.report.contents import Contents
 from swarmproof.report.json_values import is_number, mapping, objects
 from swarmproof.report.numbers import count, duration
@@ -39,9 +40,9 @@ def faults_section(contents: Contents) -> str:
     if not contents.faults:
         return ""
     faults = [(fault, fault_summary(contents, fault), _healed(contents, fault)) for fault in contents.faults]
-    return render(
-        "faults.html", faults=faults, requests=_requests(contents), outages=_outages(contents), spread=_spread(contents)
-    )
+    deploys = {one.id: (deploy_lines(contents, one), deploy_timeline(contents, one)) for one in contents.faults}
+    tables = {"requests": _requests(contents), "outages": _outages(contents), "spread": _spread(contents)}
+    return render("faults.html", faults=faults, deploys=deploys, **tables)
 
 
 def _unplanned_outages(contents: Contents) -> list[dict[str, Any]]:

@@ -25,6 +25,7 @@ _HAPPENED = {
     "kill-election": "{who} killed during an election",
     "rolling-kill": "{who} killed in sequence",
     "rolling-restart": "rolling restart of {who}",
+    "restart": "restart of {who}",
     "signal": "{who} signalled",
     "kill-child": "a child process of {who} killed",
     "term": "{who} terminated",
@@ -70,12 +71,12 @@ def what_happened(fault: FaultRecord, at_s: float) -> str:
     chosen = node(fault.chosen) or fault.target or "target"
     leader = fault.target == "leader" or (bool(fault.chosen) and node(fault.before.get("leader")) == chosen)
     who = f"leader {chosen}" if leader and chosen != "leader" else chosen
-    if "from=" in fault.how and fault.kind != "command" and fault.target != chosen:
+    if "from=" in fault.how and fault.kind != "command" and not fault.deploy and fault.target != chosen:
         who = f"{fault.target} ({chosen})"
     known = _HAPPENED.get(fault.kind)
     if known is None or not fault.took_effect or ("{how}" in known and not fault.how):
         return f"{fault.kind} of {who} at {at_s:.1f} s"
-    if "{how}" not in known and re.search(r"\b(from|signal)=", fault.how):
+    if "{how}" not in known and re.search(r"\b(from|signal|command|env|image|migrate)=", fault.how):
         known += " with {how}"
     cut_s = fault.figures.get("cut_s")
     if cut_s is not None:
@@ -105,7 +106,7 @@ def what_came_of_it(fault: FaultRecord) -> list[str]:
     if says_all and new_leader_s is None and away_s is not None:  # what was seen of the others has it
         parts.insert(0, f"restarted after {away_s:.2f} s{_when_ready(fault)}")
     seen = effect_of(fault)
-    if seen and not (parts and says_all):
+    if seen and not (parts and says_all) and not fault.deploy:  # a deploy has lines of its own
         parts.insert(0, seen)
     if (exit_s := fault.figures.get("exit_s")) is not None:
         parts.insert(0, f"exited after {exit_s:.2f} s")

@@ -6,6 +6,7 @@ The first Ctrl-C ends the load early and still gives a verdict; a second one, SI
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from swarmproof.faults._deployment import prepare_deploys
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.redaction._logs import set_logs_private
 from swarmproof.report.contents import Contents
@@ -82,6 +83,7 @@ def _start(request: RunRequest, resolved: ResolvedPlan, printer: Printer) -> Ite
         if request.on_start:
             request.on_start(directory)
         supervisor.start(needs_control=request.web, launch=launch)
+        prepare_deploys([one.spec for one in resolved.schedule], supervisor.targets, supervisor._commands)
         printer.say("")
         if supervisor.targets and not request.quiet:
             printer.table(targets_table(supervisor.rows()))

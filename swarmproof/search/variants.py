@@ -87,9 +87,17 @@ class BasePlan:
         values["load"] |= {"run_time": f"{run_time_s}s", **load}
         kept = [(one.left, one.right) for one in self.plan._limits if faults or not one.needs_a_fault]
         thresholds = _as_written(_table(kept))
-        values |= {"title": title, "fault": list(map(table_of, faults)) or None, "thresholds": thresholds or None}
+        values |= {"title": title, "fault": list(map(self._table_of, faults)) or None, "thresholds": thresholds or None}
         without_none: Values = as_json(values, "plan")
         return without_none
+
+    def _table_of(self, spec: FaultSpec) -> Values:
+        """A deploy of the plan keeps its options as they were written, with their tables and `{env.NAME}`."""
+        table = table_of(spec)
+        for own, written in zip(self.plan.faults(), self.values.get("fault", ()), strict=False):
+            if spec._version and own.options == spec.options:
+                return table | {name: written[name] for name, _ in spec.options}
+        return table
 
 
 def dump(plan: Plan) -> Values:

@@ -22,6 +22,7 @@ from swarmproof.runtime.node import Node, NodeSpec, Runtime
 from swarmproof.runtime.process import ChildProcess, LocalRuntime
 from swarmproof.stores.advice import Advice
 from swarmproof.stores.systems import CLOCK, SYSTEMS
+from swarmproof.targets._rollouts import Rollout, Site, Version
 from swarmproof.targets.clocks import NodeClock
 from swarmproof.targets.disks import Names, remove_disks
 from swarmproof.targets.references import Referable
@@ -258,6 +259,10 @@ class Target(ABC):
         It first waits until they are healthy, up to `deadline` on the monotonic clock. Errors: TargetError.
         """
         return ()
+
+    def _rollout(self, members: Sequence[Member], version: Version, site: Site) -> Rollout | None:
+        """How a restart gives these members that version. None: they can only be restarted as they are."""
+        return None
 
     def cancel_start(self) -> None:  # noqa: B027  optional
         """Called from another thread: end what `start` waits for, other than its members."""

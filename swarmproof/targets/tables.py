@@ -22,6 +22,7 @@ from swarmproof.records.periods import parse_duration_s
 from swarmproof.registry import PluginError, load_class
 from swarmproof.runtime._home import with_home
 from swarmproof.stores.systems import PEER_LINKS, SYSTEMS
+from swarmproof.targets._rollouts import Version
 from swarmproof.targets.base import Context, Target, _FaultUse
 from swarmproof.targets.cluster import node_names
 from swarmproof.targets.disks import JOURNAL, Names
@@ -104,6 +105,13 @@ class TargetTableBase(BaseModel):
     def _preflight(self, faults: Sequence[_FaultUse]) -> list[str]:
         """Check that the plan may run, changing nothing, and return what it will touch. Errors: TargetError."""
         return []
+
+    def _check_version(self, version: Version) -> None:
+        """Errors: ValueError if a restart cannot deploy this version, which has a change or a migration."""
+        raise ValueError(
+            f"`{[*version.changes, 'migrate'][0]}` does not apply to a target of kind {self.kind}; "
+            "only your own commands, compose services and Kubernetes workloads can be deployed"
+        )
 
     def _early_environment(self) -> dict[str, str]:
         """Variables that keep a locustfile from the user's real system before the run exists. Errors: TargetError."""

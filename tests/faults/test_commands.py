@@ -2,6 +2,7 @@
 
 import os
 import signal
+import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator
@@ -18,6 +19,10 @@ from swarmproof.plan.schema import parse_plan
 from swarmproof.records.faults import FaultRecord, read_faults
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.runtime.guard import Guard
+from swarmproof.targets._shell import expand_for_shell
+from swarmproof.targets.references import Fields
+from tests.faults.deploy_runs import Run
+from tests.faults.test_deploys import plan
 from tests.leftovers import swarmproof
 from tests.processes import Process, ServerProcess, wait_until
 from tests.verdicts import assert_exit
@@ -131,6 +136,57 @@ def test_a_command_stands_in_a_plan_and_nowhere_else() -> None:
 def test_a_mistake_is_a_sentence(keys: str, words: str) -> None:
     with pytest.raises(PlanError, match=words):
         parse_plan(f'{LOAD}[[fault]]\nat = "1s"\n{keys}\n', "plan")
+
+
+@pytest.mark.parametrize("form", ["<{db.url}>", '"<{db.url}>"', "'<{db.url}>'"])
+@pytest.mark.parametrize("value", ["http://a:1", "a b'c\"d $(echo e) `echo f` $HOME \\ * ;&|"])
+def test_a_reference_reaches_the_program_unchanged(form: str, value: str) -> None:
+    text = f"printf %s {form.replace('<', '[').replace('>', ']')}"
+    command = expand_for_shell(text, {"db": Fields({"url": value})})
+    assert subprocess.run(["sh", "-c", command], capture_output=True, text=True, check=True).stdout == f"[{value}]"
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "echo ${HOME} ${app.url} {a,b} {} {port} {x:5} | awk '{print $1}'",
+        "docker inspect -f {{.State.Pid}} x; kubectl get -o jsonpath={.spec.host} x",
+        "python -c \"r = get(); print(f'{r.url}')\"",
+    ],
+)
+def test_other_braces_stay(command: str) -> None:
+    parse_plan(plan(f'command = """{command} """', kind="command"), "plan")
+    assert expand_for_shell(command, {"app": Fields({"url": "x"})}) == command
+
+
+@pytest.mark.parametrize("key", ["command", "check", "heal"])
+@pytest.mark.parametrize("text", ["curl {ap.url}", "curl {app1.ulr}", "web={web.url} x"])
+def test_an_unknown_reference_is_refused(key: str, text: str) -> None:
+    keys = {"command": "true", key: text}
+    with pytest.raises(PlanError, match="unknown reference"):
+        parse_plan(plan("\n".join(f'{name} = "{one}"' for name, one in keys.items()), kind="command"), "plan")
+
+
+def test_a_one_off_command_ends_with_what_it_left_in_the_background(tmp_path: Path) -> None:
+    keys = 'kind = "command"\nat = "0s"\ncommand = "(sleep 0.3; touch done) &"'
+    records: list[FaultRecord] = []
+    with Guard() as guard:
+        engine = FaultEngine([], seed=1, write=records.append, say=print, commands=Commands(guard, tmp_path, tmp_path))
+        engine.begin(build_schedule(parse_plan(f"{LOAD}[[fault]]\n{keys}", "plan").faults(), 1, 60.0), 0)
+        wait_until(lambda: records and records[-1].healed_ns, "the end of the command")
+        assert (tmp_path / "done").exists()
+        engine.end_load()
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(("how", "code"), [("add", 0), ("rename", 1)])
+def test_requests_after_a_one_off_command_are_checked(tmp_path: Path, how: str, code: int) -> None:
+    keys = f'''command = "{sys.executable} versioned_app.py migrate . {how}; echo {{app1.url}} > url"
+check = "grep -x '{{app1.url}}' url"'''
+    run = Run(tmp_path, plan(keys, kind="command", more="[evidence]\nrecovery_within_s = 2"))
+    assert run.code == code, run.output
+    assert (run.served[-1].status == 500) == bool(code)
+    assert (tmp_path / "url").read_text().split(":")[-1].strip() in {one.instance.split(":")[1] for one in run.served}
 
 
 SUPERVISOR = """

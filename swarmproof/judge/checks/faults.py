@@ -9,6 +9,7 @@ from typing import Any
 import numpy as np
 
 from swarmproof.judge.case import NS_PER_S, Case
+from swarmproof.judge.checks._deploys import coverage_of
 from swarmproof.judge.checks.liveness import recorded_types
 from swarmproof.judge.counterexamples.explain import moment_of
 from swarmproof.judge.history import Ints
@@ -60,6 +61,9 @@ def check(case: Case) -> Check:
     effective = 0
     for fault in faults:
         gap, detail = _judge(case, fault)
+        if deploy := coverage_of(case, fault):
+            gap, skipped = deploy.gap or gap, skipped + deploy.not_checked
+            detail["succeeded_after_rollout"] = deploy.succeeded
         effective += fault.took_effect
         details.append(detail)
         if gap:
@@ -70,6 +74,7 @@ def check(case: Case) -> Check:
             unhealed.append(Observation(FAILED_HEAL, fault.chosen or fault.target, text))
         if fault.took_effect and (unparsed := fault.figures.get(_HTTP_UNPARSED_BYTES)):
             skipped += (f"{plural(int(unparsed), 'byte')} that passed {_title(case, fault)}: they were not HTTP/1",)
+            unhealed += [] if deploy else [Observation(FAILED_HEAL, fault.chosen or fault.target, text)]
         if age_ms := detail.get("newest_write_age_ms"):
             age = lasting(age_ms * 1_000_000)
             skipped += (f"the loss of writes younger than {age} in {_title(case, fault)}: the users sent none",)

@@ -16,6 +16,12 @@ function faultMarks() {
     fillcolor: css("--band"), line: {width: 0}, layer: "below", ...more});
   const outage = ([from, to]) => band(from, to, {y0: 0.96, fillcolor: css("--invalid"), layer: "above"});
   data.unplanned.forEach(outage);
+  for (const [from, to] of data.side_by_side ?? []) {
+    band(from, to, {y0: 0.91, y1: 0.95, fillcolor: css("--unknown"), layer: "above"});
+    if (to - from > room / 2)
+      annotations.push({xref: "x", yref: "paper", x: (from + to) / 2, y: 0.91, yanchor: "top", text: "old and new",
+        showarrow: false, font: {size: 11, color: css("--unknown")}});
+  }
   for (const fault of data.faults) {
     const colour = fault.took_effect ? css("--orange") : css("--grey");
     shapes.push({type: "line", xref: "x", yref: "paper", x0: fault.from, x1: fault.from, y0: 0, y1: 1,

@@ -15,6 +15,7 @@ from swarmproof.systems.command.placeholders import instance_names, uses_own_por
 from swarmproof.systems.command.readiness import RUNNING, is_own_probe
 from swarmproof.systems.command.steps import STEP_WITHIN_S
 from swarmproof.systems.command.target import CommandTarget
+from swarmproof.targets._rollouts import Version
 from swarmproof.targets.base import Context, Target
 from swarmproof.targets.command_lines import _check_program, split_commands, split_words
 from swarmproof.targets.own_cluster import ELECTED_WITHIN_S, LeaderKey
@@ -153,6 +154,19 @@ class CommandTable(DataTable):
         if isinstance(self.leader, str | list):
             texts["leader"] = [self.leader] if isinstance(self.leader, str) else self.leader
         return [(key, text) for key, values in texts.items() for text in values]
+
+    def _check_version(self, version: Version) -> None:
+        if version.image or version.container:
+            key = "image" if version.image else "container"
+            raise ValueError(f"`{key}` does not apply to a command; give the new version's `command` or `env`")
+        texts = [text for _, text in version.texts()]
+        if "files" in keys_in(*texts) and not self.files:
+            raise ValueError(f"{self._name} has no `files`, so there is no {{files}}")
+        if self.nodes:
+            for key, text in version.texts():
+                check_patterns(key, text)
+            if added := port_keys(texts) - port_keys(self._inputs()) - {"port"}:
+                raise ValueError(f"{{{min(added)}}} is not one of the ports of {self._name}; use it in its `env` too")
 
     def read_files(self, folder: Path) -> None:
         if self.files and self._templates is None:

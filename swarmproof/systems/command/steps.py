@@ -1,20 +1,18 @@
 """Commands that run to completion while a target starts, such as a migration."""
 
-import shlex
 import threading
 import time
 from collections.abc import Sequence
 from typing import Final
 
-from swarmproof.redaction import redact_data
 from swarmproof.runtime.errors import TargetNotStarted
 from swarmproof.runtime.node import Node
 from swarmproof.runtime.process import describe_log
+from swarmproof.targets._rollouts import shown_command
 
 STEP_WITHIN_S: Final = 120.0
 _POLL_S: Final = 0.05
 _STOP_WITHIN_S: Final = 1.0
-_SHOWN_CHARS: Final = 80
 
 
 def run_steps(target: str, key: str, steps: Sequence[Node], within_s: float, cancelled: threading.Event) -> None:
@@ -35,7 +33,5 @@ def run_steps(target: str, key: str, steps: Sequence[Node], within_s: float, can
 
 
 def _failure(target: str, key: str, step: Node, reason: str) -> TargetNotStarted:
-    command = " ".join(shlex.join(redact_data(step.command)).split())
-    shown = command if len(command) <= _SHOWN_CHARS else f"{command[:_SHOWN_CHARS]}..."
-    log = describe_log(step.log_path, step.last_lines())
+    shown, log = shown_command(step.command), describe_log(step.log_path, step.last_lines())
     return TargetNotStarted(f"cannot start {target}: its `{key}` command ({shown}) {reason}; {log}")

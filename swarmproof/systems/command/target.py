@@ -16,12 +16,14 @@ from swarmproof.runtime.errors import TargetError, TargetNotStarted
 from swarmproof.runtime.node import Node, NodeSpec
 from swarmproof.runtime.own_python import path_with_own_scripts
 from swarmproof.runtime.ports import free_ports
+from swarmproof.systems.command._rollout import CommandRollout
 from swarmproof.systems.command.files import Template, private_folder, render
 from swarmproof.systems.command.member import CommandMember
 from swarmproof.systems.command.placeholders import Instance, data_folder, instance_names, passes_host, uses_own_port
 from swarmproof.systems.command.readiness import connects, is_own_probe, parse_ready
 from swarmproof.systems.command.steps import STEP_WITHIN_S, run_steps
-from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, Context, MemberRow, Target
+from swarmproof.targets._rollouts import Rollout, Site, Version
+from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, Context, Member, MemberRow, Target
 from swarmproof.targets.clocks import give_clocks, refuse_without_clocks
 from swarmproof.targets.command_lines import split_words
 from swarmproof.targets.disks import put_on_disks, settle_disks
@@ -143,6 +145,9 @@ class CommandTarget(Target):
             for one in self._instances:
                 if one.files:
                     self._around.guard.remove(one.files)
+
+    def _rollout(self, members: Sequence[Member], version: Version, site: Site) -> Rollout | None:
+        return CommandRollout(self, members, version, site) if version.changes or version.migration else None
 
     def _names(self, instances: int | None) -> list[str]:
         return instance_names(self.name, instances)

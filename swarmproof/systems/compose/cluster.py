@@ -11,10 +11,12 @@ from swarmproof.runtime.node import NodeSpec
 from swarmproof.runtime.own_python import path_with_own_scripts
 from swarmproof.systems.command.node_lists import NODES, OTHERS, expand_lists
 from swarmproof.systems.command.steps import run_steps
+from swarmproof.systems.compose._rollout import ComposeRollout
 from swarmproof.systems.compose._routing import PROJECT_VARIABLE
 from swarmproof.systems.compose.member import ContainerMember
 from swarmproof.systems.compose.stack import Stack
-from swarmproof.targets.base import LOOPBACK, Context, MemberRow
+from swarmproof.targets._rollouts import Rollout, Site, Version
+from swarmproof.targets.base import LOOPBACK, Context, Member, MemberRow
 from swarmproof.targets.own_cluster import OwnCluster, OwnMember
 from swarmproof.targets.references import Referable, expand
 
@@ -98,6 +100,9 @@ class ComposeCluster(OwnCluster):
             member.process.resume()
             member.process.signal(Signals.SIGKILL)
         super().stop()
+
+    def _rollout(self, members: Sequence[Member], version: Version, site: Site) -> Rollout:
+        return ComposeRollout(self.stack, members, version, site)
 
     def rows(self) -> list[MemberRow]:
         rows = zip(super().rows(), self._members, strict=True)

@@ -21,6 +21,7 @@ from swarmproof.systems.compose.definition import Definition, Service
 from swarmproof.systems.compose.isolation import differences
 from swarmproof.systems.compose.stack import Stack
 from swarmproof.systems.compose.target import ServiceTarget
+from swarmproof.targets._rollouts import Version
 from swarmproof.targets.base import Context, Target
 from swarmproof.targets.own_cluster import ELECTED_WITHIN_S, LeaderKey
 from swarmproof.targets.tables import Duration, Environment, PathText, Port, TargetTableBase
@@ -169,7 +170,7 @@ class ComposeTable(TargetTableBase):
         for address, name, inner in self.definition.real.addresses_in(command):
             raise ValueError(
                 f"this command would reach {name} of your real stack at {address}, since the ports of command faults "
-                f"and of sudo do not lead to the run; use a built-in fault, or {{{name}:{inner}}} in a target"
+                f"and of sudo do not lead to the run; use a built-in fault, or {{{name}:{inner}}}"
             )
 
     def _early_environment(self) -> dict[str, str]:
@@ -244,6 +245,16 @@ class ServiceTable(TargetTableBase):
             example = f"{{{self.member_names[0]}:{port}}}"
             raise ValueError(f"{name} has several containers; use a proxy in front of them, or one, such as {example}")
         service.use_port(port)
+
+    def _check_version(self, version: Version) -> None:
+        if version.container:
+            raise ValueError("`container` applies to Kubernetes; the fault's target names the service")
+        definition, name = self._whole.definition, self._services[0].name
+        inside = [*version.command, *(() if version.migrates_locally else version.migration)]
+        entry = {"environment": dict(version.env), "command": inside}
+        entry["extra_hosts"] = definition.model["services"][name].get("extra_hosts", [])
+        for refusal in definition.real.refusals({"services": {name: entry}}):
+            raise ValueError(refusal)
 
     def build(self, context: Context) -> Target:
         return ServiceTarget(self._services[0].name, self._stack(context))

@@ -59,6 +59,8 @@ class Container:
         self.on_death: Callable[[Node, str], None] | None = None
         #: Wraps each `start`, which may change its addresses.
         self.around_start: Callable[[], AbstractContextManager[None]] = nullcontext
+        #: Starts it the next time, in place of the engine: Compose copies secrets and runs hooks.
+        self.first_start: Callable[[], None] | None = None
         self.end_signal = Signals.SIGTERM
         self.grace_s = DEFAULT_GRACE_S
         self.starts = self.started_ns = 0
@@ -149,15 +151,21 @@ class Container:
             return bool(self.inspect()["State"]["Paused"])
         return False
 
-    def start(self) -> None:
+    def start(self, *, by_policy: bool = False) -> None:
         with self.around_start(), self._lock:
             if self.pid is not None:  # its restart policy came first
+                return
+            if by_policy and not self._restart_is_due:
                 return
             if self._closed.is_set():
                 raise TargetNotStarted(f"the start of {self.name} was cancelled")
             try:
                 started = self.prepare_start()
-                self.engine.call("POST", f"/containers/{self.id}/start")
+                if self.first_start:
+                    self.first_start()
+                    self.first_start = None
+                else:
+                    self.engine.call("POST", f"/containers/{self.id}/start")
                 started()
             except EngineError as error:
                 raise TargetNotStarted(f"cannot start {self.name}: {error}") from error
@@ -187,6 +195,13 @@ class Container:
     def close(self) -> None:
         """It is about to be removed: do not report its exit, or start it again."""
         self._closed.set()
+
+    def halt(self) -> None:
+        """It is about to be replaced: kill it, and cancel a restart by its policy."""
+        with self._lock:
+            self._end_is_wanted, self._restart_is_due = True, False
+            self._restarts, self._delay_s, self.recovers = 0, 0.0, False
+        self.kill()
 
     def stop(self, timeout_s: float = STOP_WITHIN_S) -> None:
         self.resume()
@@ -325,7 +340,7 @@ class Container:
         self._delay_s = max(_FIRST_DELAY_S, 0 if ran_s >= _STABLE_S else min(2 * self._delay_s, _LONGEST_DELAY_S))
         try:
             if not self._closed.wait(self._delay_s) and self.starts == starts:
-                self.start()
+                self.start(by_policy=True)
         except TargetError as error:
             self.recovers = False
             if not self._closed.is_set() and (on_death := self.on_death):

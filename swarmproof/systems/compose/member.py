@@ -85,7 +85,7 @@ class ContainerMember(Member):
     def start(self, timeout_s: float | None = None) -> None:
         self.process.start()
         began = time.monotonic()
-        while not self.is_ready(time.monotonic() - began):
+        while not self.is_ready(time.monotonic() - began, timeout_s):
             time.sleep(POLL_S)
 
     def answers(self) -> bool:
@@ -99,9 +99,9 @@ class ContainerMember(Member):
         pid, used = self.process.pid, [port for port in self.service.used if (port, "tcp") in self.service.ports]
         return pid is not None and not any(self._closed(port, pid) for port in used)
 
-    def is_ready(self, waited_s: float) -> bool:
+    def is_ready(self, waited_s: float, within_s: float | None = None) -> bool:
         """Errors: TargetError if it has failed, or the time is up."""
-        container = self.process
+        container, within_s = self.process, within_s or self.ready_within_s
         has_ended = container.has_ended
         if self.has_completed:
             return True
@@ -109,11 +109,11 @@ class ContainerMember(Member):
             verb = "failed" if self.service.is_job else "did not start"
             raise TargetNotStarted(container.with_log(f"{self.name} {verb}: it {container.describe_end()}"))
         unmet = "it has not finished" if self.service.is_job else self._unmet()
-        if isinstance(unmet, _Silent) and not self._is_server and waited_s > self.ready_within_s:
+        if isinstance(unmet, _Silent) and not self._is_server and waited_s > within_s:
             self._may_stay_silent, unmet = True, ""
-        if unmet and waited_s > self.ready_within_s:
+        if unmet and waited_s > within_s:
             again = f", and was started {container.starts} times" if container.recovers else ""
-            message = f"{self.name} was not ready within {self.ready_within_s:g} s (ready_within): {unmet}{again}"
+            message = f"{self.name} was not ready within {within_s:g} s (ready_within): {unmet}{again}"
             raise TargetNotReady(container.with_log(message))
         if not (unmet or self._is_server) and (pid := container.pid):
             found = listeners(container.id, pid)

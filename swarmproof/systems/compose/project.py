@@ -33,6 +33,8 @@ class Project:
         self.was_interrupted = False
         self.log_path = log_path
         self._model, self._definition, self._engine, self._guard = model, definition, engine, guard
+        #: Once the services run, the model is replaced and never changed, since other threads may be reading it.
+        self._changing = threading.Lock()
 
     def provide_images(self) -> Iterator[str]:
         """Yields a line before each slow step. A present image is never pulled, since that could move its tag."""
@@ -55,6 +57,15 @@ class Project:
         if built := ", ".join(name for name, entry in services.items() if "build" in entry):
             yield f"building {built}"
             self._run(f"cannot build {built}", self._model, "build")
+
+    def provide_image(self, service: str, image: str) -> Iterator[str]:
+        """The same for the image of a service's new version, if it has one."""
+        if image and not self._engine.has_image(image):
+            problem = f"the image {image} is missing"
+            if self._definition.model["services"].get(service, {}).get("pull_policy") == "never":
+                raise TargetNotStarted(f"{problem}, and the pull_policy of {service} is `never`; build it first")
+            yield f"pulling {image}"
+            self._pull(service, image, f"{problem} and cannot be pulled")
 
     def _pullable(self) -> dict[str, str]:
         """The `image` of each service that also has `build`, unless it must be built."""
@@ -84,6 +95,27 @@ class Project:
     def create(self) -> dict[str, str]:
         """Returns the id of each service's container."""
         self._run("cannot create the containers", self._model, "create", "--no-build")
+        return self._container_ids()
+
+    def entry_of(self, service: str) -> Model:
+        """Its current settings. They hold secrets."""
+        return dict(self._model["services"][service])
+
+    def recreate(self, service: str, entry: Model) -> str:
+        """Replace the service's container by one with these settings, or create it. Returns its id."""
+        options = ("--no-start", "--no-deps", "--force-recreate", "--no-build")
+        with self._changing:
+            self._model = self._model | {"services": self._model["services"] | {service: entry}}
+            self._run(f"cannot create a container for {service}", self._model, "up", *options, "--", service)
+            return self._container_ids()[service]
+
+    def forget(self, service: str) -> None:
+        """Remove a service that `recreate` has added from the model."""
+        with self._changing:
+            others = {name: entry for name, entry in self._model["services"].items() if name != service}
+            self._model = self._model | {"services": others}
+
+    def _container_ids(self) -> dict[str, str]:
         found = self._engine.call("GET", "/containers/json", all=True, filters={"label": [f"{RUN_LABEL}={self.name}"]})
         return {one["Labels"].get(_SERVICE_LABEL): one["Id"] for one in found}
 

@@ -3,9 +3,11 @@
 from collections.abc import Mapping, Sequence
 
 from swarmproof.runtime.errors import TargetError
+from swarmproof.systems.compose._rollout import ComposeRollout
 from swarmproof.systems.compose.member import ContainerMember
 from swarmproof.systems.compose.stack import Stack
-from swarmproof.targets.base import MemberRow, Target
+from swarmproof.targets._rollouts import Rollout, Site, Version
+from swarmproof.targets.base import Member, MemberRow, Target
 
 
 class ServiceTarget(Target):
@@ -33,6 +35,9 @@ class ServiceTarget(Target):
 
     def stop(self) -> None:
         pass
+
+    def _rollout(self, members: Sequence[Member], version: Version, site: Site) -> Rollout:
+        return ComposeRollout(self.stack, members, version, site)
 
     def rows(self) -> list[MemberRow]:
         return [row._replace(address=_address([one])) for row, one in zip(super().rows(), self._members, strict=True)]

@@ -1,0 +1,103 @@
+"""Whether a deploy tested its new version: it must have been completed, and requests must have succeeded after it."""
+
+import math
+from typing import Final, NamedTuple
+
+from swarmproof.judge._reach import LATE_NS
+from swarmproof.judge.case import NS_PER_S, Case
+from swarmproof.judge.verdict import _name_some
+from swarmproof.records._deploys import MIGRATION, ROLLBACK, Deploy, Period
+from swarmproof.records.faults import FaultRecord
+
+#: With less, few requests can have met both versions.
+_BRIEF_OVERLAP_NS: Final = NS_PER_S
+#: Fewer failures of a request name may be chance.
+_MIN_FAILURES: Final = 3
+_NAMES_SHOWN: Final = 3
+#: A flow with more bursts may have been merged, and a busy port is only sampled, so a short period may seem silent.
+_EXACT_BURSTS, _BUSY_CONNECTIONS = 400, 50
+
+
+class Coverage(NamedTuple):
+    """`gap` completes "the fault ...", and is empty if the deploy counts as tested."""
+
+    gap: str = ""
+    not_checked: tuple[str, ...] = ()
+    succeeded: int = 0
+
+
+def coverage_of(case: Case, fault: FaultRecord) -> Coverage | None:
+    """None unless the fault was meant to deploy a new version or a migration."""
+    deploy = fault.deploy
+    if deploy is None or not fault.took_effect or not (deploy.changes or deploy.phase(MIGRATION)):
+        return None
+    if fault.error:
+        return Coverage(f"is a deploy that was not completed: {fault.error}")
+    load_end_ns = case.info.load.end_ns or (case.latency and case.latency.end_ns) or 0
+    end_ns = deploy.end_ns([one.deploy for one in case.faults], load_end_ns)
+    period = deploy.rolled_out(end_ns)
+    if period is None or not _seconds_in(period):
+        return Coverage("did not test the new version: less than a whole second of load followed the rollout")
+    if not (succeeded := _successes(case, period)):
+        return Coverage("did not test the new version: no request succeeded after the rollout")
+    if deploy.phase(ROLLBACK) and (broken := _broken_names(case, fault, period)):
+        return Coverage(f"deployed a version in which {_name_some(broken, _NAMES_SHOWN)} never succeeded")
+    has_served = _has_served(case, fault, deploy, end_ns) if deploy.changes else True
+    if has_served is False:
+        return Coverage("did not test the new version: it received no traffic")
+    limits = [] if has_served else _doubts(case, fault, deploy, period)
+    overlap_ns = sum(end - begin for begin, end in deploy.side_by_side(end_ns))
+    is_rolling = deploy.changes and fault.kind != "restart" and len(deploy.running_at(period[0])) > 1
+    if is_rolling and overlap_ns < _BRIEF_OVERLAP_NS:
+        limits.append(f"both versions of {deploy.service} side by side for over {overlap_ns / NS_PER_S:.2f} s")
+    return Coverage("", tuple(limits), succeeded)
+
+
+def _seconds_in(period: Period) -> range:
+    return range(math.ceil(period[0] / NS_PER_S), period[1] // NS_PER_S)
+
+
+def _successes(case: Case, period: Period) -> int:
+    if case.latency is None:
+        return 0
+    seconds = _seconds_in(period)
+    flowing = case.latency.evidence.streams.flowing_seconds().intersection(seconds)
+    return case.latency.outcomes(None, seconds.start, seconds.stop)[0] or len(flowing)
+
+
+def _broken_names(case: Case, fault: FaultRecord, period: Period) -> list[str]:
+    """The names that worked before and only failed in the new version. After a rollback, they count as recovered."""
+    assert case.latency is not None
+    seconds, broken = _seconds_in(period), []
+    for name in case.latency.operations():
+        ok, failed, unknown, _ = case.latency.outcomes(name, seconds.start, seconds.stop)
+        if not ok and failed + unknown >= _MIN_FAILURES:
+            broken += [name] if case.latency.outcomes(name, None, fault.requested_ns // NS_PER_S)[0] else []
+    return broken
+
+
+def _has_served(case: Case, fault: FaultRecord, deploy: Deploy, end_ns: int) -> bool | None:
+    """Whether data was sent to an instance while it ran the new version; None if the sockets do not show that."""
+    traffic = case._traffic
+    if traffic is None or traffic.unobserved:
+        return None
+    members = {one.name: one for one in traffic.members if one.target == deploy.service}
+    sent = {name: [flow.sent for flow in traffic.flows if flow.address in members[name].addresses] for name in members}
+    is_certain = traffic.overflow_ns < fault.requested_ns and any(map(any, sent.values()))  # a worker is sent nothing
+    for run in (one for one in deploy.instances if one.is_new and one.name in fault.chosen.split(", ")):
+        if run.name not in members or members[run.name].hidden:
+            is_certain = False
+        for bursts in sent.get(run.name, ()):
+            if any(run.from_ns + LATE_NS < one.at_ns < (run.to_ns or end_ns + LATE_NS) for one in bursts):
+                return True
+            is_sampled = len(bursts) > _EXACT_BURSTS or any(one.connections > _BUSY_CONNECTIONS for one in bursts)
+            is_certain &= not (is_sampled and bursts[-1].at_ns > run.from_ns)
+    return False if is_certain else None
+
+
+def _doubts(case: Case, fault: FaultRecord, deploy: Deploy, period: Period) -> list[str]:
+    """Why the successful requests need not have used the new version."""
+    what = f"whether the load used the new version of {deploy.service}"
+    if old := [one.name for one in deploy.running_at(period[0]) if not one.is_new]:
+        return [f"{what}: {_name_some(old, _NAMES_SHOWN)} kept the old one"]
+    return [] if case.clients._is_on_the_way(fault) else [f"{what}, which the users do not address"]
