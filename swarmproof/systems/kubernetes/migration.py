@@ -1,0 +1,85 @@
+"""A migration as a Job, in a pod like those of the new version."""
+
+import math
+import secrets
+import time
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from copy import deepcopy
+from pathlib import Path
+from typing import Final
+
+from swarmproof._kubernetes import Object, Permission, labels
+from swarmproof.redaction import redact
+from swarmproof.runtime.errors import TargetError
+from swarmproof.runtime.process import TAIL_LINES, _last_lines, describe_log
+from swarmproof.systems.kubernetes.events import describe
+from swarmproof.systems.kubernetes.pod import Pod
+from swarmproof.systems.kubernetes.templates import ORIGINAL, annotations_of
+from swarmproof.systems.kubernetes.workload import Workload
+
+PERMISSIONS: Final = tuple(Permission(verb, "jobs") for verb in ("create", "list", "delete"))
+_FOR_SERVERS: Final = ("args", "ports", "lifecycle", "readinessProbe", "livenessProbe", "startupProbe")
+_AGAIN_S: Final = 0.25
+#: If the supervisor and its guard are both killed, Kubernetes removes the Job this long after its end.
+_KEPT_S: Final = 60
+_LOG_LINES: Final = 10_000
+_EVENTS_SHOWN: Final = 3
+
+
+def job_for(template: Object, container: Object, words: Sequence[str], run: str, within_s: float) -> Object:
+    """It has none of the workload's labels, so no Service sends it requests. Errors: TargetError."""
+    spec = deepcopy(template["spec"])
+    volumes = {one["name"] for one in spec.get("volumes", ())}
+    if claimed := [one["name"] for one in container.get("volumeMounts", ()) if one["name"] not in volumes]:
+        raise TargetError(f"a Job cannot mount {claimed[0]}, which each pod has for itself; set migrate_locally = true")
+    own = {key: value for key, value in container.items() if key not in _FOR_SERVERS}
+    spec |= {"containers": [own | {"command": list(words)}], "restartPolicy": "Never"}
+    spec.get("affinity", {}).pop("podAntiAffinity", None)
+    marks = {labels.RUN: run, labels.ROLE: "migration"}
+    notes = {name: value for name, value in annotations_of(template).items() if name != ORIGINAL}
+    return {
+        "metadata": {"name": f"swarmproof-{run}-migration-{secrets.token_hex(2)}", "labels": marks},
+        "spec": {
+            "backoffLimit": 0,
+            "activeDeadlineSeconds": math.ceil(within_s) + _KEPT_S,
+            "ttlSecondsAfterFinished": _KEPT_S,
+            "template": {"metadata": {"labels": marks, "annotations": notes}, "spec": spec},
+        },
+    }
+
+
+def await_job(workload: Workload, job: Object, log_path: Path, why_stopped: Callable[[], str]) -> str:
+    """Wait for a Job that has been created, and remove it. Return how it failed; "" if it succeeded."""
+    namespace, name = workload.namespace, job["metadata"]["name"]
+    container, pod = job["spec"]["template"]["spec"]["containers"][0]["name"], None
+    try:
+        while True:
+            for body in namespace.list("pods", labels=f"job-name={name}")[:1]:
+                pod = pod or Pod(body)
+                pod.update(body)
+            if (failure := _outcome(pod, container)) is not None or (failure := why_stopped()):
+                break
+            time.sleep(_AGAIN_S)
+        with suppress(TargetError):  # it may never have started
+            output = b"".join(namespace.logs(pod.name, container, tailLines=_LOG_LINES)) if pod else b""
+            workload._logs._append(log_path, redact(output.decode(errors="replace")))
+        if not failure:
+            return ""
+        about = [one for one in namespace.list("events") if one["involvedObject"].get("name", "").startswith(name)]
+        events = [describe(one) for one in about if one.get("type") == "Warning"][-_EVENTS_SHOWN:]
+        return "\n    ".join([failure, *events, describe_log(log_path, _last_lines(log_path, 0, TAIL_LINES))])
+    finally:
+        with suppress(TargetError):
+            namespace.delete("jobs", name)
+
+
+def _outcome(pod: Pod | None, container: str) -> str | None:
+    """None while it may still succeed."""
+    if pod is None:
+        return None
+    if ended := next((one["state"].get("terminated") for one in pod.statuses if one["name"] == container), None):
+        return f"exited with code {ended['exitCode']}" if ended["exitCode"] else ""
+    if not pod.is_live:
+        return f"did not finish: its pod {pod.why_lost()}"
+    return f"cannot start: {pod.why_not_ready()}" if pod.is_stuck() else None
