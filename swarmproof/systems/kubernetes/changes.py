@@ -20,7 +20,13 @@ class Changes:
     """`is_fresh`: the namespace is removed as a whole, so nothing needs to be undone."""
 
     def __init__(self, cluster: Cluster, namespace: Namespace, run: str, guard: Guard, *, is_fresh: bool) -> None:
-        self._cluster, self._namespace, self._run, self._guard, self._is_fresh = cluster, namespace, run, guard, is_fresh
+        self._cluster, self._namespace, self._run, self._guard, self._is_fresh = (
+            cluster,
+            namespace,
+            run,
+            guard,
+            is_fresh,
+        )
         self._workloads: dict[tuple[str, str], Workload] = {}
         self._registration: Registration | None = None
         self._command = ""

@@ -17,6 +17,7 @@ from swarmproof.systems.kubernetes.manifests import read_manifests, remember_sec
 from swarmproof.systems.kubernetes.names import Names
 from swarmproof.systems.kubernetes.stack import Stack
 from swarmproof.systems.kubernetes.target import WorkloadTarget
+from swarmproof.targets._rollouts import Version
 from swarmproof.targets.base import Context, Target, _FaultUse
 from swarmproof.targets.tables import Duration, PathText, TargetTableBase
 
@@ -160,6 +161,9 @@ class WorkloadTable(TargetTableBase):
 
     def publish(self, name: str, port: int) -> None:
         self._whole.publish(name, port)
+
+    def _check_version(self, version: Version) -> None:
+        """All options apply. The preflight checks them against the workload."""
 
     def build(self, context: Context) -> Target:
         return WorkloadTarget(self._spec.name, self._whole.build(context))

@@ -5,11 +5,16 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from swarmproof._kubernetes import Permission
+from swarmproof.faults._deploy_options import version_of
 from swarmproof.faults._variants import Variant
 from swarmproof.faults.schedule import FaultSpec
+from swarmproof.runtime.errors import TargetError
+from swarmproof.systems.kubernetes import rollout
 from swarmproof.systems.kubernetes.agent import container, needs
 from swarmproof.systems.kubernetes.agent.signals import Kill, Pause
+from swarmproof.systems.kubernetes.definition import Definition
 from swarmproof.systems.kubernetes.deletion import Delete
+from swarmproof.targets._rollouts import shown_command
 from swarmproof.targets.base import _FaultUse
 
 
@@ -26,7 +31,7 @@ class PodFault(Variant):
     #: Options of the catalogue's kind that cannot hold, each with the reason.
     refused_options: Mapping[str, str] = field(default_factory=dict)
 
-    def permissions_for(self, use: _FaultUse) -> Sequence[Permission]:
+    def permissions_for(self, use: _FaultUse, definition: Definition) -> Sequence[Permission]:
         return self.permissions
 
     def describe(self, use: _FaultUse) -> Sequence[str]:
@@ -37,6 +42,24 @@ class PodFault(Variant):
             return f"{self.no_duration}; leave out its duration (`restart_after` or `for`)"
         refused = [name for name, _ in spec.options if name in self.refused_options]
         return f"leave out `{refused[0]}`: {self.refused_options[refused[0]]}" if refused else ""
+
+
+class _Rollout(PodFault):
+    def permissions_for(self, use: _FaultUse, definition: Definition) -> Sequence[Permission]:
+        """Errors: TargetError if the workload cannot be rolled out."""
+        name = use.targets[0]
+        try:
+            if use.what.split()[1] not in (name, "all"):
+                raise TargetError(f"a rollout replaces all pods; name the workload {name}")
+            return rollout.permissions_for(definition, name, version_of(use.options))
+        except TargetError as error:
+            raise TargetError(f"{use.kind} {name}: {error}") from error
+
+    def describe(self, use: _FaultUse) -> Sequence[str]:
+        version = version_of(use.options)
+        where = "on this machine" if version.migrates_locally else "as a Job"
+        steps = [f"run `{shown_command(words)}` {where}, which cannot be undone" for words in version.migration]
+        return [*steps, *super().describe(use)]
 
 
 _REPLACED: Final = "Kubernetes replaces a pod at once, and the fault ends when the new one is ready"
@@ -65,6 +88,16 @@ FAULTS: Final[Mapping[str, PodFault]] = {
         refused_options={
             **dict.fromkeys(("signal", "main_only"), "the kubelet sends the image's stop signal to the main process"),
             "exit_within": "the pod's terminationGracePeriodSeconds decides that",
+        },
+    ),
+    "rolling-restart": _Rollout(
+        permissions=(),
+        touches="change the pod template of {targets}, and in an existing namespace restore it with another rollout",
+        no_duration="the controller replaces the pods, and the fault ends when all new ones are ready",
+        refused_options={
+            "signal": "the kubelet sends the image's stop signal to the main process",
+            "exit_within": "the pod's terminationGracePeriodSeconds decides that",
+            "interval": "the workload's minReadySeconds decides that",
         },
     ),
     "evict": PodFault(

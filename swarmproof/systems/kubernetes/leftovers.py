@@ -10,6 +10,7 @@ from typing import Final, NamedTuple
 from swarmproof._kubernetes import ApiError, Cluster, Namespace, Object, labels, registration
 from swarmproof.process_identity import process_namespace
 from swarmproof.runtime.errors import TargetError
+from swarmproof.systems.kubernetes import templates
 from swarmproof.systems.kubernetes.agent.inside.lease import KILLED_AFTER_S, LEASE_S
 from swarmproof.systems.kubernetes.cleanup import remove_namespace
 
@@ -114,6 +115,13 @@ class Cleaner:
             run_of(_labels(lease)[labels.RUN]).leases.append(lease)
         for job in self._list(namespace, "jobs", _OURS):
             run_of(_labels(job)[labels.RUN]).leftovers.append(_deletion(namespace, "jobs", "Job", job))
+        for resource in templates.REVISIONS:
+            for body in self._list(namespace, resource, ""):
+                name, template = body["metadata"]["name"], body["spec"]["template"]
+                if (original := templates.Original.of(template)) and original.describes(template):
+                    undo = partial(templates.undo_run, namespace, original.run, [(resource, name)])
+                    title = f"its pod template from {resource}/{name}, in favour of the original"
+                    run_of(original.run).leftovers.append(_Leftover(title, undo))
         for run in runs.values():  # last, so that a failed cleanup can be repeated
             run.leftovers += [_deletion(namespace, "leases", "Lease", lease) for lease in run.leases]
         yield from runs.values()

@@ -24,7 +24,7 @@ def check_plan(definition: Definition, namespace: str, faults: Sequence[_FaultUs
         _check_label(definition)
     if definition.is_fresh and (missing := definition.cluster.missing_permissions(_NAMESPACES)):
         raise lacking(definition.cluster.context, missing, "in the cluster, as `manifests` requires")
-    needed = [*_to_run(definition), *(one for fault in faults for one in _permissions(fault))]
+    needed = [*_to_run(definition), *(one for fault in faults for one in _permissions(fault, definition))]
     require(definition, namespace, needed)
     for fault in faults:
         needs.check(definition, fault)
@@ -44,7 +44,7 @@ def check_fault(definition: Definition, namespace: str, fault: _FaultUse) -> Non
     """Before each injection, so that removing the label stops further faults. Errors: TargetError."""
     if concerns(definition, fault):
         _check_label(definition)
-        require(definition, namespace, _permissions(fault))
+        require(definition, namespace, _permissions(fault, definition))
         needs.check(definition, fault)
 
 
@@ -89,8 +89,8 @@ def _to_run(definition: Definition) -> Iterator[Permission]:
             yield Permission("list", "jobs")
 
 
-def _permissions(fault: _FaultUse) -> Sequence[Permission]:
-    return () if fault.kind == COMMAND else FAULTS[fault.kind].permissions_for(fault)
+def _permissions(fault: _FaultUse, definition: Definition) -> Sequence[Permission]:
+    return () if fault.kind == COMMAND else FAULTS[fault.kind].permissions_for(fault, definition)
 
 
 def _describe(fault: _FaultUse) -> Sequence[str]:

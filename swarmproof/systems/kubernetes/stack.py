@@ -18,6 +18,7 @@ from swarmproof.runtime.process import LOG_NAME, describe_log
 from swarmproof.systems.kubernetes import cleanup, isolation, preflight
 from swarmproof.systems.kubernetes.addresses import Answer, Way, try_all, ways_to
 from swarmproof.systems.kubernetes.agent.agents import Agents
+from swarmproof.systems.kubernetes.changes import Changes
 from swarmproof.systems.kubernetes.definition import Definition
 from swarmproof.systems.kubernetes.events import Events, describe
 from swarmproof.systems.kubernetes.logs import Logs
@@ -53,6 +54,7 @@ class Stack(Target):
         self.namespace = self.cluster.namespace(definition.namespace or f"swarmproof-{self.run}")
         #: Whether the Services must answer from this machine. Otherwise references get their names in the cluster.
         self.needs_local_addresses = True
+        self.changes = Changes(self.cluster, self.namespace, self.run, self.guard, is_fresh=definition.is_fresh)
         self._names, self._around, self._ready_within_s = names, around, ready_within_s
         self._closed, self._cancelled = threading.Event(), threading.Event()
         self._logs, self._events = Logs(self.namespace, self._closed), Events()
@@ -133,6 +135,7 @@ class Stack(Target):
                 workload.close()
             if self._registration:
                 self._registration.end()
+            self.changes.undo(self._around.say)
             if self._exists:
                 cleanup.remove_namespace(self.cluster, self.namespace.name, self.run)
                 self._exists = False

@@ -4,8 +4,10 @@ from collections.abc import Mapping, Sequence
 
 from swarmproof.runtime.errors import TargetError
 from swarmproof.systems.kubernetes.member import PodMember
+from swarmproof.systems.kubernetes.rollout import PodRollout
 from swarmproof.systems.kubernetes.stack import Stack
-from swarmproof.targets.base import MemberRow, Target
+from swarmproof.targets._rollouts import Rollout, Site, Version
+from swarmproof.targets.base import Member, MemberRow, Target
 
 
 class WorkloadTarget(Target):
@@ -30,6 +32,9 @@ class WorkloadTarget(Target):
 
     def stop(self) -> None:
         pass
+
+    def _rollout(self, members: Sequence[Member], version: Version, site: Site) -> Rollout:
+        return PodRollout(self.stack, self.workload, version, site)
 
     def rows(self) -> list[MemberRow]:
         return [

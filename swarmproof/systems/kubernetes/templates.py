@@ -90,15 +90,15 @@ def with_original(namespace: Namespace, resource: str, body: Object, template: O
     return annotated(template, ORIGINAL, json.dumps(known._replace(digest=_digest(stored))._asdict()))
 
 
-def restore(namespace: Namespace, resource: str, name: str, run: str) -> bool:
-    """Ask for the template from before that run, and return whether it had another.
+def restore(namespace: Namespace, resource: str, name: str, run: str) -> None:
+    """Ask for the template from before that run, if it has another.
 
     Errors: TargetError. It is left as it is if somebody else has changed it since.
     """
     body = namespace.get(resource, name)
     original = Original.of(body["spec"]["template"]) if body else None
     if body is None or original is None or original.run != run:
-        return False
+        return
     if not original.describes(body["spec"]["template"]):
         namespace.patch(resource, name, {"spec": {"revisionHistoryLimit": original.history_limit}}, how="merge")
         raise TargetError(
@@ -109,10 +109,9 @@ def restore(namespace: Namespace, resource: str, name: str, run: str) -> bool:
     if not found:
         raise TargetError(f"cannot restore {name}: {REVISIONS[resource]}/{original.revision} is gone")
     replace_template(namespace, resource, body, _template_in(found[0]))
-    return True
 
 
-def settle(namespace: Namespace, resource: str, name: str, run: str, within_s: float = SETTLED_WITHIN_S) -> None:
+def settle(namespace: Namespace, resource: str, name: str, run: str, within_s: float) -> None:
     """After `restore`: wait until no pod has a template of that run, and remove those from the revision history.
 
     Otherwise `kubectl rollout undo` would deploy one of them. Errors: TargetError.
@@ -142,8 +141,10 @@ def remove_unready(namespace: Namespace, pods: Sequence[Object]) -> None:
             namespace.delete("pods", pod["metadata"]["name"], uid=pod["metadata"]["uid"])
 
 
-def undo_run(namespace: Namespace, run: str, workloads: Sequence[tuple[str, str]], within_s: float) -> None:
-    """Restore these (resource, name), each even if another fails, and remove the run's migrations. Errors: TargetError."""
+def undo_run(
+    namespace: Namespace, run: str, workloads: Sequence[tuple[str, str]], within_s: float = SETTLED_WITHIN_S
+) -> None:
+    """Restore each (resource, name), even if another fails, and remove the run's migrations. Errors: TargetError."""
     problems, restored, deadline = [], [], time.monotonic() + within_s
     for resource, name in workloads:
         try:
@@ -194,7 +195,7 @@ def _digest(template: Object) -> str:
 
 def _main(context: str, kubeconfig: str, name: str, run: str, lease: str, workloads: str) -> None:  # noqa: PLR0917
     namespace = Cluster(context, Path(kubeconfig) if kubeconfig else None).namespace(name)
-    undo_run(namespace, run, json.loads(workloads), SETTLED_WITHIN_S)
+    undo_run(namespace, run, json.loads(workloads))
     namespace.delete("leases", lease)
 
 

@@ -1,0 +1,163 @@
+"""Rollouts of workloads under load, compared with what the pods answered and with kubectl's view."""
+
+import json
+import subprocess
+import sys
+
+import pytest
+
+from swarmproof.exit_codes import EXIT_HARNESS, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.records.faults import read_faults
+from swarmproof.records.run_directory import RunDirectory
+from tests.faults.deploy_runs import APP, Run, assert_versions_match, parse_served
+from tests.kubernetes.cluster import CONTEXT, SLOWLY, apply, kubectl, objects
+from tests.kubernetes.target_manifests import listed, named, service, workload
+from tests.leftovers import swarmproof
+from tests.processes import wait_until
+
+pytestmark = [pytest.mark.kubernetes, pytest.mark.usefixtures("python_image")]
+
+SECRET = "zQ8-vault-Xk29fLw"
+LOCUSTFILE = """\
+import time
+from locust import HttpUser, constant, task
+
+class Buyer(HttpUser):
+    wait_time = constant(0.1)
+
+    @task
+    def buy(self):
+        response = self.client.post("/orders", headers={"Connection": "close"}, timeout=3)
+        if response.status_code:
+            with open("served", "a") as log:
+                print(time.monotonic_ns(), "pod", response.headers["Version"], response.status_code, file=log)
+"""
+
+
+def install(namespace, kind="Deployment", replicas=2, **spec):
+    web = workload(
+        "web",
+        replicas,
+        kind,
+        pod={"volumes": [{"name": "code", "configMap": {"name": "code"}}, {"name": "data", "emptyDir": {}}]},
+        command=["python3", "-S", "/code/app.py", "serve", "8000", "/data"],
+        env=[{"name": "BIND", "value": "0.0.0.0"}, {"name": "DB_PASSWORD", "value": SECRET}],
+        volumeMounts=[{"name": "code", "mountPath": "/code"}, {"name": "data", "mountPath": "/data"}],
+    )
+    web["spec"] |= spec
+    apply(listed(named("ConfigMap", "code", data={"app.py": APP.read_text()}), web, service("web")), namespace)
+    kubectl(
+        "wait",
+        f"--for=jsonpath={{.status.readyReplicas}}={replicas}",
+        f"{kind}/web",
+        "--timeout=90s",
+        namespace=namespace,
+    )
+    return spec_of(namespace, kind)
+
+
+def spec_of(namespace, kind="Deployment"):
+    return objects(kind, namespace)[0]["spec"]
+
+
+def plan(namespace, fault, run_time, target="web"):
+    return f"""
+[[target]]
+kind = "kubernetes"
+context = "{CONTEXT}"
+namespace = "{namespace}"
+[load]
+locustfile = "buyer.py"
+host = "http://{{web:80}}"
+users = 2
+run_time = "{run_time}"
+[[fault]]
+kind = "rollout"
+target = "{target}"
+at = "2s"
+{fault}
+"""
+
+
+@pytest.fixture
+def folder(tmp_path):
+    (tmp_path / "buyer.py").write_text(LOCUSTFILE)
+    return tmp_path
+
+
+def traces(namespace):
+    """The objects that still have something of a run."""
+    found = objects("deployments,statefulsets,replicasets,controllerrevisions,jobs,leases", namespace)
+    return [one["metadata"]["name"] for one in found if "swarmproof/" in json.dumps(one)]
+
+
+def test_a_new_version_is_migrated_rolled_out_and_restored(namespace, folder):
+    before = install(namespace, revisionHistoryLimit=0, minReadySeconds=2)
+    fault = """env = { VERSION = "3", PEER = "{web:80}" }
+migrate = ["sh", "-c", "echo $VERSION $PEER $DB_PASSWORD"]"""
+    run = Run(folder, plan(namespace, fault, "40s"))
+    assert run.code == EXIT_VALID, run.output
+    (record,) = run.faults
+    served = parse_served((folder / "served").read_text())
+    assert_versions_match(record.deploy, served)
+    assert record.deploy.side_by_side(served[-1].at_ns)
+    assert sorted(one.is_new for one in record.deploy.instances) == [False, False, True, True]
+    log = run.directory.file("nodes/fault-1-migrate/log").read_text()
+    assert log.split() == ["3", f"web.{namespace}.svc:80", "***"]
+    assert (spec_of(namespace), traces(namespace)) == (before, [])
+    assert not run.files_with(SECRET)
+
+
+def test_failed_deploys_to_a_stateful_set_are_rolled_back(namespace, folder):
+    before = install(namespace, "StatefulSet", serviceName="web")
+    again = '\n[[fault]]\nkind = "rollout"\ntarget = "web"\nat = "3s"\n'
+    faults = ['migrate = "python3 -S /code/app.py migrate /data fail"', 'image = "local/absent:9"']
+    run = Run(folder, plan(namespace, again.join(faults), "25s"))
+    assert run.code == EXIT_UNKNOWN, run.output
+    migration, image = run.faults
+    assert "relation orders is locked" in migration.error
+    assert all(words in image.error for words in ("rolled back", "local/absent:9", "Warning"))
+    assert {one.version for one in parse_served((folder / "served").read_text())} == {"1"}
+    assert (spec_of(namespace, "StatefulSet"), traces(namespace)) == (before, [])
+
+
+@pytest.mark.parametrize("who", ["guard", "clean"])
+def test_the_template_is_restored_after_a_sigkill(namespace, folder, who):
+    before = install(namespace, replicas=1)
+    (folder / "plan.toml").write_text(plan(namespace, 'env = { VERSION = "broken", DB_PASSWORD = "" }', "200s"))
+    config = folder / "config"
+    config.write_text(kubectl("config", "view", "--raw"))
+    (folder / "plan.toml").write_text(
+        (folder / "plan.toml").read_text().replace("[load]", 'kubeconfig = "config"\n[load]')
+    )
+    directory = RunDirectory(folder / "runs" / "latest")
+    with subprocess.Popen([sys.executable, "-m", "swarmproof", "run", "plan.toml"], cwd=folder) as run:
+        try:
+            wait_until(lambda: any(one.took_effect for one in read_faults(directory)), "the rollout", **SLOWLY)
+            assert SECRET not in json.dumps(spec_of(namespace)), "the record has no copy of the original"
+            if who == "clean":
+                config.unlink()  # so the guard cannot reach the cluster
+        finally:
+            run.kill()
+    if who == "clean":
+        assert spec_of(namespace) != before
+        done = swarmproof("clean", f"--context={CONTEXT}", f"--namespace={namespace}", directory=folder)
+        assert done.returncode == 0, done.stdout + done.stderr
+    wait_until(lambda: not traces(namespace), "the end of the cleanup", **SLOWLY)
+    assert spec_of(namespace) == before
+
+
+def test_what_cannot_be_rolled_out_is_refused_unchanged(namespace, folder):
+    install(namespace)
+
+    def refusal(fault, target="web"):
+        run = Run(folder, plan(namespace, fault, "9s", target))
+        assert run.code == EXIT_HARNESS, run.output
+        return run.output
+
+    assert "change nothing" in refusal('image = "local/python:1"')
+    assert "all pods" in refusal("", "web1")
+    assert "one of app" in refusal('image = "x"\ncontainer = "other"')
+    kubectl("rollout", "pause", "deployment/web", namespace=namespace)
+    assert "paused" in refusal("")
+    assert not traces(namespace)
