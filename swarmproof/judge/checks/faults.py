@@ -71,10 +71,9 @@ def check(case: Case) -> Check:
         if fault.took_effect and fault.error:  # the system that was judged was not whole
             detail["error"] = fault.error
             text = f"{_title(case, fault)} was not healed as planned: {fault.error}"
-            unhealed.append(Observation(FAILED_HEAL, fault.chosen or fault.target, text))
+            unhealed += [] if deploy else [Observation(FAILED_HEAL, fault.chosen or fault.target, text)]
         if fault.took_effect and (unparsed := fault.figures.get(_HTTP_UNPARSED_BYTES)):
             skipped += (f"{plural(int(unparsed), 'byte')} that passed {_title(case, fault)}: they were not HTTP/1",)
-            unhealed += [] if deploy else [Observation(FAILED_HEAL, fault.chosen or fault.target, text)]
         if age_ms := detail.get("newest_write_age_ms"):
             age = lasting(age_ms * 1_000_000)
             skipped += (f"the loss of writes younger than {age} in {_title(case, fault)}: the users sent none",)
