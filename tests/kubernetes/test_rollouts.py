@@ -40,6 +40,7 @@ def install(namespace, kind="Deployment", replicas=2, **spec):
         replicas,
         kind,
         pod={"volumes": [{"name": "code", "configMap": {"name": "code"}}, {"name": "data", "emptyDir": {}}]},
+        imagePullPolicy="Never",
         command=["python3", "-S", "/code/app.py", "serve", "8000", "/data"],
         env=[{"name": "BIND", "value": "0.0.0.0"}, {"name": "DB_PASSWORD", "value": SECRET}],
         volumeMounts=[{"name": "code", "mountPath": "/code"}, {"name": "data", "mountPath": "/data"}],
