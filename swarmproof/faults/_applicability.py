@@ -173,8 +173,8 @@ def _check_shared_network(fault: ResolvedFault, profiles: Sequence[TargetProfile
     pairs = [(one.wiring, other.wiring) for one in targets for other in others]
     if not any(one is None or other is None or one.networks & other.networks for one, other in pairs):
         raise FaultMistake(
-            f"{spec.what}: {fault.node or targets[0].name} shares no network of its compose file with "
-            f"{spec.source or 'another service'}; network faults act only between such services"
+            f"{spec.what}: {fault.node or targets[0].name} shares no network with "
+            f"{spec.source or 'another service'}; network faults act only within a compose network or a namespace"
         )
 
 

@@ -149,6 +149,11 @@ class TargetTableBase(BaseModel):
         return frozenset()
 
     @property
+    def _callees(self) -> Set[str]:
+        """The targets that it seems to call without a reference. `explore` tries faults on those ways."""
+        return frozenset()
+
+    @property
     def reference_fields(self) -> tuple[str, ...]:
         """The keys of its target's `references()`."""
         return ("url", "host", "port")

@@ -88,6 +88,7 @@ def _words(plan: Plan, table: TargetTable, parents: Set[str]) -> dict[str, list[
         other.name or other.kind: other
         for other in services_of(plan)
         if routes.get(other.names_among(plan.target)[0], set()) & {name, *table.instance_fields}
+        or name in other._callees
     }
     return words | {
         "name": [name],

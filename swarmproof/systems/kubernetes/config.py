@@ -12,6 +12,7 @@ from swarmproof.runtime.errors import TargetError
 from swarmproof.runtime.guard import Guard
 from swarmproof.systems.kubernetes import isolation, preflight
 from swarmproof.systems.kubernetes.agent.container import DEFAULT_IMAGE
+from swarmproof.systems.kubernetes.agent.needs import callees_of
 from swarmproof.systems.kubernetes.definition import RESOURCES, Definition, WorkloadSpec
 from swarmproof.systems.kubernetes.manifests import read_manifests, remember_secrets, title
 from swarmproof.systems.kubernetes.names import Names
@@ -158,6 +159,10 @@ class WorkloadTable(TargetTableBase):
     @property
     def own_networks(self) -> Set[str]:
         return {f"{self._whole.name or self.kind}/pods"}
+
+    @property
+    def _callees(self) -> Set[str]:
+        return callees_of(self._whole.definition, self._spec)
 
     def publish(self, name: str, port: int) -> None:
         self._whole.publish(name, port)

@@ -45,7 +45,8 @@ def check_fault(definition: Definition, namespace: str, fault: _FaultUse) -> Non
     if concerns(definition, fault):
         _check_label(definition)
         require(definition, namespace, _permissions(fault, definition))
-        needs.check(definition, fault)
+        if fault not in definition.planned_faults:
+            needs.check(definition, fault)
 
 
 def concerns(definition: Definition, fault: _FaultUse) -> bool:

@@ -1,5 +1,6 @@
 """Which pods need which agent for a fault, and whether they can have it."""
 
+import re
 from collections.abc import Sequence
 from typing import Final
 
@@ -17,6 +18,8 @@ from swarmproof.systems.kubernetes.definition import Definition, WorkloadSpec
 from swarmproof.targets.base import _FaultUse
 
 NETWORK_FAULTS: Final = ("partition", "partition-in", "partition-out", "reject", "link")
+#: The first label of what may be a host: `db`, `db:5432`, `postgres://app@db.shop.svc/orders`, `--host=db`.
+_HOST: Final = re.compile(r"(?:^|//|[@=,])([a-z][-a-z0-9]*)(?=$|[./,]|:\d)")
 
 
 def program_for(kind: str) -> Program | None:
@@ -78,6 +81,19 @@ def check(definition: Definition, fault: _FaultUse) -> None:
         for workload in workloads:
             if pod := next(filter(workload.owns, pods), None):
                 containers.check(pod, program)
+
+
+def callees_of(definition: Definition, workload: WorkloadSpec) -> set[str]:
+    """The other workloads whose Service it names as a host, in its containers or in a ConfigMap that it mentions."""
+    spec = _template(definition, workload)["spec"]
+    texts = [word for one in spec["containers"] for key in ("command", "args") for word in one.get(key) or ()]
+    texts += [variable.get("value") for one in spec["containers"] for variable in one.get("env") or ()]
+    for name, config in definition.of_kind("ConfigMap").items():
+        texts += (config.get("data") or {}).values() if f"'name': {name!r}" in repr(spec) else ()
+    hosts = {host for text in texts if isinstance(text, str) for host in _HOST.findall(text)}
+    return {name for service in hosts & definition.services.keys() for name in definition.behind(service)} - {
+        workload.name
+    }
 
 
 def _members_named(definition: Definition, name: str) -> set[str]:

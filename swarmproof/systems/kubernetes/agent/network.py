@@ -167,11 +167,8 @@ class PodNetwork:
                 continue
             one.place = current[key]
             faults = {owner: fault for owner, fault in self._faults.items() if one.place.endpoints <= fault.ends}
-            wanted = [
-                (owner, path)
-                for owner, fault in faults.items()
-                for path in paths_at(one.place, fault.impairments, places, self._services)
-            ]
+            impairments = {owner: fault.impairments for owner, fault in faults.items()}
+            wanted = list(paths_at(one.place, impairments, places, self._services))
             try:
                 if set(wanted) != one.rules.keys() or (wanted and for_counts):
                     self._send(one, wanted)

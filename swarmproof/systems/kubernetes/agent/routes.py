@@ -5,7 +5,7 @@ So both ends of a route impair whatever they can recognize, and the first to do 
 address is never selected, which spares the kubelet's probes and the load.
 """
 
-from collections.abc import Collection, Iterator, Mapping, Sequence, Set
+from collections.abc import Iterator, Mapping, Sequence, Set
 from typing import NamedTuple
 
 from swarmproof._kubernetes import Object
@@ -63,20 +63,22 @@ def backends_of(services: Sequence[Object], pods: Sequence[Object], places: Sequ
 
 
 def paths_at(
-    here: Place, impairments: Mapping[Route, Impairment], places: Sequence[Place], services: Mapping[str, Set[str]]
-) -> Iterator[Path]:
-    """The paths of a pod on which every packet has the same impairment."""
+    here: Place,
+    faults: Mapping[int, Mapping[Route, Impairment]],
+    places: Sequence[Place],
+    services: Mapping[str, Set[str]],
+) -> Iterator[tuple[int, Path]]:
+    """The paths that this pod impairs, each with the owner of its fault."""
     peers = {place.address: place.endpoints for place in places if place.key != here.key}
     for other, behind in (*peers.items(), *services.items()):
         # A Service may lead back to the caller, and that way is never impaired.
         pairs = [(a, b) for a in sorted(here.endpoints) for b in sorted(behind) if a != b or other in services]
-        if routes := _alike([Route(a, b) for a, b in pairs], impairments):
-            yield Path(here.address, other, routes, impairments[routes[0]])
-        if routes := _alike([Route(b, a) for a, b in pairs], impairments):
-            yield Path(other, here.address, routes, impairments[routes[0]])
-
-
-def _alike(routes: Collection[Route], impairments: Mapping[Route, Impairment]) -> tuple[Route, ...]:
-    """The routes if all have the same impairment, and otherwise none."""
-    found = {impairments.get(route) for route in routes}
-    return tuple(routes) if len(found) == 1 and None not in found else ()
+        outgoing, incoming = tuple(Route(a, b) for a, b in pairs), tuple(Route(b, a) for a, b in pairs)
+        for source, destination, routes in ((here.address, other, outgoing), (other, here.address, incoming)):
+            found = {owner: {impairments.get(route) for route in routes} for owner, impairments in faults.items()}
+            # Only the pods behind a Service can apply a fault on some of them, and the mark would keep them from it.
+            if other in services and any(len(kinds) > 1 for kinds in found.values()):
+                continue
+            for owner, kinds in found.items():
+                if len(kinds) == 1 and (impairment := kinds.pop()) is not None:
+                    yield owner, Path(source, destination, routes, impairment)

@@ -10,6 +10,7 @@ import select
 import sys
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
@@ -44,14 +45,27 @@ def _tasks_of(container: str) -> dict[int, _Task]:
     return tasks
 
 
+def _ptrace(request: int, tid: int, options: int) -> bool:
+    return bool(ctypes.CDLL(None, use_errno=True).ptrace(*map(ctypes.c_long, (request, tid, 0, options))) == 0)
+
+
+def _trace(container: str, tid: int, options: int) -> bool:
+    """Make the calling thread its tracer, which does not stop it yet. False if it has exited. Errors: OSError."""
+    if _ptrace(_SEIZE, tid, options):
+        return True
+    number, task = ctypes.get_errno(), _tasks_of(container).get(tid)
+    if task and task.state not in _DEAD:
+        reason = f"{os.strerror(number)}; it is being traced already, or the node forbids ptrace"
+        raise OSError(number, f"cannot trace process {task.pid}: {reason}")
+    return False
+
+
 class _Tracer(threading.Thread):
     """Keeps the processes stopped until `finish`. It never collects their stops, so no signal is lost."""
 
     def __init__(self, container: str, options: int) -> None:
         super().__init__(daemon=True)
         self._container, self._options = container, options
-        self._ptrace = ctypes.CDLL(None, use_errno=True).ptrace
-        self._ptrace.argtypes = [ctypes.c_long] * 4
         self._traced: set[int] = set()
         self._settled, self._finished = threading.Event(), threading.Event()
         self._error: OSError | None = None
@@ -95,13 +109,9 @@ class _Tracer(threading.Thread):
 
     def _seize(self, tasks: dict[int, _Task]) -> None:
         for tid in tasks:
-            if self._ptrace(_SEIZE, tid, 0, self._options) == 0:
-                self._ptrace(_INTERRUPT, tid, 0, 0)
+            if _trace(self._container, tid, self._options):
+                _ptrace(_INTERRUPT, tid, 0)
                 self._traced.add(tid)
-                continue
-            number, task = ctypes.get_errno(), _tasks_of(self._container).get(tid)
-            if task and task.state not in _DEAD:
-                raise OSError(number, f"cannot trace process {task.pid}: {os.strerror(number)}")
 
 
 class Processes:
@@ -109,8 +119,10 @@ class Processes:
         self._container = sys.argv[1]
         self._pause: _Tracer | None = None
         self._kill: _Tracer | None = None
-        if not _tasks_of(self._container):
+        if not (tasks := _tasks_of(self._container)):
             raise OSError("it cannot see the processes of the container")
+        with ThreadPoolExecutor(1) as briefly:  # a refusal is to be found before the load
+            briefly.submit(_trace, self._container, min(tasks), 0).result()
 
     def answer(self, request: str) -> int:
         if request in (RESUME, KILL):
