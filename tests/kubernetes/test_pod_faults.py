@@ -149,7 +149,7 @@ def test_a_cut_follows_a_new_pod_and_a_liveness_probe_cuts_a_pause_short(tmp_pat
     other = peers.deployment("other", 1, probed, terminationGracePeriodSeconds=1)
     deploy(namespace, peers.deployment("web", 1, app), peers.deployment("db", 1, app), other)
     write_plan(tmp_path, 27, namespace=namespace)
-    with running(tmp_path, "partition db from=web @2s for 20s", "pause other @2s for 20s") as run:
+    with running(tmp_path, "partition db from=web @2s for 20s", "pause other @2s") as run:
         wait_for_effect(tmp_path, "partition")
         kubectl("delete", "pods", "-lapp in (web,db)", "--timeout=15s", namespace=namespace)
         wait_until(
@@ -165,6 +165,8 @@ def test_a_cut_follows_a_new_pod_and_a_liveness_probe_cuts_a_pause_short(tmp_pat
         pods_of(one, namespace)[0]["metadata"]["name"] in records["partition"]["observed"] for one in ("web", "db")
     )
     assert "cut short" in records["pause"]["observed"]
+    assert not records["pause"]["error"]
+    assert records["pause"]["healed_ns"] < records["partition"]["healed_ns"]
     assert pods_of("other", namespace)[0]["status"]["containerStatuses"][0]["restartCount"] == 1
 
 
@@ -197,7 +199,7 @@ class Relay:
             destination.shutdown(socket.SHUT_RDWR)
 
 
-@pytest.mark.parametrize("mishap", ["killed", "stopped", "cut off"])
+@pytest.mark.parametrize("mishap", ["stopped", "cut off"])
 def test_faults_expire_without_the_supervisor(mishap, tmp_path, namespace, python_image):
     deploy(namespace, *(peers.deployment(app, 1, peers.container(python_image)) for app in ("web", "db", "other")))
     web, db, other = (address_of(app, namespace) for app in ("web", "db", "other"))
@@ -207,9 +209,7 @@ def test_faults_expire_without_the_supervisor(mishap, tmp_path, namespace, pytho
         wait_for_effect(tmp_path, "partition", "pause")
         assert "error" in call(web, db)
         assert "error" in ask(other)
-        if mishap == "killed":
-            kill_with_children(run)
-        elif mishap == "stopped":
+        if mishap == "stopped":
             run.send_signal(signal.SIGSTOP)
         else:
             relay.is_open.clear()
@@ -217,11 +217,10 @@ def test_faults_expire_without_the_supervisor(mishap, tmp_path, namespace, pytho
         wait_until(lambda: "pod" in call(web, db) and "pod" in ask(other), "the expiry", LEASE_S + 2)
         print(f"expired after {time.monotonic() - began:.1f} s")
         wait_until(lambda: agents_in(namespace) == ["terminated"] * 3, "the agents' exit", **SLOWLY)
-        if mishap != "killed":
-            relay.is_open.set()
-            run.send_signal(signal.SIGCONT)
-            assert run.wait(120) == 2
-            assert all("cut short" in record["error"] for record in faults_in(tmp_path).values())
+        relay.is_open.set()
+        run.send_signal(signal.SIGCONT)
+        assert run.wait(120) == 2
+    assert all("cut short" in record["error"] for record in faults_in(tmp_path).values())
 
 
 def test_what_cannot_work_is_refused_before_the_load(tmp_path, namespace, python_image):
@@ -246,7 +245,7 @@ def test_what_cannot_work_is_refused_before_the_load(tmp_path, namespace, python
     assert agents_in(namespace) == ["waiting"]
 
 
-def test_clean_removes_the_namespace_of_a_dead_run_only(tmp_path, python_image):
+def test_the_faults_of_a_killed_run_end_and_clean_removes_its_namespace_only_then(tmp_path, python_image):
     (tmp_path / "app.json").write_text(
         json.dumps(
             peers.listed(
@@ -273,13 +272,18 @@ def test_clean_removes_the_namespace_of_a_dead_run_only(tmp_path, python_image):
         text = f"swarmproof/note=swarmproof run {json.dumps(before | fields)}"
         kubectl("annotate", "--overwrite", "lease", lease["name"], text, namespace=name)
 
-    with running(tmp_path, "pause db @1s for 150s") as run:
-        wait_for_effect(tmp_path, "pause")
+    with running(tmp_path, "partition db from=web @2s for 150s", "pause db @4s for 150s") as run:
+        wait_for_effect(tmp_path, "partition", "pause")
         name = (tmp_path / "output").read_text().partition("created the namespace ")[2].split()[0]
         mark = name.removeprefix("swarmproof-")
         try:
             assert clean()
+            web, db = address_of("web", name), address_of("db", name)
+            assert "error" in call(web, db)
             kill_with_children(run)
+            began = time.monotonic()
+            wait_until(lambda: "pod" in call(web, db), "the expiry", LEASE_S + 2)
+            print(f"expired after {time.monotonic() - began:.1f} s")
             assert clean("--dry-run")
             note(namespace="another machine", written_at=time.time())
             assert clean()

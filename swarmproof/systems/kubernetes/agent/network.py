@@ -38,6 +38,9 @@ class _Fault:
     reached: set[tuple[str, str]] = field(default_factory=set)
     is_in_force: bool = False
 
+    def elapsed(self) -> str:
+        return f"{time.monotonic() - self.began_s:.1f} s into the fault"
+
     @cached_property
     def ends(self) -> set[str]:
         return {name for route in self.counts for name in route}
@@ -178,8 +181,7 @@ class PodNetwork:
             for fault in faults.values():
                 if fault.is_in_force and fault.impairments and key not in fault.reached:
                     fault.interruptions.append(
-                        f"the fault reached the new {one.place.title} after {time.monotonic() - fault.began_s:.1f} s; "
-                        "its first packets may have passed"
+                        f"{fault.elapsed()} it reached the new {one.place.title}, whose first packets may have passed"
                     )
                 fault.reached.add(key)
 
@@ -217,10 +219,7 @@ class PodNetwork:
                 lasted = f" ({agent.lasted(fault.began_s)})" if agent else ""
                 fault.failure = fault.failure or f"it was cut short{lasted}: {why}"
             elif one.place.key in fault.reached:
-                gone_s = time.monotonic() - fault.began_s
-                fault.interruptions.append(
-                    f"the fault ended in {one.place.title} after {gone_s:.1f} s, with its deletion"
-                )
+                fault.interruptions.append(f"{fault.elapsed()} it ended in {one.place.title}, which was deleted")
 
     def _places(self) -> list[Place]:
         """Those that have an address. That of a finished pod may already belong to another."""

@@ -2,6 +2,7 @@
 
 import threading
 import time
+from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from typing import Final
@@ -66,12 +67,10 @@ class PodProcesses:
             for agent in agents.values():
                 agent.ask(PAUSE)
 
-    def is_paused(self) -> bool:
-        """Whether the kernel shows every process as stopped."""
+    def is_paused(self, containers: Callable[[Iterable[bool]], bool] = all) -> bool:
+        """Whether the kernel shows every process as stopped, in `all` or `any` of the containers."""
         agents = list(self._paused.values())
-        with suppress(TargetError):
-            return bool(agents) and all(agent.ask(COUNT) for agent in agents)
-        return False
+        return bool(agents) and containers(map(_holds, agents))
 
     def resume(self) -> None:
         with self._pausing:
@@ -95,11 +94,16 @@ class PodProcesses:
         raise TargetError(f"{cut_short}: {first.failure or 'its processes are not stopped'}")
 
 
+def _holds(agent: Agent) -> bool:
+    with suppress(TargetError):
+        return bool(agent.ask(COUNT))
+    return False
+
+
 def _resume(agent: Agent) -> bool:
     """Return whether it had kept the processes stopped until now."""
-    try:
-        stopped = agent.ask(COUNT)
+    was_stopped = _holds(agent)
+    with suppress(TargetError):
         agent.ask(RESUME)
-    except TargetError:
-        return False
-    return bool(stopped)
+        return was_stopped
+    return False

@@ -1,5 +1,6 @@
 """The faults `kill` and `pause` for pods. They act on all containers of a pod, and end when it is ready again."""
 
+import math
 import time
 from collections.abc import Sequence
 from signal import Signals
@@ -17,6 +18,7 @@ from swarmproof.targets.base import Member
 
 #: The kubelet restarts a container at once the first time. Then it waits this long, and twice as long each time.
 _FIRST_BACK_OFF_S, _MAX_BACK_OFF_S = 10.0, 300.0
+_LOOK_EVERY_S: Final = 0.5
 _KILLED: Final = 128 + Signals.SIGKILL
 
 
@@ -101,6 +103,7 @@ class Pause(_InPod):
         for member in _members(injection):
             _processes(injection, member).pause(_running_pod(member).body)
             member.process.is_paused = True
+        injection.in_force_ns = time.monotonic_ns()
 
     def evidence(self, injection: Injection) -> Sequence[str | None]:
         return [
@@ -109,6 +112,15 @@ class Pause(_InPod):
             else None
             for member in _members(injection)
         ]
+
+    def follow(self, injection: Injection) -> None:
+        """End the fault once nothing is paused any more. Otherwise the rest of its time would excuse failures."""
+        end_s = (injection.in_force_ns or 0) / 1e9 + (injection.heal_after_s or math.inf)
+        while time.monotonic() + _LOOK_EVERY_S < end_s and not injection.healing.wait(_LOOK_EVERY_S):
+            for member in _members(injection):
+                member.process.is_paused &= _processes(injection, member).is_paused(any)
+            if not any(member.process.is_paused for member in _members(injection)):
+                injection.healing.set()
 
     def end(self, injection: Injection) -> str:
         """All are resumed before the slower search for the reason why a pause had ended early."""
