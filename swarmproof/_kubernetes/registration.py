@@ -15,7 +15,7 @@ from swarmproof.process_identity import this_process
 from swarmproof.runtime.errors import TargetError
 from swarmproof.stores.run_notes import RunNote
 
-PERMISSIONS: Final = tuple(Permission(verb, "leases") for verb in ("create", "patch"))
+PERMISSIONS: Final = tuple(Permission(verb, "leases") for verb in ("create", "patch", "delete"))
 ROLE: Final = "registration"
 RENEW_EVERY_S: Final = 5.0
 _NOTE: Final = "swarmproof/note"
@@ -34,9 +34,12 @@ class Registration:
         namespace.create("leases", {"metadata": metadata})
         threading.Thread(target=self._renew, name="registration", daemon=True).start()
 
-    def end(self) -> None:
-        """Stop renewing it. It stays until its namespace or owner is removed, in case that fails."""
+    def end(self, *, is_clean: bool = True) -> None:
+        """Unless everything has been undone (`is_clean`), the Lease stays, and lets `swarmproof clean` do the rest."""
         self._ended.set()
+        with suppress(TargetError):
+            if is_clean:
+                self._namespace.delete("leases", self._name)
 
     def _renew(self) -> None:
         while not self._ended.wait(RENEW_EVERY_S):

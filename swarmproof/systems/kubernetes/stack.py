@@ -134,7 +134,7 @@ class Stack(Target):
             for workload in self.workloads.values():
                 workload.close()
             if self._registration:
-                self._registration.end()
+                self._registration.end(is_clean=False)  # it goes with the namespace
             self.changes.undo(self._around.say)
             if self._exists:
                 cleanup.remove_namespace(self.cluster, self.namespace.name, self.run)
