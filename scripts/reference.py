@@ -26,7 +26,7 @@ from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.judge._rules import DEFAULT_RULE, RULES
 from swarmproof.judge.claims import CLAIMS
 from swarmproof.plan.fault_table import FaultTable
-from swarmproof.plan.load_tables import LoadTable, StageTable
+from swarmproof.plan.load_tables import KubernetesTable, LoadTable, StageTable
 from swarmproof.plan.schema import Plan, built_in_plans
 from swarmproof.records.workloads import KEYS, SPECS
 from swarmproof.stores.systems import SYSTEMS
@@ -41,6 +41,7 @@ MODELS: Final[dict[str, type[BaseModel]]] = {
     "Top level": Plan,
     "[load]": LoadTable,
     "[[load.stage]]": StageTable,
+    "[load.kubernetes]": KubernetesTable,
     "[[fault]]": FaultTable,
 }
 #: What the annotations are called here.
@@ -63,6 +64,9 @@ TYPES: Final = {
     "StageTable": "tables",
     "FaultTable": "tables",
     "LoadTable": "table",
+    "KubernetesTable": "table",
+    "Cores": "text or number",
+    "Memory": "text",
 }
 BOUNDS: Final = {"ge": "{} or more", "gt": "above {}", "le": "at most {}"}
 EXIT_CODES: Final = {

@@ -25,6 +25,7 @@ class RunOptions(TypedDict, total=False):
     rate: str | float | None
     arrivals: str | None
     workers: _Count | None
+    kubernetes: Mapping[str, _Value | Sequence[_Value]] | Sequence[str] | None
     expect_workers: _Count | None
     master_bind_host: str | None
     master_bind_port: Annotated[int, Field(ge=1, le=65535)] | None
@@ -58,12 +59,13 @@ def check_options(given: Mapping[str, Any]) -> dict[str, Any]:
     for name, unit in (("run_time", "s"), ("rate", "")):
         if isinstance(values.get(name), int | float):
             values[name] = f"{values[name]:.12g}{unit}"
-    if isinstance(values.get("options"), dict):
-        values["options"] = [
-            f"{name}={json.dumps(one) if isinstance(one, bool) else one}"
-            for name, value in values["options"].items()
-            for one in (value if isinstance(value, list) else [value])
-        ]
+    for table in ("options", "kubernetes"):
+        if isinstance(values.get(table), dict):
+            values[table] = [
+                f"{name}={json.dumps(one) if isinstance(one, bool) else one}"
+                for name, value in values[table].items()
+                for one in (value if isinstance(value, list) else [value])
+            ]
     return values
 
 
@@ -90,7 +92,8 @@ def command_line(options: Mapping[str, Any]) -> list[str]:
     for name, value in options.items():
         flag = f"--{name.replace('_', '-')}"
         if isinstance(value, list):
-            words += [word for one in value for word in (flag.removesuffix("s"), one)]
+            singular = flag if name == "kubernetes" else flag.removesuffix("s")
+            words += [word for one in value for word in (singular, one)]
         elif value is not False:
             words += [flag] if value is True else [flag, str(value)]
     return words

@@ -19,6 +19,10 @@ Host = Annotated[
     str | None, typer.Option("--host", "-H", metavar="URL", help="Address to test; overrides the plan's host.")
 ]
 Workers = Annotated[int | None, typer.Option(min=0, help="Locust worker processes; 0 = one process.")]
+Kubernetes = Annotated[
+    list[str] | None,
+    typer.Option(metavar="KEY=VALUE", help="Run the workers in Kubernetes: context=, namespace=, image=; repeatable."),
+]
 Seed = Annotated[int | None, typer.Option(min=0, help="Random seed.")]
 Thresholds = Annotated[
     list[str] | None,

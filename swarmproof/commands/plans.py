@@ -12,6 +12,7 @@ from swarmproof.commands.options import (
     Budget,
     Claims,
     Host,
+    Kubernetes,
     Markdown,
     MaxDisk,
     Options,
@@ -73,6 +74,7 @@ def run(
         str | None, typer.Option(metavar="KIND", help="Open-loop arrivals: constant (default) or poisson.")
     ] = None,
     workers: Workers = None,
+    kubernetes: Kubernetes = None,
     expect_workers: Annotated[
         int, typer.Option(min=0, metavar="N", help="Wait for N workers that you start; their command is printed.")
     ] = 0,

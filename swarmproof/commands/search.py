@@ -12,6 +12,7 @@ from swarmproof.commands.options import (
     Budget,
     Claims,
     Host,
+    Kubernetes,
     Markdown,
     MaxDisk,
     Options,
@@ -62,6 +63,7 @@ def capacity(
         str, typer.Option(metavar="TIME", help="The measured part of each step; three times that to confirm.")
     ] = "4s",
     workers: Workers = None,
+    kubernetes: Kubernetes = None,
     arrivals: Annotated[
         str | None, typer.Option(metavar="KIND", help="Open-loop arrivals: constant (default) or poisson.")
     ] = None,
@@ -88,9 +90,10 @@ def capacity(
     from swarmproof.search.variants import BasePlan
 
     settings = _settings(out, budget, max_disk, markdown, as_json=as_json, quiet=quiet)
-    base = BasePlan.open(
-        plan, Overrides(workers=workers, seed=seed, options=options, host=host, private_logs=private_logs)
+    given = Overrides(
+        workers=workers, kubernetes=kubernetes, seed=seed, options=options, host=host, private_logs=private_logs
     )
+    base = BasePlan.open(plan, given)
     wishes = Wishes(thresholds or [], faults or [], by, arrivals, max_rate, max_users, warm_up, hold)
     raise typer.Exit(find_capacity(base, wishes, settings))
 
@@ -113,6 +116,7 @@ def explore(
     users: Annotated[int | None, typer.Option("--users", "-u", min=1, help="Users (connections).")] = None,
     rate: Annotated[str | None, typer.Option(metavar="RATE", help="Open-loop rate, such as 200/s.")] = None,
     workers: Workers = None,
+    kubernetes: Kubernetes = None,
     seed: Seed = None,
     thresholds: Thresholds = None,
     tolerate: Tolerate = None,
@@ -143,6 +147,7 @@ def explore(
         users,
         rate=rate,
         workers=workers,
+        kubernetes=kubernetes,
         seed=seed,
         thresholds=thresholds,
         tolerate=tolerate,

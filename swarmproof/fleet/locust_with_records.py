@@ -15,7 +15,15 @@ from importlib import import_module
 from pathlib import Path
 
 from swarmproof.fleet._startup.inspection import inspect_and_exit
-from swarmproof.fleet._startup.jobs import InspectJob, LoadJob, PlannedJob, ReadJob, RolesJob, take_job
+from swarmproof.fleet._startup.jobs import (
+    GATEWAY_VARIABLE,
+    InspectJob,
+    LoadJob,
+    PlannedJob,
+    ReadJob,
+    RolesJob,
+    take_job,
+)
 from swarmproof.fleet._startup.script_output import marking_script_output
 from swarmproof.fleet._startup.settings import ERROR_PREFIX, USER_SCRIPT, Settings, install
 from swarmproof.locust_adapter.startup import import_locust_quickly, load_without_working_directory
@@ -73,6 +81,10 @@ def _run_planned(job: PlannedJob) -> None:
 def _prepare(job: PlannedJob) -> Settings:
     """Make the plan take precedence over Locust's settings and the locustfile's hosts."""
     _import_with_extension()
+    if gateway := os.environ.pop(GATEWAY_VARIABLE, None):
+        from swarmproof.fleet._distributed.cluster_access import reach_through
+
+        reach_through(*json.loads(gateway))
     report = job.settings_file if isinstance(job, LoadJob) else None
     settings = Settings(job.source, Path(report or os.devnull))
     install(settings, writes_files=report is not None)

@@ -19,8 +19,8 @@ def last_words(lines: Sequence[str]) -> str:
     return " | ".join(said[-_LINES:]) or "nothing"
 
 
-def why_not_loaded(lines: Sequence[str]) -> str:
-    """From the end of its log; "" if that is not how a locustfile's own code ends."""
+def why_not_loaded(lines: Sequence[str], image: str = "") -> str:
+    """From the end of its log; "" if that is not how a locustfile's own code ends. `image`: that of its pod."""
     places = [found for line in lines if (found := _PLACE.match(line))]
     raised = next((line for line in reversed(lines) if _RAISED.fullmatch(line)), "")
     if not places or not raised:
@@ -28,8 +28,13 @@ def why_not_loaded(lines: Sequence[str]) -> str:
     path, number = places[-1].groups()
     where = f"line {number} of {PurePath(path).name}"
     if missing := _MISSING.fullmatch(raised):
+        if image:
+            return (
+                f"{where} imports {missing[1]!r}, which the image {image} lacks; install its package in the image, "
+                "or name your own module in `files` of [load.kubernetes]"
+            )
         return (
             f"{where} imports {missing[1]!r}, which is not installed here; install the package that has it "
             "for the same Python as swarmproof"
         )
-    return f"the locustfile cannot be run: {raised} ({where})"
+    return f"the locustfile cannot be run{' in the pods' if image else ''}: {raised} ({where})"

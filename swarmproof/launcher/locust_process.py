@@ -13,11 +13,12 @@ import threading
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any, Final, cast
+from typing import TYPE_CHECKING, Any, Final, cast
 
 from swarmproof.exit_codes import EXIT_THRESHOLD
 from swarmproof.fleet._distributed.loopback_targets import ADVICE, is_loopback, loopback_ports
 from swarmproof.fleet._startup.jobs import (
+    GATEWAY_VARIABLE,
     LOCUST_PROGRAM,
     Job,
     LoadJob,
@@ -35,7 +36,7 @@ from swarmproof.launcher.last_words import last_words, why_not_loaded
 from swarmproof.launcher.scenarios import SCENARIOS_PACKAGE, find_scenario, is_built_in, scenario_names
 from swarmproof.own_options import PREFIX
 from swarmproof.records._run_info import read_run_info
-from swarmproof.records.run_directory import RunDirectory
+from swarmproof.records.run_directory import PROGRESS_JSONL, RunDirectory
 from swarmproof.redaction import environment_for_children
 from swarmproof.runtime.guard import Guard
 from swarmproof.runtime.node import Node, NodeSpec
@@ -45,6 +46,10 @@ from swarmproof.runtime.process import ChildProcess
 from swarmproof.stores.address import PASSWORD_VARIABLE, without_password
 from swarmproof.targets.base import LOOPBACK
 
+if TYPE_CHECKING:  # other runs need not import them
+    from swarmproof.launcher._pods.job import WorkerJob
+    from swarmproof.launcher._pods.worker import PodWorker
+
 __all__ = ["SCENARIOS_PACKAGE", "Load", "LocustFleet", "find_scenario", "is_built_in", "scenario_names"]
 
 WORKERS_WITHIN_S = 60  # Locust imports in 1-2 s; N workers on two loaded cores take a while
@@ -52,6 +57,9 @@ WORKERS_WITHIN_S = 60  # Locust imports in 1-2 s; N workers on two loaded cores 
 STOP_WITHIN_S = 20.0
 # The end of a traceback: where it was raised, and what.
 _TRACEBACK_LINES: Final = 12
+_LOSSES_SHOWN: Final = 3
+# If the master cannot run the locustfile either, its message is the better one.
+_OWN_REFUSAL_WITHIN_S: Final = 2.0
 # Locust's own: 0 = fine, 1 = some requests failed. Everything else is a process that broke.
 LOCUST_EXITS = (0, 1)
 # Beside Locust's log: the report of `settings.Settings`.
@@ -82,6 +90,7 @@ class Load:
     launch: Launch = field(default_factory=Launch)
     files: Sequence[Path] = ()  # all locustfiles, if `scenario` is one of several
     env: Mapping[str, str] = field(default_factory=dict)
+    pods: "WorkerJob | None" = None  # a started Job, whose pods run the workers
 
     @property
     def locustfiles(self) -> Sequence[Path]:
@@ -118,6 +127,8 @@ class LocustFleet:
         self._guard = guard
         self._say = say
         self._stopping = False
+        self._pod_refusal = ""
+        self._pod_losses: list[str] = []
         self._settings = run.nodes_dir.resolve() / "locust" / SETTINGS_NAME
         launch = load.launch
         source = MAIN_JOB if launch.is_main_job else BUILT_IN if is_built_in(load.scenario) else USER_SCRIPT
@@ -125,12 +136,15 @@ class LocustFleet:
         self._environment = dict(load.env) | own_environment(load.env) | environment_for_children()
         if source != USER_SCRIPT:  # numpy's BLAS threads spin when they start, and only a user's script might need them
             self._environment["OPENBLAS_NUM_THREADS"] = "1"
+        if load.pods:
+            self._environment[GATEWAY_VARIABLE] = json.dumps([load.pods.gateway.url, load.pods.loaded_names])
         self._hosts = {name: self._without_password(address) for name, address in load.hosts.items()}
         targets = [self._without_password(address) for address in load.targets]
         self._source, self._context = source, PlanContext(targets, has_end, load.links)
         arguments = [*_typed(launch), *_script_arguments(load, load.options), *self._commander_arguments(run, load)]
         role: list[str] = []
         self.workers: list[ChildProcess] = []
+        self._pod_workers: list[PodWorker] = []
         if load.workers or launch.expect_workers:
             host = launch.master_bind_host
             port = launch.master_port if launch.expect_workers or launch.master_bind_port else free_ports(1)[0]
@@ -146,9 +160,14 @@ class LocustFleet:
                 of_worker += ["--host", self._hosts["host"]]
             job = LoadJob(source, of_worker, self._context)
             worker = ["--worker", "--master-host", _from_here(host), "--master-port", str(port)]
-            self.workers = [self._process(f"locust-worker-{number + 1}", job, worker) for number in range(load.workers)]
+            names = [f"locust-worker-{number + 1}" for number in range(load.workers)]
+            if load.pods:
+                self._pod_workers = self._in_pods(load.pods, names, job, port)
+            else:
+                self.workers = [self._process(name, job, worker) for name in names]
         self.commander = self._process("locust", LoadJob(source, arguments, self._context, str(self._settings)), role)
-        self.output = ScriptOutput([process.log_path for process in self.processes if source == USER_SCRIPT], say)
+        logs = [self.commander.log_path, *(worker.log_path for worker in self._all_workers)]
+        self.output = ScriptOutput(logs if source == USER_SCRIPT else [], say)
 
     def _spec(self, name: str, directory: Path, job: Job, role: Sequence[str] = ()) -> NodeSpec:
         """Describe the process for a job. Its command line has only the locustfiles and the role, for `ps`."""
@@ -161,6 +180,19 @@ class LocustFleet:
         guard = self._guard if role or self._load.env else cast(Guard, SpareFirst(self._guard))
         return ChildProcess(**spec._asdict(), guard=guard)
 
+    def _in_pods(self, pods: "WorkerJob", names: Sequence[str], job: LoadJob, port: int) -> "list[PodWorker]":
+        from swarmproof.launcher._pods.worker import PodWorker
+
+        env = {name: os.environ[name] for name in pods.table.variables} | self._environment | job_environment(job)
+        for name in ("PYTHONPATH", GATEWAY_VARIABLE):  # they are about this machine
+            env.pop(name, None)
+        return [
+            PodWorker(
+                name, self._run.nodes_dir / name, pods, session, env=env, master_port=port, on_end=self._on_pod_end
+            )
+            for name, session in zip(names, pods.sessions, strict=True)
+        ]
+
     def _without_password(self, address: str) -> str:
         """Return the address without its password, which Locust would show. The password goes into the environment."""
         shown, password = without_password(address)
@@ -170,12 +202,18 @@ class LocustFleet:
 
     @property
     def processes(self) -> Sequence[ChildProcess]:
+        """Those on this machine."""
         return [self.commander, *self.workers]
+
+    @property
+    def _all_workers(self) -> "Sequence[ChildProcess | PodWorker]":
+        return [*self.workers, *self._pod_workers]
 
     def start(self) -> None:
         """Start all processes. Errors: TargetError."""
-        for process in self.processes:
-            process.start()
+        self.commander.start()
+        for worker in self._all_workers:
+            worker.start()
         discard_spare()
         if self._load.launch.expect_workers:
             self._invite_workers()
@@ -202,7 +240,7 @@ class LocustFleet:
         """End all processes, giving them time to write their records. It can be called again."""
         self._stopping = True
         self.commander.stop(STOP_WITHIN_S + self._load.launch.stop_timeout_s)
-        for worker in self.workers:
+        for worker in self._all_workers:
             worker.stop(STOP_WITHIN_S)
 
     def final_reader(self, run: RunDirectory, task: Path) -> ChildProcess:
@@ -232,7 +270,7 @@ class LocustFleet:
 
     def wait_for_workers(self) -> None:
         """Wait for the workers to exit after the load, and stop those that do not."""
-        for worker in self.workers:
+        for worker in self._all_workers:
             if not worker.wait_for_exit(STOP_WITHIN_S):
                 worker.stop()
 
@@ -252,7 +290,7 @@ class LocustFleet:
 
     def refusal(self) -> str:
         """Return why Locust rejected the locustfile or its options, or "" if it did not."""
-        return str(self._found().get("refused", "")) or why_not_loaded(self._last_lines())
+        return str(self._found().get("refused", "")) or why_not_loaded(self._last_lines()) or self._pod_refusal
 
     def last_words(self) -> str:
         """Return the last lines of Locust's log and the log's path, for an error message."""
@@ -278,7 +316,8 @@ class LocustFleet:
         if self.commander.exit_code not in (None, *LOCUST_EXITS, EXIT_THRESHOLD, chosen) and not self._stopping:
             return f"Locust {self.commander.describe_end()}; {self.last_words()}"
         if self.lost_workers:
-            return f"{', '.join(self.lost_workers)} died during the run, and its unreported results are lost"
+            reasons = f": {'; '.join(self._pod_losses[:_LOSSES_SHOWN])}" if self._pod_losses else ""
+            return f"{', '.join(self.lost_workers)} died during the run, and its unreported results are lost{reasons}"
         return None
 
     def _commander_arguments(self, run: RunDirectory, load: Load) -> list[str]:
@@ -308,3 +347,19 @@ class LocustFleet:
         elif child.exit_code not in LOCUST_EXITS and not self._stopping:
             self.lost_workers.append(child.name)
             self._say(sentence)
+
+    def _on_pod_end(self, worker: "PodWorker") -> None:
+        if self._stopping or self._load.pods is None:
+            return
+        if not (self._run.file(PROGRESS_JSONL).exists() or self.finished.is_set()):
+            # The master would wait for it in vain.
+            lines = [line.removeprefix(MARK) for line in worker.last_lines(_TRACEBACK_LINES)]
+            ended = f"{worker.name} ended before any load: {worker.describe_end()}; its output: {last_words(lines)}"
+            self._pod_refusal = self._pod_refusal or why_not_loaded(lines, self._load.pods.table.image) or ended
+            if not self.commander.wait_for_exit(_OWN_REFUSAL_WITHIN_S):
+                self.commander.kill()
+            self.finished.set()
+        elif worker.exit_code not in LOCUST_EXITS:
+            self.lost_workers.append(worker.name)
+            self._pod_losses.append(reason := worker.describe_end())
+            self._say(f"{worker.name} is lost: {reason}")

@@ -66,6 +66,7 @@ def _what(
     value, kind = mistake["input"], mistake["type"]
     if kind == "extra_forbidden":
         model = next((models[part] for part in reversed(mistake["loc"][:-1]) if part in models), models[""])
+        model = models.get(".".join(map(str, mistake["loc"][:-1])), model)  # a table may be named like a kind
         allowed = sorted(field.alias or name for name, field in model.model_fields.items())
         guess = difflib.get_close_matches(str(place[-1]), allowed, n=1)
         hint = f"did you mean {guess[0]!r}? " if guess else ""

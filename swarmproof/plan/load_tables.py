@@ -1,9 +1,10 @@
 """What a plan may say about its load."""
 
+import re
 from importlib import resources
 from typing import Annotated, Literal
 
-from pydantic import BaseModel, BeforeValidator, Field, model_validator
+from pydantic import AfterValidator, BaseModel, BeforeValidator, Field, model_validator
 
 from swarmproof.fleet._startup.plan_options import key_of
 from swarmproof.records.periods import parse_load_rate
@@ -25,6 +26,55 @@ class StageTable(BaseModel):
 
     def __str__(self) -> str:
         return f"{self.rate}" if self.duration is None else f"{self.rate} for {self.duration:.12g}s"
+
+
+def _check_cpu(text: str) -> str:
+    if not re.fullmatch(r"\d+m|\d+(\.\d+)?", text) or not float(text.removesuffix("m")):
+        raise ValueError('write a number of cores, such as 1 or "500m"')
+    return text
+
+
+def _check_memory(text: str) -> str:
+    if not re.fullmatch(r"[1-9]\d*(\.\d+)?[MG]i?", text):
+        raise ValueError('write a size with a unit of Kubernetes, such as "512Mi" or "2Gi"')
+    return text
+
+
+Cores = Annotated[
+    str, BeforeValidator(lambda value: str(value) if type(value) in (int, float) else value), AfterValidator(_check_cpu)
+]
+Memory = Annotated[str, AfterValidator(_check_memory)]
+
+
+class KubernetesTable(BaseModel):
+    """Runs the workers as a Job in Kubernetes."""
+
+    model_config = STRICT
+
+    image: str = Field(min_length=1)
+    """An image with the same swarmproof as this machine, and the packages that the locustfile imports."""
+    context: str | None = Field(None, min_length=1)
+    """The context in the kubeconfig. Default: that of the plan's `kubernetes` target, never the current one."""
+    namespace: str | None = Field(None, min_length=1)
+    """An existing namespace for the Job. Default: that of the plan's `kubernetes` target."""
+    kubeconfig: PathText | None = None
+    """The kubeconfig file. Default: that of the target, or `KUBECONFIG`, or `~/.kube/config`."""
+    cpu: Cores = "500m"
+    """The CPU that each pod requests."""
+    cpu_limit: Cores | None = None
+    """Each pod's CPU limit, for namespaces that require one. A worker that it stops delays its requests."""
+    memory: Memory = "512Mi"
+    """Each pod's memory, as its request and its limit."""
+    files: list[PathText] = []
+    """Further files, folders or patterns that the workers get, relative to the plan."""
+    variables: list[str] = []
+    """Names of this shell's variables that the workers get, besides `env` of `[load]`."""
+    node_selector: dict[str, str] = {}
+    """Labels of the nodes on which the pods may run."""
+    pull_with: str | None = None
+    """The name of an existing Secret with the login for the image's registry."""
+    start_within: Duration = Field(120.0, gt=0)
+    """How long the pods may take to be scheduled, pull the image and start."""
 
 
 class LoadTable(BaseModel):
@@ -52,6 +102,8 @@ class LoadTable(BaseModel):
     """Duration of the load. Required here or as `-t`, except with `--web` or a load shape that ends."""
     workers: int = Field(0, ge=0, le=256)
     """Locust worker processes; 0 is one process for everything."""
+    kubernetes: KubernetesTable | None = None
+    """Run the workers [in Kubernetes](../guides/fleets.md#workers-in-kubernetes), as a `[load.kubernetes]` table."""
     host: str | None = None
     """The address to load: an external system, or a reference such as `{app.url}`."""
     env: Environment = {}

@@ -149,6 +149,8 @@ def _obstacle(plan: Plan, launch: Launch, isolated: Mapping[str, str]) -> str | 
         return f"at most {MAX_NAMESPACES} processes can have one, and {nodes} would need one"
     if launch.expect_workers:
         return "workers that you start cannot reach the nodes in them; use --workers instead of --expect-workers"
+    if plan.load.kubernetes:
+        return "workers in Kubernetes cannot reach the nodes in them"
     if launch.web_host not in LOCAL_HOSTS:
         return "the web UI is then served only on 127.0.0.1; remove --web-host and use an SSH tunnel"
     if _metrics_host(plan, launch) not in LOCAL_HOSTS:

@@ -12,6 +12,7 @@ from swarmproof.judge.checks.limits import ThresholdError, _table, split_limits
 from swarmproof.judge.claims import known_claims
 from swarmproof.plan.errors import PlacedError, PlanError
 from swarmproof.plan.fault_table import FaultTable
+from swarmproof.plan.load_tables import KubernetesTable
 from swarmproof.plan.schema import Plan
 from swarmproof.records.periods import parse_duration_s, parse_load_rate
 
@@ -35,6 +36,7 @@ class Overrides(NamedTuple):
     claims: str | None = None
     private_logs: bool | None = None
     tolerate: list[str] | None = None
+    kubernetes: list[str] | None = None
 
 
 def override(plan: Plan, given: Overrides) -> Plan:
@@ -53,6 +55,8 @@ def override(plan: Plan, given: Overrides) -> Plan:
         load["arrivals"] = given.arrivals
     if given.options:
         load["options"] = {**plan.load.options, **parsed("", read_options, given.options)}
+    if given.kubernetes:
+        load["kubernetes"] = _kubernetes(plan.load.kubernetes, given.kubernetes)
     changes: dict[str, Any] = {"load": plan.load.model_copy(update=load)}
     if given.seed is not None:
         changes["seed"] = given.seed
@@ -88,6 +92,28 @@ def override(plan: Plan, given: Overrides) -> Plan:
         raise PlanError(f"--fault: {error}") from error
     changed.check_claims()
     return changed
+
+
+def _kubernetes(table: KubernetesTable | None, settings: Sequence[str]) -> KubernetesTable:
+    """`[load.kubernetes]` with each KEY=VALUE applied. Lists and tables are extended. Errors: PlanError."""
+    values, keys = table.model_dump() if table else {}, KubernetesTable.model_fields
+    for setting in settings:
+        key, has_value, value = setting.partition("=")
+        if (key := key.replace("-", "_")) not in keys or not has_value:
+            raise PlanError(f"--kubernetes {setting!r} must be KEY=VALUE; the keys are: {', '.join(keys)}")
+        if isinstance(keys[key].default, list):
+            values[key] = [*values.get(key, ()), value]
+        elif isinstance(keys[key].default, dict):
+            values[key] = {**values.get(key, {}), value.partition("=")[0]: value.partition("=")[2]}
+        else:
+            values[key] = value
+    try:
+        return KubernetesTable.model_validate(values)
+    except ValidationError as error:
+        first = error.errors()[0]
+        if first["type"] == "missing":
+            raise PlanError(f"workers in Kubernetes also need --kubernetes {first['loc'][0]}=...") from error
+        raise PlanError(f"--kubernetes {first['loc'][0]}: {first['msg'].removeprefix('Value error, ')}") from error
 
 
 def _typed_limits(texts: Sequence[str]) -> list[tuple[str, str]]:

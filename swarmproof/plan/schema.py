@@ -32,7 +32,7 @@ from swarmproof.plan._services import Services
 from swarmproof.plan.errors import PlacedError, PlanError, _refuse_booleans_as_numbers, sentence_for
 from swarmproof.plan.fault_table import FaultTable
 from swarmproof.plan.for_locustfile import LOCUSTFILE_SUFFIX, text_for_locustfile
-from swarmproof.plan.load_tables import LoadTable, StageTable
+from swarmproof.plan.load_tables import KubernetesTable, LoadTable, StageTable
 from swarmproof.plan.text import read_plan_text
 from swarmproof.plan.variables import _Expansion
 from swarmproof.records._run_info import EvidenceBounds
@@ -288,7 +288,8 @@ def _workloads_of(load: LoadTable) -> list[str] | None:
 
 
 _MODELS: Mapping[str, type[BaseModel]] = ChainMap(
-    {"": Plan, "load": LoadTable, "stage": StageTable, "fault": FaultTable}, cast(Any, TABLES)
+    {"": Plan, "load": LoadTable, "stage": StageTable, "fault": FaultTable, "load.kubernetes": KubernetesTable},
+    cast(Any, TABLES),
 )
 TARGET_KINDS = tuple(TABLES)
 

@@ -71,7 +71,7 @@ def _too_few_descriptors(plan: Plan) -> list[str]:
     """Each connection is an open file, here and in the server."""
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     wanted = plan.load.users // max(plan.load.workers, 1) + OTHER_DESCRIPTORS
-    if most == resource.RLIM_INFINITY or wanted <= most:
+    if most == resource.RLIM_INFINITY or wanted <= most or plan.load.kubernetes:
         return []
     return [
         f"{plan.load.users} users need {wanted} open files in one process, and the system allows {most}: "

@@ -11,7 +11,7 @@ from swarmproof.records._json_record import EMPTY, NULL, JsonRecord
 _GENERATOR_FIGURES: Final = (
     *("hub_lag_max_s", "unread_p99_s", "unread_max_s", "generator_cpu_share", "generator_advice"),
     *("due", "issued", "unissued", "unreported_requests", "unsalvaged_requests_about", "lost_arrivals_about"),
-    *("clocks", "little"),
+    *("clocks", "little", "generator_throttled_share"),
 )
 
 
@@ -156,6 +156,8 @@ class LoadInfo(JsonRecord):
     unread_p99_s: float | None = None
     unread_max_s: float | None = None
     generator_cpu_share: float | None = None
+    #: The share of its time for which a worker was stopped by its pod's CPU limit.
+    generator_throttled_share: float | None = None
     generator_advice: str | None = None
     #: The seconds of the monotonic clock in which it was overloaded.
     lagged_seconds: Sequence[int] = ()

@@ -54,6 +54,7 @@ class PlannedLoad(JsonRecord):
 
     locustfile: str = ""
     workers: int = 0
+    kubernetes: Mapping[str, Any] | None = NULL
 
 
 class StoredPlan(JsonRecord):

@@ -3,8 +3,9 @@
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, nullcontext
+from dataclasses import replace
 from pathlib import Path
-from typing import Any, NoReturn
+from typing import TYPE_CHECKING, Any, NoReturn
 
 from swarmproof.faults.schedule import ScheduledFault
 from swarmproof.launcher.locust_process import LocustFleet
@@ -40,6 +41,9 @@ from swarmproof.running.supervisor import Supervisor
 from swarmproof.runtime.memory import OUT_OF_MEMORY, is_out_of_memory
 from swarmproof.targets.disks import lost_disks
 
+if TYPE_CHECKING:
+    from swarmproof.launcher._pods.job import WorkerJob
+
 LOOK_AGAIN_S = 0.1
 # Locust imports, its workers connect and the first second passes before there is a line of progress.
 FIRST_PROGRESS_WITHIN_S = 90.0
@@ -57,14 +61,17 @@ class Session:
         schedule: Sequence[ScheduledFault],
         scenario: Path,
         printer: Printer,
+        *,
+        pods: "WorkerJob | None" = None,
     ) -> None:
+        self._pods = pods
         self._request = request
         self._plan = request.plan
         self._supervisor = supervisor
         self._schedule = schedule
         self._printer = printer
         self._create_run_json(supervisor.run)
-        load = describe_load(request, scenario, supervisor.targets)
+        load = replace(describe_load(request, scenario, supervisor.targets), pods=pods)
         self._fleet = LocustFleet(supervisor.run, load, supervisor.guard, printer.say)
         self._open(supervisor.run)
         self._has_seen_ctrl_c = False
@@ -151,6 +158,8 @@ class Session:
         self._read_phase.end_locust()
         if problem := self._fleet.problem():
             self._add_problem(problem)
+        if self._pods:
+            self._pods.close()
         self._supervisor.stop_targets()
 
     def tell_settings(self) -> None:

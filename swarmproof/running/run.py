@@ -5,6 +5,7 @@ The first Ctrl-C ends the load early and still gives a verdict; a second one, SI
 
 from collections.abc import Iterator
 from contextlib import contextmanager
+from typing import TYPE_CHECKING
 
 from swarmproof.faults._deployment import prepare_deploys
 from swarmproof.records.run_directory import RunDirectory
@@ -21,6 +22,9 @@ from swarmproof.running.supervisor import Supervisor
 from swarmproof.running.web_session import WebSession
 from swarmproof.runtime.ending import undisturbed
 from swarmproof.runtime.errors import TargetError
+
+if TYPE_CHECKING:
+    from swarmproof.running._pod_workers import PodWorkers
 
 __all__ = ["HarnessFailed", "LoadRefused", "RunRequest", "Session", "run", "supervise"]
 
@@ -40,10 +44,13 @@ def supervise(request: RunRequest) -> tuple[int, Contents | None]:
     """
     printer = Printer(quiet=request.quiet)
     resolved = _resolve(request, printer)  # services, faults, network and locustfile
+    pod_workers = _pod_workers(resolved, printer)
     if request.dry_run:
         _print_plan(resolved, printer)
+        if pod_workers:
+            printer.result(pod_workers.describe())
         return 0, None
-    with _start(request, resolved, printer) as session:  # the services, in dependency order
+    with _start(request, resolved, printer, pod_workers) as session:  # the services, in dependency order
         session.load()  # Locust, with the faults on schedule
         session.settle()  # heal, run the final reads, stop the services
     return session.conclude(), session.contents  # check the records and report
@@ -65,8 +72,18 @@ def _resolve(request: RunRequest, printer: Printer) -> ResolvedPlan:
     return resolved
 
 
+def _pod_workers(resolved: ResolvedPlan, printer: Printer) -> "PodWorkers | None":
+    if (table := resolved.plan.load.kubernetes) is None:
+        return None
+    from swarmproof.running._pod_workers import PodWorkers  # other runs need not import it
+
+    return PodWorkers(resolved, table, printer)
+
+
 @contextmanager
-def _start(request: RunRequest, resolved: ResolvedPlan, printer: Printer) -> Iterator[Session]:
+def _start(
+    request: RunRequest, resolved: ResolvedPlan, printer: Printer, pod_workers: "PodWorkers | None"
+) -> Iterator[Session]:
     """Create the run directory and start the services. Leaving the context stops every process of the run."""
     plan, launch = resolved.plan, resolved.launch
     if launch.may_be_endless and plan.load.run_time is None and not request.web:
@@ -77,7 +94,10 @@ def _start(request: RunRequest, resolved: ResolvedPlan, printer: Printer) -> Ite
         _ = resolved.web_port  # choose it now: inside the namespaces, the machine's ports cannot be probed
     users = max(plan.load.users, WEB_USERS) if request.web else plan.load.users
     supervisor = Supervisor._for_plan(directory, resolved, printer, users)
+    pods = None
     try:
+        if pod_workers:
+            pod_workers.check(supervisor.targets)
         host = choose_hosts(resolved, supervisor.targets).get("host", "")  # refuses a wrong host before any start
         prepare_own_clusters(supervisor, plan, resolved.locustfiles, launch, host)
         if request.on_start:
@@ -87,8 +107,13 @@ def _start(request: RunRequest, resolved: ResolvedPlan, printer: Printer) -> Ite
         printer.say("")
         if supervisor.targets and not request.quiet:
             printer.table(targets_table(supervisor.rows()))
+        if pod_workers:
+            pods = pod_workers.job(supervisor.targets)
+            pods.start(None if request.web else plan.load.run_time)
         session_class = WebSession if request.web else Session
-        yield session_class(request, supervisor, resolved.schedule, resolved.scenario, printer)
+        yield session_class(request, supervisor, resolved.schedule, resolved.scenario, printer, pods=pods)
     finally:
         with undisturbed():
+            if pods:
+                pods.close()
             supervisor.close()

@@ -34,8 +34,8 @@ OVER: Final = frozenset({"stopping", "stopped", "cleanup", "ready"})
 class WebSession(Session):
     """A session for the web UI, in which the user can run several tests on the same targets."""
 
-    def __init__(self, *arguments: Any) -> None:
-        super().__init__(*arguments)
+    def __init__(self, *arguments: Any, **named: Any) -> None:
+        super().__init__(*arguments, **named)
         self._lock = threading.Lock()
         self._worst = WorstTest()
         self._judged = threading.Event()  # while it is set, only `next_run` changes the test's state

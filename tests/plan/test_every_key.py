@@ -67,6 +67,7 @@ OF_LOAD = {
     "max_lateness": 2,
     "run_time": 9,
     "workers": 1,
+    "kubernetes": {"image": "a"},
     "host": "kv://127.0.0.1:2",
     "env": {"A": "b"},
     "engine": True,
@@ -121,6 +122,7 @@ OPTIONS = {
     "rate": "20",
     "arrivals": "poisson",
     "workers": 1,
+    "kubernetes": ["image=a"],
     "expect_workers": 1,
     "master_bind_host": "127.0.0.2",
     "master_bind_port": 7001,
@@ -190,8 +192,9 @@ def acted_on(request) -> list[Any]:
     fleet = LocustFleet(RunDirectory(Path("run")), load, Mock(), print)
     job = [(one.command, one._env) for one in fleet.processes]
     targets = [arguments_of(table) for table in resolved.tables]
+    pods = plan.load.kubernetes  # tests/launcher/test_pod_manifest.py has its keys
     session = replace(request, plan=None, text="")
-    return [resolved.schedule, resolved.start_order, resolved.network.isolated, targets, job, facts, session]
+    return [resolved.schedule, resolved.start_order, resolved.network.isolated, targets, job, facts, session, pods]
 
 
 def arguments_of(table) -> str:

@@ -3,6 +3,7 @@
 An overloaded generator adds its own delay to every latency. Lag is how late a probe wakes; timers alone add up to 1 ms.
 """
 
+import os
 import time
 from collections.abc import Callable
 from typing import Any
@@ -10,7 +11,9 @@ from typing import Any
 import gevent
 from gevent.pool import Group
 
-from swarmproof.judge.checks.generator import MAX_HUB_LAG_S
+from swarmproof.fleet._recording.throttling import throttled_s
+from swarmproof.fleet._startup.jobs import POD_VARIABLE
+from swarmproof.judge.checks.generator import MAX_HUB_LAG_S, MAX_THROTTLED_SHARE
 from swarmproof.records._load_info import LoadInfo
 from swarmproof.records.clock import read_clock, shift_ns
 from swarmproof.records.histogram import GrowingHistogram, Histogram, merge
@@ -42,7 +45,9 @@ class HealthProbe:
         self._lateness = GrowingHistogram()
         self._lagged: set[int] = set()
         self._background = Group()
-        self._cpu_s = self._wall_s = 0.0
+        self._cpu_s = self._wall_s = self._throttled_s = 0.0
+        # In any other container, the limit may be that of the server too.
+        self._read_throttled_s: Callable[[], float] = throttled_s if POD_VARIABLE in os.environ else float
 
     def start(self) -> None:
         self.stop()
@@ -50,6 +55,7 @@ class HealthProbe:
         self._lagged = set()
         recorder.take_unread()
         self._cpu_s, self._wall_s = self._busy_s(), time.monotonic()
+        self._throttled_s = self._read_throttled_s()
         self._background.spawn(self._probe)
 
     def stop(self) -> None:
@@ -79,11 +85,13 @@ class HealthProbe:
 
         `lag` and `unread` are packed histograms, in microseconds, of event loop lag and of how long replies waited in
         the kernel. `cpu_share` is the share of one core used over `period_s`. `lagged` lists monotonic seconds.
+        `throttled_s` is how long its pod's CPU limit stopped it.
         """
         cpu_s, wall_s = self._busy_s(), time.monotonic()
         period_s = max(1e-9, wall_s - self._wall_s)
         share = (cpu_s - self._cpu_s) / period_s
         self._cpu_s, self._wall_s = cpu_s, wall_s
+        throttled_before_s, self._throttled_s = self._throttled_s, self._read_throttled_s()
         lateness, self._lateness = self._lateness, GrowingHistogram()
         lagged, self._lagged = sorted(self._lagged), set()
         return {
@@ -92,6 +100,7 @@ class HealthProbe:
             "cpu_share": share,
             "period_s": period_s,
             "lagged": lagged,
+            "throttled_s": min(period_s, self._throttled_s - throttled_before_s),
             "clock": read_clock(),
         }
 
@@ -105,6 +114,7 @@ class Health:
         self._lag: dict[str, Histogram] = {}
         self._unread: dict[str, Histogram] = {}
         self._cpu: dict[str, tuple[float, float]] = {}  # CPU seconds and elapsed seconds
+        self._throttled_s: dict[str, float] = {}
 
     def add(self, process: str, taken: dict[str, Any]) -> None:
         """Add a result of `HealthProbe.take`. Raises ValueError or KeyError if it is malformed."""
@@ -114,6 +124,7 @@ class Health:
         cpu_s, wall_s = self._cpu.get(process, (0.0, 0.0))
         period_s = float(taken.get("period_s", 1.0))  # the last reports follow each other at once
         self._cpu[process] = (cpu_s + float(taken["cpu_share"]) * period_s, wall_s + period_s)
+        self._throttled_s[process] = self._throttled_s.get(process, 0.0) + float(taken.get("throttled_s", 0.0))
         if taken.get("lagged"):
             shift_s = round(shift_ns(taken["clock"], self._clock) / _NS_PER_S)
             self.lagged.update(int(second) + shift_s for second in taken["lagged"])
@@ -141,6 +152,10 @@ class Health:
         """Return the busiest process's mean CPU use, as a share of one core."""
         return max((cpu_s / wall_s for cpu_s, wall_s in self._cpu.values()), default=0.0)
 
+    def throttled_share(self) -> float:
+        """Return the largest share of its time for which a process was stopped by its pod's CPU limit."""
+        return max((self._throttled_s[process] / wall_s for process, (_, wall_s) in self._cpu.items()), default=0.0)
+
     def facts(self) -> dict[str, Any]:
         """Return the entries for run.json, from which the verdict assesses the generator."""
         return LoadInfo(
@@ -149,6 +164,7 @@ class Health:
             unread_p99_s=round(self.unread_p99_s(), 6) if self.knows_unread else None,
             unread_max_s=round(self.unread_max_s(), 6) if self.knows_unread else None,
             generator_cpu_share=round(self.cpu_share(), 3),
+            generator_throttled_share=round(self.throttled_share(), 3) or None,
             generator_advice=self.advice(),
             lagged_seconds=sorted(self.lagged)[:LAGGED_KEPT],
         ).to_json()
@@ -160,6 +176,8 @@ class Health:
             limits.append(f"used {self.cpu_share():.0%} of a core")
         if self.lag_p99_s() > MAX_HUB_LAG_S:
             limits.append(f"had an event loop lag of {self.lag_p99_s() * 1000:.0f} ms (p99)")
+        if self.throttled_share() > MAX_THROTTLED_SHARE:
+            limits.append(f"was stopped by its pod's CPU limit for {self.throttled_share():.0%} of the time")
         if not limits:
             return ""
         return (

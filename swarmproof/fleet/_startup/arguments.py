@@ -65,7 +65,7 @@ REFUSED: Final = {
 #: If a locustfile defines one of these, it gets it even without -f.
 SCRIPT_FIRST: Final = frozenset({"--rate", "--arrivals", "--threshold"})
 #: And these even with a plan: released scripts may have used the names.
-ALWAYS_SCRIPT_FIRST: Final = frozenset({"--repeat", "--for", "--max-disk"})
+ALWAYS_SCRIPT_FIRST: Final = frozenset({"--repeat", "--for", "--max-disk", "--kubernetes"})
 
 
 @dataclass
@@ -104,6 +104,11 @@ class LocustfileInfo:
     follows_rate: bool = False
     #: The names of what the final reads will read, under "ledgers", "invariants" and "stores".
     final_reads: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    #: The hosts that the user classes have of their own.
+    hosts: Sequence[str] = ()
+    #: The user's files that the import has used; see `used_files.UsedFiles`.
+    modules: Mapping[str, str] = field(default_factory=dict)
+    opened: Sequence[str] = ()
 
     @property
     def has_shape(self) -> bool:

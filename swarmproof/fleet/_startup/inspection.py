@@ -68,6 +68,7 @@ def _inspect(question: Question) -> dict[str, Any]:
     from locust import main as locust_main
 
     from swarmproof.fleet._final_reads import declared_reads
+    from swarmproof.fleet._startup.used_files import UsedFiles
 
     install(_Settings(question))
     if question.is_built_in:
@@ -82,6 +83,7 @@ def _inspect(question: Question) -> dict[str, Any]:
             raise ArgumentMistake(f"there is no locustfile {name}")
     paths = argument_parser.parse_locustfile_paths(names)
     files = [os.path.abspath(path) for path in paths]  # now: the script may change the working directory
+    used = UsedFiles()
     user_classes, shapes = locust_main.merge_locustfiles_content(paths)[:2]
     parser = argument_parser.get_parser()
     if log.unhandled_greenlet_exception:  # a listener has raised, and its traceback is in the log
@@ -94,6 +96,9 @@ def _inspect(question: Question) -> dict[str, Any]:
         options=[flag for flag in actions_by_flag(parser) if flag.startswith("--")],
         follows_rate=all(getattr(one, "follows_rate", False) is True for one in user_classes.values()),
         final_reads=declared_reads(list(user_classes.values())),
+        hosts=[one.host for one in user_classes.values() if isinstance(one.host, str)],
+        modules=used.modules(),
+        opened=used.opened(),
     )
     answer.follows_rate, answer.shapes = answer.defines.follows_rate, list(shapes)
     return {"answer": asdict(answer), "files": files}

@@ -21,6 +21,10 @@ NAME = "generator"
 #: An event loop that wakes users later than this (p99) is the bottleneck: latencies are then its own, not the server's.
 MAX_HUB_LAG_S = 0.25
 
+#: A CPU limit stops a pod for up to 100 ms at a time, which stays below that lag. A worker that is stopped for more
+#: than this share of its time has those pauses in its 95th and higher percentiles.
+MAX_THROTTLED_SHARE = 0.03
+
 #: Tasks that never started are in no percentile. At the end, those of this many seconds may still be waiting, or two.
 _MAX_BACKLOG_S = 0.5
 
@@ -44,6 +48,11 @@ def check(case: "Case") -> Check | None:
         troubles += _of_tasks(case)
     if lag_s is not None and lag_s > MAX_HUB_LAG_S:
         troubles.append(f"the generator itself was the bottleneck: its event loop woke up to {lag_s:.2f} s late")
+    if (throttled := load.generator_throttled_share or 0.0) > MAX_THROTTLED_SHARE:
+        troubles.append(
+            f"a worker's CPU limit stopped it for {throttled:.0%} of the time, which is part of the response times; "
+            "raise `cpu_limit` in [load.kubernetes], or add workers"
+        )
     found = [*_of_workers(load), *observations_of_load(case)]
     not_checked = []
     if surplus := _surplus(load):

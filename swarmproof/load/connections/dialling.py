@@ -14,6 +14,8 @@ import gevent
 import gevent.socket
 from gevent.queue import Empty, SimpleQueue
 
+from swarmproof.fleet._distributed.cluster_access import is_in_cluster
+
 # How long an address is tried before the next one is, too (RFC 8305, section 5).
 NEXT_ADDRESS_AFTER_S: Final = 0.25
 
@@ -25,7 +27,7 @@ def connect_to(family: int, address: Any) -> socket.socket:
     """A connected cooperative socket. Raises OSError."""
     sock = gevent.socket.socket(family, socket.SOCK_STREAM)
     try:
-        problem = sock._sock.connect_ex(address)
+        problem = (sock if is_in_cluster(address[0]) else sock._sock).connect_ex(address)
         if problem in (errno.EINPROGRESS, errno.EWOULDBLOCK):
             gevent.socket.wait_write(sock.fileno())
             problem = sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)

@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from swarmproof.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_UNKNOWN
 from swarmproof.judge.checks._stream_limits import why_streams_are_missing
+from swarmproof.judge.checks.generator import MAX_THROTTLED_SHARE
 from swarmproof.judge.checks.hidden_waits import why_undecided
 from swarmproof.judge.checks.limits import _why_inapplicable
 from swarmproof.records._run_info import Machine
@@ -168,10 +169,14 @@ def _read_generator(step: Step, contents: Contents, window: Window, skipped_s: f
     lagged = sum(window.start <= second < window.end for second in load.lagged_seconds)
     if refused := load.refused_by_this_machine:
         step.generator = f"ran out of {' and '.join(refused)}"
+    elif (throttled := load.generator_throttled_share or 0.0) > MAX_THROTTLED_SHARE:
+        step.generator = f"was stopped by its pod's CPU limit for {throttled:.0%} of the time"
     elif share > GENERATOR_CPU_SHARE and (lag_s is None or step.queued_s < QUEUED_LAGS * lag_s):
         step.generator = f"used {min(share, 1):.0%} of a core"
     elif 2 * lagged > window.end - window.start and (lag_s or 0) > (step.latency_s or 0) / 4:
         step.generator = f"was up to {(load.hub_lag_max_s or 0) * 1000:.0f} ms late"
+    if info.stored_plan.load.kubernetes:
+        return  # the workers use none of this machine's cores
     cores = sum(step.cpu_percent.values()) / 100 + share * max(1, info.stored_plan.load.workers)
     cpus = info.host.cpus if isinstance(info.host, Machine) else None
     step.shares_busy_cores = bool(step.cpu_percent) and cores > MACHINE_CPU_SHARE * (cpus or math.inf)
