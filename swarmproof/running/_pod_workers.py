@@ -64,7 +64,6 @@ class PodWorkers:
     def check(self, targets: Sequence[Target]) -> None:
         """Before any target starts: refuse a host that pods cannot reach, and check the permissions."""
         plan = self._resolved.plan
-        self._namespace = self._choose_namespace(targets)
         addresses = [*choose_hosts(self._resolved, targets).values()]
         if not addresses:
             addresses = [host for host in self._defines.hosts if _UNRESOLVED not in host]
@@ -77,6 +76,7 @@ class PodWorkers:
                     f"workers in pods cannot reach {redact(address)}, which is on this machine; load an address that "
                     "the cluster can reach, such as http://SERVICE.NAMESPACE.svc"
                 )
+        self._namespace = self._choose_namespace(targets)
         check_permissions(self._namespace)
 
     def job(self, targets: Sequence[Target]) -> WorkerJob:

@@ -5,6 +5,7 @@ import json
 import os
 import random
 import signal
+import sys
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -16,6 +17,7 @@ import pytest
 from tests.kubernetes import images
 from tests.kubernetes.cluster import (
     CONTEXT,
+    NODE,
     SLOWLY,
     apply,
     kubectl,
@@ -131,7 +133,7 @@ def fleet(image, tmp_path) -> Iterator[Fleet]:
     with new_namespace(**{"pod-security.kubernetes.io/enforce": "restricted"}) as name:
         kubeconfig = restricted_kubeconfig(tmp_path / "kubeconfig", name, ROLE)
         table = {"context": CONTEXT, "namespace": name, "image": image, "kubeconfig": str(kubeconfig)}
-        yield Fleet(name, table | {"cpu": "10m", "memory": "256Mi"})
+        yield Fleet(name, table | {"cpu": "100m", "memory": "256Mi"})
 
 
 def stored(folder: Path, name: str) -> dict:
@@ -176,7 +178,8 @@ def test_two_pods_run_a_project_and_the_counts_equal_the_servers_log(fleet, shop
     assert done.returncode == 0, done.stdout + done.stderr
 
     posts, load = shop.log("/sound"), stored(tmp_path, "run.json")["load"]
-    assert len(posts) == pytest.approx(80, abs=12)
+    assert abs(load["issued"] + load["unissued"] - load["due"]) <= load["due_tolerance"]
+    assert load["issued"] - 4 <= len(posts) <= load["issued"], "each of the users may be stopped within a task"
     ledger = next(one["evidence"] for one in checks(tmp_path).values() if "acknowledged_writes" in one["evidence"])
     assert 0 <= len(posts) - ledger["acknowledged_writes"] <= load["unanswered"]["count"]
     assert {post["from"] for post in posts} == {pod["status"]["podIP"] for pod in pods}
@@ -194,7 +197,7 @@ def test_two_pods_run_a_project_and_the_counts_equal_the_servers_log(fleet, shop
 def test_lost_writes_are_found_and_repeat_uses_the_fleet(fleet, shop, tmp_path, monkeypatch):
     monkeypatch.setenv("REGION", "north")
     write_project(fleet, tmp_path, shop.host, "/lossy/orders")
-    arguments = ("--workers", "1", "--repeat", "1", "--kubernetes", "cpu=11m")
+    arguments = ("--workers", "1", "--repeat", "1", "--kubernetes", "cpu=110m")
     done = swarmproof("run", "plan.toml", *arguments, directory=tmp_path, timeout_s=200)
     assert done.returncode == 1, done.stdout + done.stderr
     (verdict,) = (json.loads(file.read_text()) for file in tmp_path.glob("runs/2*/001-*/verdict.json"))
@@ -282,3 +285,30 @@ def test_a_fleet_that_cannot_start_is_refused_with_the_reason(fleet, shop, image
                 assert any(words in " ".join(done.stderr.split()) for words in expected.split("|"))
         assert not objects("jobs", full)
     fleet.await_empty()
+
+
+def test_the_workers_load_a_targets_service_by_its_name_and_no_fault_hits_them(image, python_image, tmp_path):
+    (tmp_path / "locustfile.py").write_text(PLAIN)
+    (tmp_path / "web.json").write_text(json.dumps(manifests(python_image)))
+    (tmp_path / "plan.toml").write_text(
+        f'[[target]]\nkind = "kubernetes"\ncontext = "{CONTEXT}"\nmanifests = ["web.json"]\n'
+        '[load]\nlocustfile = "locustfile.py"\nhost = "http://{web:80}"\nusers = 2\nrun_time = "25s"\n'
+    )
+    options = ("--workers=1", f"--kubernetes=image={image}", "--kubernetes=cpu=100m", "--fault=term web @2s")
+    done = swarmproof("run", "plan.toml", *options, directory=tmp_path, timeout_s=250)
+    assert done.returncode == 0, done.stdout + done.stderr
+    load = stored(tmp_path, "run.json")["load"]
+    assert load["host"].startswith("http://web.swarmproof-")
+    assert load["errors"]
+    assert not load["lost_workers"]
+
+
+@pytest.mark.parametrize("is_loaded", [True, False])
+def test_the_traffic_watch_sees_whether_pods_load_a_local_target(fleet, shop, tmp_path, is_loaded):
+    fleet.plan(tmp_path, PLAIN, f"http://{NODE}:{{app.port}}" if is_loaded else shop.host)
+    with (tmp_path / "plan.toml").open("a") as plan:
+        plan.write(f'[[target]]\nkind = "command"\nname = "app"\ncommand = "{sys.executable} {SERVER}"\n')
+        plan.write('env = { PORT = "{port}" }\n')
+    done = swarmproof("run", "plan.toml", "--workers", "1", "-t", "4s", directory=tmp_path, timeout_s=200)
+    assert done.returncode == (0 if is_loaded else 2), done.stdout + done.stderr
+    assert checks(tmp_path)["targets"]["evidence"]["reached"] == (["app"] if is_loaded else [])

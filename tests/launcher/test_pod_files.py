@@ -1,0 +1,106 @@
+"""Which files workers in pods get, and what is refused before anything is created."""
+
+import io
+import zipfile
+from pathlib import Path
+
+import pytest
+
+from swarmproof.fleet._startup.arguments import LocustfileInfo
+from swarmproof.launcher._inspection import inspect_locustfile
+from swarmproof.launcher._pods import files
+from swarmproof.runtime.errors import TargetError
+
+KUBECONFIG = "apiVersion: v1\nclusters: []\ncontexts: []\n"
+STRAY = {
+    ".env": "A=b",
+    ".git/config": "",
+    "env/pyvenv.cfg": "",
+    "env/data.txt": "",
+    "runs/old/requests.csv": "",
+    "staging.yaml": KUBECONFIG,
+    "client.pem": "-----BEGIN EC PRIVATE KEY-----",
+    "secrets/api.txt": "",
+}
+
+
+@pytest.fixture(autouse=True)
+def project(tmp_path, monkeypatch):
+    (tmp_path / "project").mkdir()
+    monkeypatch.chdir(tmp_path / "project")
+    monkeypatch.delenv("PYTHONPATH", raising=False)
+
+
+def write(texts: dict[str, str]) -> None:
+    for name, text in texts.items():
+        Path(name).parent.mkdir(parents=True, exist_ok=True)
+        Path(name).write_text(text)
+
+
+def bundle(*extra: str, info: LocustfileInfo | None = None, words=()) -> files.Bundle:
+    return files.make_bundle([Path("locustfile.py").absolute()], info or LocustfileInfo(), Path(), extra, words)
+
+
+def names(packed: files.Bundle) -> set[str]:
+    return set(zipfile.ZipFile(io.BytesIO(packed.archive)).namelist())
+
+
+def test_they_get_what_the_script_imports_and_names_but_no_feed():
+    script = """
+import os, shop.cart
+feed = Feed("accounts.csv")
+def task():
+    from lazy import x
+    open(HERE / "data" / "body.json"), os.getenv("A"), os.environ["B"], os.environ.get("C", "d")
+"""
+    wanted = {"locustfile.py": script, "shop/__init__.py": "", "shop/cart.py": "from . import tax", "shop/tax.py": ""}
+    wanted |= {"lazy.py": "", "data/body.json": "", "option.txt": ""}
+    write(wanted | STRAY | {"accounts.csv": "", "unused.py": "", "data/unused.json": ""})
+    packed = bundle(words=["option.txt"])
+    assert names(packed) == set(packed.sizes) == set(wanted)
+    assert packed.variables == ["A", "B", "C"]
+
+
+def test_the_import_shows_modules_and_files_that_the_source_does_not():
+    script = """
+import glob, sys, locust
+sys.path.insert(0, "../lib")
+import helper
+BODIES = [open(name).read() for name in glob.glob("bodies/*")]
+class U(locust.User):
+    host = "http://web"
+"""
+    write({"locustfile.py": script, "../lib/helper.py": "", "bodies/a": "", "other": ""})
+    info = inspect_locustfile([Path("locustfile.py").absolute()])
+    packed = bundle(info=info)
+    assert names(packed) == {"project/locustfile.py", "lib/helper.py", "project/bodies/a"}
+    assert (packed.cwd, packed.import_path, info.hosts) == ("/tmp/files/project", ["/tmp/files/lib"], ["http://web"])
+
+
+@pytest.mark.parametrize("extra", [(), (".",), ("**",)])
+def test_stray_secrets_stay_here_even_if_the_script_names_them(extra):
+    write(STRAY | {"locustfile.py": f"NAMES = {[*STRAY, '../outside.txt', 'link.txt']}", "../outside.txt": ""})
+    Path("link.txt").symlink_to(".env")
+    packed = bundle(*extra)
+    assert names(packed) == {"locustfile.py"}
+    assert set(packed.withheld) >= set(STRAY)
+
+
+def test_a_key_is_sent_if_the_plan_names_it():
+    write(STRAY | {"locustfile.py": ""})
+    assert names(bundle("client.pem", ".env")) == {"locustfile.py", "client.pem", ".env"}
+
+
+@pytest.mark.parametrize("name", ["staging.yaml", ".git", ".git/config", "env", "runs", "absent.csv", "*.absent"])
+def test_some_files_cannot_be_named(name):
+    write(STRAY | {"locustfile.py": ""})
+    with pytest.raises(TargetError, match="files in"):
+        bundle(name)
+
+
+def test_the_size_is_limited():
+    write({"locustfile.py": "open('large.bin')"})
+    with Path("large.bin").open("wb") as large:
+        large.truncate(files.MAX_BYTES)
+    with pytest.raises(TargetError, match=r"large\.bin"):
+        bundle()
