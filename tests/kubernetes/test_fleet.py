@@ -210,7 +210,7 @@ def test_a_lost_pod_is_a_lost_worker_with_its_reason(fleet, shop, tmp_path):
     fleet.plan(tmp_path, hungry, shop.host)
     before = len(shop.log("/page"))
     with ThreadPoolExecutor() as pool:
-        arguments = ("run", "plan.toml", "--workers", "4", "-t", "12s")
+        arguments = ("run", "plan.toml", "--workers", "4", "-t", "30s")
         running = pool.submit(swarmproof, *arguments, directory=tmp_path, timeout_s=200)
         wait_until(lambda: running.done() or len(shop.log("/page")) > before, "the load", **SLOWLY)
         deleted, evicted, starved, _ = names = [pod["metadata"]["name"] for pod in fleet.pods()]

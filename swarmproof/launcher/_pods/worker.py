@@ -70,11 +70,11 @@ class PodWorker:
     def describe_end(self) -> str:
         """Why it has ended, as a clause."""
         if self._pod_reason:
-            return f"its pod {self.pod} {self._pod_reason}"
+            return f"the pod {self.pod} {self._pod_reason}"
         if self.exit_code is None:
-            return f"the connection to its pod {self.pod} was lost"
+            return f"the connection to the pod {self.pod} was lost"
         how = f"was killed by signal {-self.exit_code}" if self.exit_code < 0 else f"exited with code {self.exit_code}"
-        return f"it {how} in the pod {self.pod}"
+        return f"the worker in the pod {self.pod} {how}"
 
     def last_lines(self, count: int) -> Sequence[str]:
         """The last lines of its log, without secrets."""
