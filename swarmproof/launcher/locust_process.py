@@ -184,8 +184,10 @@ class LocustFleet:
         from swarmproof.launcher._pods.worker import PodWorker
 
         env = {name: os.environ[name] for name in pods.table.variables} | self._environment | job_environment(job)
-        for name in ("PYTHONPATH", GATEWAY_VARIABLE):  # they are about this machine
+        # The values to redact include this shell's secrets and the cluster's login, which a pod must not learn.
+        for name in ("PYTHONPATH", GATEWAY_VARIABLE, *environment_for_children()):
             env.pop(name, None)
+        env |= environment_for_children(within="\n".join(env.values()))
         return [
             PodWorker(
                 name, self._run.nodes_dir / name, pods, session, env=env, master_port=port, on_end=self._on_pod_end

@@ -133,10 +133,10 @@ def forget() -> None:
     _redact_cached.cache_clear()
 
 
-def environment_for_children() -> dict[str, str]:
-    """What lets another process of ours hide the same values."""
+def environment_for_children(*, within: str | None = None) -> dict[str, str]:
+    """What lets another process of ours hide the same values; only those `within` a text, if it may learn no more."""
     passed, size = {}, 0
-    for value in sorted(_known, key=len):
+    for value in sorted((one for one in _known if within is None or one in within), key=len):
         size += len(json.dumps({value: _known[value]}))
         if size <= _MAX_VARIABLE_CHARS:
             passed[value] = _known[value]

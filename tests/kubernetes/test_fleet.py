@@ -9,6 +9,7 @@ import sys
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -41,6 +42,9 @@ from swarmproof import Feed, Ledger, invariant
 from shop import paths
 
 BLOB = hashlib.sha256((Path(__file__).parent / "data" / "blob.bin").read_bytes()).hexdigest()
+# Neither the shell's secrets nor the cluster's login may reach a pod, not even as values to redact.
+if "SWARMPROOF_WORKER_POD" in os.environ:
+    assert not any(start in Path("/proc/self/environ").read_text() for start in ("shell-5d1c", "eyJhbGci"))
 orders = Ledger("orders", read=lambda client: client.get("/orders").json())
 
 @invariant("it answers")
@@ -66,7 +70,7 @@ class Visitor(HttpUser):
 
     @task
     def look(self):
-        self.client.get("/page")
+        self.client.get("/page", timeout=2)
 """
 
 
@@ -165,6 +169,7 @@ def write_project(fleet: Fleet, folder: Path, host: str, path: str) -> str:
 
 def test_two_pods_run_a_project_and_the_counts_equal_the_servers_log(fleet, shop, tmp_path, monkeypatch):
     monkeypatch.setenv("REGION", "north")
+    monkeypatch.setenv("CLOUD_SECRET_KEY", "shell-5d1c7a9e3b8f")
     digest = write_project(fleet, tmp_path, shop.host, "/sound/orders")
     with ThreadPoolExecutor() as pool:
         running = pool.submit(swarmproof, "run", "plan.toml", "--workers", "2", directory=tmp_path, timeout_s=200)
@@ -233,7 +238,7 @@ def test_a_lost_pod_is_a_lost_worker_with_its_reason(fleet, shop, tmp_path):
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGSTOP], ids=["killed", "frozen"])
 def test_without_its_supervisor_the_load_stops_and_the_job_removes_itself(fleet, shop, tmp_path, number):
     fleet.plan(tmp_path, PLAIN.replace("/page", f"/{number.name}"), shop.host)
-    with Command("run", "plan.toml", "--workers", "1", "-t", "5m", directory=tmp_path) as command:
+    with closing(Command("run", "plan.toml", "--workers", "1", "-t", "5m", directory=tmp_path)) as command:
         wait_until(lambda: shop.log(f"/{number.name}"), "the load", **SLOWLY)
         os.kill(command.pid, number)
         began, before = time.monotonic(), len(shop.log(f"/{number.name}"))
@@ -278,9 +283,8 @@ def test_a_fleet_that_cannot_start_is_refused_with_the_reason(fleet, shop, image
             folder = fleet.plan(tmp_path / str(number), script, shop.host, **table)
             return swarmproof("run", "plan.toml", "--workers", "1", "-t", "3s", directory=folder, timeout_s=200)
 
-        with ThreadPoolExecutor(3) as pool:
+        with ThreadPoolExecutor(len(cases)) as pool:
             for expected, done in zip(cases, pool.map(run, range(len(cases))), strict=True):
-                print(done.stderr)
                 assert done.returncode == 3, done.stdout + done.stderr
                 assert any(words in " ".join(done.stderr.split()) for words in expected.split("|"))
         assert not objects("jobs", full)

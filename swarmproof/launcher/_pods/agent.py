@@ -26,7 +26,7 @@ from importlib import metadata
 from pathlib import Path
 from typing import Any, Final, NoReturn
 
-from swarmproof.launcher._pods.tunnel import PIECE_BYTES, SILENCE_S, Connection, Kind, Tunnel
+from swarmproof.launcher._pods.tunnel import HEARTBEAT_S, PIECE_BYTES, SILENCE_S, Connection, Kind, Tunnel
 
 #: The pod's writable volume, and the folder in it that gets the files.
 SCRATCH: Final = "/tmp"
@@ -89,6 +89,7 @@ class _Agent:
             time.sleep(_RETRY_S)
         try:
             _in_thread(lambda: self._tunnel.send(Kind.HELLO, json.dumps(installation()).encode()))
+            _in_thread(self._send_heartbeats)
             while select.select([0], [], [], SILENCE_S)[0] and (data := os.read(0, PIECE_BYTES)):
                 for kind, number, payload in self._tunnel.receive(data):
                     self._handle(kind, number, payload)
@@ -97,6 +98,11 @@ class _Agent:
                 self._worker.kill()
         self._main.sendall(bytes([self._exit_code != 0]))
         os._exit(0)  # other threads may be blocked in a write that nobody reads
+
+    def _send_heartbeats(self) -> None:
+        while True:
+            self._tunnel.send(Kind.HEARTBEAT)
+            time.sleep(HEARTBEAT_S)
 
     def _handle(self, kind: Kind, number: int, payload: bytes) -> None:
         if kind is Kind.ARCHIVE:

@@ -14,10 +14,11 @@ from typing import Any, Final
 from swarmproof._kubernetes import ApiUnreachable, Channel
 from swarmproof._kubernetes.channel import STDERR, STDOUT
 from swarmproof.launcher._pods import agent, tunnel
-from swarmproof.launcher._pods.tunnel import PIECE_BYTES, SILENCE_S, Connection, Kind, Tunnel
+from swarmproof.launcher._pods.tunnel import HEARTBEAT_S, PIECE_BYTES, SILENCE_S, Connection, Kind, Tunnel
 from swarmproof.runtime._loopback import LOOPBACK
 
-HEARTBEAT_S: Final = 1.0
+#: A pod that is silent for this long is gone with its node or its route. One that is short of CPU answers sooner.
+_LOST_AFTER_S: Final = 30.0
 #: The end of the agent's own error output, for a message.
 _ERROR_BYTES: Final = 2000
 # Reads exactly the sources, without a buffer: the tunnel's frames follow them.
@@ -61,6 +62,7 @@ class Session:
         self._on_log: Callable[[bytes], None] = lambda data: None
         self._on_exit: Callable[[int | None], None] | None = None
         self._lock = threading.Lock()
+        channel.set_timeout(_LOST_AFTER_S)
         with suppress(OSError):
             self._write(_sources())
         threading.Thread(target=self._receive, name=f"tunnel-{pod}", daemon=True).start()
@@ -108,6 +110,7 @@ class Session:
         try:
             self._channel.send(data)
         except ApiUnreachable as error:
+            self._channel.close()  # a part of a frame may have been sent
             raise ConnectionError from error
 
     def _send_heartbeats(self) -> None:
@@ -123,6 +126,8 @@ class Session:
                         self._handle(kind, number, payload)
                 elif stream == STDERR:
                     self.errors = (self.errors + data)[-_ERROR_BYTES:]
+        except TimeoutError:
+            pass
         except ValueError:
             self.errors = b"something else in the image writes to the standard output of Python"
         finally:

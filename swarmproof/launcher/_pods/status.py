@@ -100,9 +100,9 @@ def why_waiting(pod: Object) -> str:
 
 
 def warnings_about(namespace: Namespace, name: str) -> Sequence[str]:
-    """The latest distinct warning events of the Job or pod with this name; none if they cannot be read."""
+    """The latest warning event of each kind for the Job or pod with this name; none if they cannot be read."""
     events: Sequence[Object] = ()
     with suppress(TargetError):
         events = namespace.list("events", fields=f"involvedObject.name={name},type=Warning")
     ordered = sorted(events, key=lambda event: event.get("lastTimestamp") or event.get("eventTime") or "")
-    return list(dict.fromkeys(map(_explained, ordered)))[-_EVENTS_SHOWN:]
+    return list({event.get("reason"): _explained(event) for event in ordered}.values())[-_EVENTS_SHOWN:]

@@ -15,8 +15,9 @@ from contextlib import suppress
 from enum import IntEnum
 from typing import Final
 
-#: The pod ends its worker and itself after this long without a byte from the supervisor, which sends one each second.
+#: The pod ends its worker and itself after this long without a byte from the supervisor.
 SILENCE_S: Final = 10.0
+HEARTBEAT_S: Final = 1.0
 PIECE_BYTES: Final = 64 * 1024
 #: What a connection may send before it is acknowledged. At a round trip of 100 ms, this allows 20 MB/s.
 WINDOW_BYTES: Final = 2 << 20
@@ -34,8 +35,8 @@ class Kind(IntEnum):
     ACKNOWLEDGE = 3
     END = 4  # the sender has no more data for this connection
     RESET = 5  # nor does it accept any
-    # From the supervisor.
     HEARTBEAT = 6
+    # From the supervisor.
     ARCHIVE = 7  # a piece of the files
     START = 8  # JSON: arguments, variables and working directory
     SIGNAL = 9
