@@ -1,5 +1,6 @@
 """What the documents show works: their links lead somewhere, their plans are valid, their code is the tested code."""
 
+import json
 import re
 from pathlib import Path
 
@@ -9,6 +10,7 @@ from scripts import reference
 from swarmproof.outages.costs import COLUMNS
 from swarmproof.plan.schema import parse_plan
 from swarmproof.targets.tables import TABLES
+from tests.kubernetes.target_manifests import listed, service, workload, write_kubeconfig
 from tests.processes import ROOT
 
 DOCUMENTS = sorted([ROOT / "README.md", ROOT / "CONTRIBUTING.md", *(ROOT / "docs").rglob("*.md")])
@@ -30,6 +32,9 @@ def test_every_plan_is_valid(path: Path, tmp_path: Path, monkeypatch: pytest.Mon
     services = {name: {"image": name, "networks": {"default": None}} for name in ("web", "db")}
     model = {"services": services, "networks": {"default": {}}}
     monkeypatch.setattr("swarmproof.systems.compose.config.read_model", lambda *_: model)  # Compose may be missing
+    monkeypatch.setenv("KUBECONFIG", str(write_kubeconfig(tmp_path / "kubeconfig", "staging")))
+    (tmp_path / "k8s").mkdir()
+    (tmp_path / "k8s/app.json").write_text(json.dumps(listed(workload("web", 2), service("web"), workload("db"))))
     for text in _blocks(path, "nginx"):
         (tmp_path / "nginx.conf").write_text(text)
     for text in _blocks(path, "toml"):

@@ -24,17 +24,21 @@ class Login:
             from kubernetes import client, config  # an extra
         except ImportError as error:
             raise TargetError("Kubernetes needs its client library: install swarmproof[kubernetes]") from error
-        files = str(kubeconfig or os.environ.get("KUBECONFIG") or "~/.kube/config")
+        self.files = files = str(kubeconfig or os.environ.get("KUBECONFIG") or "~/.kube/config")
         if not any(Path(name).expanduser().is_file() for name in files.split(os.pathsep) if name):
             raise TargetError(f"there is no kubeconfig at {files}; set `kubeconfig` or KUBECONFIG")
         self.settings: Any = client.Configuration()
         # The library writes embedded keys to files, which would outlast a SIGKILL. They are needed only to set up TLS.
         with tempfile.TemporaryDirectory() as folder, _logged_errors() as errors:
             try:
-                names = [each["name"] for each in config.kube_config.KubeConfigMerger(files).config.value["contexts"]]
+                contexts = config.kube_config.KubeConfigMerger(files).config.value["contexts"]
+                names = [each["name"] for each in contexts]
                 if context not in names:
                     raise TargetError(f"{files} has no context {context!r}; it has: {', '.join(names) or 'none'}")
                 config.load_kube_config(files, context, self.settings, persist_config=False, temp_file_path=folder)
+                entry = contexts[names.index(context)]["context"]
+                #: Those of the context's cluster and user.
+                self.names: dict[str, str] = {key: entry[key] for key in ("cluster", "user") if key in entry}
                 self.tls = self._tls_context()
             except TargetError:
                 raise

@@ -160,7 +160,8 @@ def explore(
     check_scope(base, scope)
     series = Series("explore", base, settings)
     explorer = Explorer(series, scope)
-    raise typer.Exit(series.conduct(explorer.search, lambda: summary_of(explorer, series)))
+    faults = [experiment.faults[0].spec for experiment in explorer.singles]
+    raise typer.Exit(series.conduct(explorer.search, lambda: summary_of(explorer, series), faults))
 
 
 def shrink(

@@ -78,7 +78,7 @@ def _for_plan(words: Sequence[str], equip: _Equip, root: Path, printer: Printer)
     resolved = ResolvedPlan(plan, Path(words[0]).parent / (plan.folder or ""), is_interactive=True)
     for warning in (*plan._warnings, *resolved.warnings, *doubtful_values(plan.model_dump(include={"target"}))):
         printer.warn(warning)
-    for line in resolved.preflight(faults=()):
+    for line in plan._preflight(faults=()):
         printer.say(line)
     return Supervisor._for_plan(RunDirectory.create(root, "up"), resolved, printer)
 

@@ -19,7 +19,7 @@ class _OfKind(Protocol):
     @property
     def kind(self) -> str: ...
     @property
-    def name(self) -> str: ...
+    def name(self) -> str | None: ...
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -64,5 +64,5 @@ def check_variant(spec: FaultSpec, targets: Sequence[_OfKind]) -> None:
 
 def use_of(spec: FaultSpec, targets: Sequence[_OfKind]) -> _FaultUse:
     """Describe the fault to the targets, which cannot import this package."""
-    names, repeats = [target.name for target in targets], spec.every_s is not None
+    names, repeats = [one.name or one.kind for one in targets], spec.every_s is not None
     return _FaultUse(spec.kind, spec.what, names, spec.source, dict(spec.options), spec.target, repeats)

@@ -14,6 +14,7 @@ import sys
 from importlib import import_module
 from pathlib import Path
 
+from swarmproof.fleet._startup import host_table
 from swarmproof.fleet._startup.inspection import inspect_and_exit
 from swarmproof.fleet._startup.jobs import (
     GATEWAY_VARIABLE,
@@ -99,6 +100,7 @@ def _prepare(job: PlannedJob) -> Settings:
 
 def _import_with_extension() -> None:
     import_locust_quickly("swarmproof.fleet.extension")
+    host_table.install()
     redact_streams("stderr")  # a locustfile may fail to import, before the extension redacts anything
 
 

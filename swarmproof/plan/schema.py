@@ -4,7 +4,7 @@ import difflib
 import os
 import re
 from collections import ChainMap
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from importlib import resources
 from pathlib import Path
 from typing import Annotated, Any, Literal, cast
@@ -21,6 +21,7 @@ from pydantic import (
 )
 
 from swarmproof.faults._needs import ResolvedFault
+from swarmproof.faults._variants import use_of
 from swarmproof.faults.commands import COMMAND
 from swarmproof.faults.schedule import FaultMistake, FaultSpec
 from swarmproof.judge._rules import parse_tolerance
@@ -113,6 +114,12 @@ class Plan(BaseModel):
     def _resolved_faults(self) -> list[ResolvedFault]:
         """Each fault with the targets that it selects, in the order of the plan."""
         return [self._services.resolve(spec) for spec in self.faults()]
+
+    def _preflight(self, faults: Sequence[FaultSpec]) -> list[str]:
+        """Ask each target whether it may run with these faults. Returns what will be touched. Raises TargetError."""
+        self.check_references()
+        uses = [use_of(spec, self._services.resolve(spec).targets) for spec in faults]
+        return [line for table in self.target for line in table._preflight(uses)]
 
     @field_validator("claims")
     @classmethod

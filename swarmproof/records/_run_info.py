@@ -103,6 +103,8 @@ class TargetInfo(JsonRecord):
     depends_on: Sequence[str] = ()
     #: Whether `[load] env` refers to it.
     in_load_env: bool = False
+    #: For a target elsewhere, such as a Kubernetes workload: the addresses that lead straight to it.
+    entrances: Sequence[str] | None = None
     members: Sequence[MemberInfo] = ()
     #: The store's names for the operations of a history, such as "INSERT" for "append".
     words: Mapping[str, str] = EMPTY

@@ -9,6 +9,7 @@ from swarmproof.network.linked_hosts import through_links
 from swarmproof.running._request import RunRequest
 from swarmproof.running._resolved import ResolvedPlan
 from swarmproof.running.load_hosts import _refuse_unrouted_host, environment_for, hosts_for, hosts_for_own
+from swarmproof.runtime.errors import TargetError
 from swarmproof.targets.base import Target
 from swarmproof.targets.references import expand
 
@@ -49,7 +50,18 @@ def choose_hosts(resolved: ResolvedPlan, targets: Sequence[Target]) -> dict[str,
     """Locust's address options, such as `host`, and their values. Raises TargetError."""
     load, scenario = resolved.plan.load, resolved.scenario
     _refuse_unrouted_host(load.host, load.env, targets)
+    graph = resolved.services.graph
+    kinds = {target.kind for target in targets if target.members}
+    if len(kinds) == 1 and not graph.references(load.host or "", ("load", "host")):
+        _check_literal_host(load.host, targets)
     host = load.host and expand(load.host, {target.name: target for target in targets})
     if is_built_in(scenario):
         return hosts_for(scenario.stem, targets, host, load.options)
     return hosts_for_own(scenario, targets, host, load.options, defines=lambda: resolved.defines)
+
+
+def _check_literal_host(host: str | None, targets: Sequence[Target]) -> None:
+    """It is enough that it leads to one of the targets that check it, such as one of two namespaces."""
+    reasons = [reason for target in targets if (reason := target._why_missed_by(host)) is not None]
+    if reasons and all(reasons):
+        raise TargetError(reasons[0])

@@ -7,7 +7,6 @@ from pathlib import Path
 from typing import Final
 
 from swarmproof.faults._needs import ResolvedFault
-from swarmproof.faults._variants import use_of
 from swarmproof.faults.schedule import ScheduledFault, build_schedule
 from swarmproof.fleet._startup.arguments import Question
 from swarmproof.fleet._startup.launch import Launch
@@ -46,12 +45,6 @@ class ResolvedPlan:
     def check(self) -> None:
         """Resolve the parts that every run needs. Raises TargetError, FaultMistake or PlanError."""
         _ = self.locustfiles, self.schedule, self.network
-
-    def preflight(self, faults: Sequence[ResolvedFault]) -> list[str]:
-        """Ask each target whether it can run with these faults. Returns what will be touched. Raises TargetError."""
-        self.plan.check_references()
-        uses = [use_of(fault.spec, fault.targets) for fault in faults]
-        return [line for table in self.tables for line in table._preflight(uses)]
 
     @property
     def services(self) -> Services:

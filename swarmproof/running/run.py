@@ -67,7 +67,7 @@ def _resolve(request: RunRequest, printer: Printer) -> ResolvedPlan:
         if not request.dry_run:
             raise TargetError(NO_RUN_TIME)
         printer.warn(NO_RUN_TIME)
-    for line in resolved.preflight(resolved.faults):
+    for line in resolved.plan._preflight(resolved.plan.faults()):
         (printer.result if request.dry_run else printer.say)(line)
     return resolved
 

@@ -100,6 +100,7 @@ def _describe_targets(plan: Plan, targets: Sequence[Target]) -> list[TargetInfo]
             ],
         )
         | _words_and_advice(target, plan)
+        | (TargetInfo() if (entrances := target._entrances()) is None else TargetInfo(entrances=entrances))
         for target in targets
     ]
 

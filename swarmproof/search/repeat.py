@@ -33,7 +33,8 @@ def repeat(base: BasePlan, source: str, options: Mapping[str, Any], runs: int, s
         for number in range(runs):
             series.say_verdict(series.run_as_given(source, options, base.plan.seed + number))
 
-    return series.conduct(search, lambda: summary_of(base.plan.title or base.name, series.trials, runs))
+    title = base.plan.title or base.name
+    return series.conduct(search, lambda: summary_of(title, series.trials, runs), base.plan.faults())
 
 
 def summary_of(title: str, trials: Sequence[Trial], wanted: int) -> Summary:

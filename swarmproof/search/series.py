@@ -7,7 +7,7 @@ import shutil
 import statistics
 import textwrap
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
@@ -26,6 +26,7 @@ from swarmproof.exit_codes import (
     EXIT_UNKNOWN,
     EXIT_VALID,
 )
+from swarmproof.faults.schedule import FaultSpec
 from swarmproof.plan._redacted import format_without_secrets
 from swarmproof.plan.errors import PlanError
 from swarmproof.records._resource_notes import SEARCH_VARIABLE
@@ -39,6 +40,7 @@ from swarmproof.report.printer import Printer
 from swarmproof.report.result import headline_of
 from swarmproof.report.terminal import printable
 from swarmproof.runtime.ending import Terminated, undisturbed
+from swarmproof.runtime.errors import TargetError
 from swarmproof.search._harness_errors import HarnessError, is_sample
 from swarmproof.search._locustfile import remember_secret_options
 from swarmproof.search._shared import shared_by_runs
@@ -112,11 +114,17 @@ class Series:
         """How long a run with that much load is expected to take."""
         return load_s + statistics.median(self._overheads_s[-5:] or [FIRST_OVERHEAD_S])
 
-    def conduct(self, search: Callable[[], None], summarize: Callable[[], Summary]) -> int:
-        """Run `search` until it returns or is stopped, and report what it has found by then. Returns the exit code."""
+    def conduct(
+        self, search: Callable[[], None], summarize: Callable[[], Summary], faults: Sequence[FaultSpec] = ()
+    ) -> int:
+        """Run `search` until it returns or is stopped, and report what it has found by then. Returns the exit code.
+
+        `faults`: all that its runs may inject. Errors: PlanError if a target does not permit one.
+        """
         self._summarize = summarize
         try:
             remember_secret_options(self.base)
+            self._preflight(faults)
             with shared_by_runs(self.base.plan, self.folder, self.say) as self._variables:
                 search()
             self.ending = "finished"
@@ -140,6 +148,14 @@ class Series:
                 self._point_at((worst if worst.exit_code == EXIT_INVALID else summary.main_run or worst).directory)
             print_summary(summary, self.folder, self._printer, as_json=self.settings.as_json)
         return summary.exit_code
+
+    def _preflight(self, faults: Sequence[FaultSpec]) -> None:
+        try:
+            lines = self.base.plan._preflight(faults)
+        except TargetError as error:
+            raise PlanError(str(error)) from error
+        for line in lines:
+            self.say(line)
 
     def run(self, label: str, values: Values, seed: int | None = None, *, may_not_start: bool = False) -> Trial:
         """Run a variant, and keep it in its directory. Errors: OutOfTime, HarnessError, PlanError.

@@ -250,6 +250,17 @@ class Target(ABC):
         """The addresses besides `address` that lead to it from the run's processes."""
         return []
 
+    def _entrances(self) -> list[str] | None:
+        """For a target elsewhere: every numeric address that leads straight to it. None if they are not known."""
+        return None
+
+    def _why_missed_by(self, host: str | None) -> str | None:
+        """Return why the plan's `host`, which has no reference, would miss it; "" if it may not, None if unknown.
+
+        It is asked before and after the start, if all targets with members have the same kind.
+        """
+        return None
+
     def _permit(self, fault: _FaultUse) -> None:  # noqa: B027  optional
         """Called on every target before each injection. Errors: TargetError if the fault must not be injected."""
 

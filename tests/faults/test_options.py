@@ -222,6 +222,7 @@ KINDS_LEFT_OUT = {
     "mode": "a cluster has no F00D server",
     "reject": "it needs a packet network, and this cluster uses the proxy",
     "cpu-limit": "it is for containers",
+    "evict": "it is for pods",
     "rpc-errors": "a cluster has no WebSocket server",
     "kill-child": "its nodes have no child processes",
     "signal": "for a node without children it is `term`",

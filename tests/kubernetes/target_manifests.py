@@ -1,5 +1,6 @@
 """Manifests for the server in target_app.py."""
 
+import json
 from pathlib import Path
 
 APP = Path(__file__).with_name("target_app.py").read_text()
@@ -30,3 +31,11 @@ def service(name: str, app: str = "", **spec) -> dict:
 
 def listed(*objects: dict) -> dict:
     return {"apiVersion": "v1", "kind": "List", "items": list(objects)}
+
+
+def write_kubeconfig(file: Path, context: str) -> Path:
+    """For plans that are only read. Its server is on loopback, at a port where nothing can listen."""
+    cluster = {"name": "none", "cluster": {"server": "https://127.0.0.1:0"}}
+    entry = {"name": context, "context": {"cluster": "none", "user": "none"}}
+    file.write_text(json.dumps({"clusters": [cluster], "users": [{"name": "none", "user": {}}], "contexts": [entry]}))
+    return file

@@ -270,7 +270,7 @@ def test_a_key_of_the_evidence_reaches_a_check(key):
     assert any(f'required("{key}"' in file.read_text() for file in PACKAGE.rglob("*.py"))
 
 
-@pytest.mark.parametrize("kind", [kind for kind in TABLES if kind != "compose"])
+@pytest.mark.parametrize("kind", [kind for kind in TABLES if kind not in ("compose", "kubernetes")])
 def test_every_key_of_a_target_matters(kind):
     for key in set(keys_of(TABLES[kind])) - {"kind"}:
         table: dict[str, Any] = {"kind": kind}
@@ -285,10 +285,11 @@ def test_every_key_of_a_target_matters(kind):
         assert_matters({"target": [table, last]}, {"target": [changed, last]}, may_be_refused=is_limited)
 
 
-def test_every_key_of_a_compose_target_is_read():
-    """Only in the source, because loading such a plan needs Compose; tests/containers shows the effects."""
-    read = attributes_read_in(PACKAGE / "systems/compose/config.py", PACKAGE / "plan/graph.py")
-    assert set(keys_of(TABLES["compose"])) <= read
+@pytest.mark.parametrize("kind", ["compose", "kubernetes"])
+def test_every_key_of_a_container_target_is_read(kind):
+    """Only in the source, because such a plan needs more to load; tests/containers and kubernetes show the effects."""
+    read = attributes_read_in(PACKAGE / f"systems/{kind}/config.py", PACKAGE / "plan/graph.py")
+    assert set(keys_of(TABLES[kind])) <= read
 
 
 @pytest.mark.parametrize("key", keys_of(FaultTable))

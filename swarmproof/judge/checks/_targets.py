@@ -1,10 +1,12 @@
 """The targets check: the load reached the plan's targets, so that the other checks are about them."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import Any, Final
 
 from swarmproof.judge._reach import Period, Reach, Reached
 from swarmproof.judge.case import Case
+from swarmproof.judge.checks import _entrances
 from swarmproof.judge.verdict import NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, plural
 from swarmproof.records._run_info import TargetInfo
 from swarmproof.records._traffic import (
@@ -22,6 +24,7 @@ from swarmproof.redaction import redact
 NAME: Final = "targets"
 #: Addresses in one sentence; the evidence has all.
 SHOWN: Final = 3
+_UNOBSERVED: Final = (NOT_APPLICABLE, "the way of the load could not be observed")
 
 _WHY_HIDDEN: Final = {
     NOT_LOCAL: "it is not a process on this machine",
@@ -32,6 +35,20 @@ _WHY_HIDDEN: Final = {
 
 
 def check(case: Case) -> Check | None:
+    local, period = _check_traffic(case), _period(case)
+    if period is None or case.latency is None or (found := _entrances.examine(case, case.latency.evidence)) is None:
+        return local
+    if local is None:
+        verdict, reason = (VALID, f"the load reached {_listed(found.reached)}") if found.reached else _UNOBSERVED
+        evidence = {"reached": found.reached, "other_destinations": found.elsewhere}
+        local = Check(NAME, verdict, reason, evidence, examined=Examined(period.requests, "requests"))
+        local = replace(local, not_checked=tuple(found.not_checked))
+    gaps = [*([local.reason] if local.verdict == UNKNOWN else []), *found.gaps]
+    return replace(local, verdict=UNKNOWN, reason="; ".join(gaps)) if gaps else local
+
+
+def _check_traffic(case: Case) -> Check | None:
+    """From the socket tables of this machine."""
     traffic, period = case._traffic, _period(case)
     if traffic is None or period is None or case.latency is None:
         return None
@@ -93,7 +110,7 @@ def check(case: Case) -> Check | None:
     elif loaded:
         verdict, reason = VALID, f"the load reached {_listed(loaded)}"
     else:
-        verdict, reason = NOT_APPLICABLE, "the way of the load could not be observed"
+        verdict, reason = _UNOBSERVED
     examined = Examined(period.requests, "requests")
     return Check(
         NAME, verdict, redact(reason), evidence, examined=examined, not_checked=tuple(map(redact, not_checked))

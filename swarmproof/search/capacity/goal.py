@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Final, NamedTuple
 
-from swarmproof.faults.catalogue import CATALOGUE
+from swarmproof.faults._variants import implementation
 from swarmproof.faults.schedule import FaultSpec, parse_fault
 from swarmproof.fleet._startup.plan_options import key_of
 from swarmproof.judge._rules import parse_tolerance
@@ -158,7 +158,8 @@ def _fault(base: BasePlan, text: str) -> FaultSpec:
     spec = parse_fault(timed)
     if spec.every_s or spec.heal_after_s is not None or spec.is_conditional:
         raise PlanError(advice)
-    if CATALOGUE[spec.kind].is_instant or not CATALOGUE[spec.kind].has_one_outage:
+    fault = implementation(spec.kind, base.plan._services.resolve(spec).targets)
+    if fault.is_instant or not fault.has_one_outage:
         raise PlanError(f"--fault {text!r}: {spec.kind} ends by itself, so it cannot last for a whole step")
     return spec
 

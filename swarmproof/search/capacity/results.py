@@ -23,7 +23,7 @@ def find_capacity(base: BasePlan, wishes: Wishes, settings: Settings) -> int:
     goal = read_goal(base, wishes)
     series = Series("capacity", base, settings)
     finder = Finder(series, goal)
-    return series.conduct(finder.search, lambda: _Result(finder, series).summary())
+    return series.conduct(finder.search, lambda: _Result(finder, series).summary(), goal.faults)
 
 
 class _Result:

@@ -8,6 +8,7 @@ from string import Formatter
 
 from swarmproof.disks import disk
 from swarmproof.faults._recipes import Hold, Recipe
+from swarmproof.faults._variants import implementation, variants_of
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.schedule import FaultMistake, FaultSpec, parse_fault
 from swarmproof.plan.errors import PlanError
@@ -35,6 +36,12 @@ class Candidate:
     excluded: str = ""
 
     @property
+    def ends_by_restart(self) -> bool:
+        """Whether it has no duration, because something else restarts its one victim, as Kubernetes does."""
+        is_single = not self.spec.kind.startswith("rolling")
+        return self.hold is Hold.NONE and is_single and CATALOGUE[self.spec.kind].heal_word == "restart"
+
+    @property
     def replaces_leader(self) -> bool:
         """Whether a cluster with automatic failover must elect another leader if the fault lasts long enough."""
         return self.label in ("kill leader", "pause leader", "partition leader")
@@ -46,14 +53,25 @@ def candidates_of(plan: Plan, parents: Set[str], *, all_faults: bool) -> list[Ca
     tables = sorted(services_of(plan), key=lambda table: not table.cluster_size)
     words = [_words(plan, table, parents) for table in tables]
     found = []
-    for kind, recipe in ranked_recipes():
+    for kind, recipe, system in _recipes_for(tables):
         for table, values in zip(tables, words, strict=True):
+            if system != (table.kind if implementation(kind, [table]) is not CATALOGUE[kind] else ""):
+                continue
             for text in _filled(f"{kind} {recipe.arguments}", values):
                 if (candidate := _candidate(plan, table, text, recipe)) is not None:
                     is_optional = recipe.optional and not (all_faults or candidate.excluded)
                     why = f"{recipe.optional}; --all-faults includes it" if is_optional else candidate.excluded
                     found.append(replace(candidate, excluded=why))
     return found
+
+
+def _recipes_for(tables: Sequence[TargetTable]) -> list[tuple[str, Recipe, str]]:
+    """By rank: the kind of fault, a recipe, and the kind of target if it is from that system's own implementation."""
+    found = [(kind, recipe, "") for kind, recipe in ranked_recipes()]
+    for system in dict.fromkeys(table.kind for table in tables):
+        own = {kind: one.fault for kind, one in (variants_of(system) or {}).items() if one.fault}
+        found += [(kind, recipe, system) for kind, fault in own.items() for recipe in fault.recipes or ()]
+    return sorted(found, key=lambda entry: entry[1].rank)
 
 
 def services_of(plan: Plan) -> list[TargetTable]:

@@ -149,8 +149,8 @@ class Explorer:
     ) -> tuple[Trial, list[FaultSpec]]:
         specs, run_time_s = self._timing.schedule(experiment, scale=scale, delay_s=delay_s)
         trial = self._run(experiment, specs, run_time_s)
-        if len(specs) == 1 and specs[0].kind == "kill" and specs[0].heal_after_s is not None:
-            self._timing.learn_restart(experiment.faults[0], specs[0].heal_after_s, trial)
+        if len(specs) == 1 and (specs[0].kind == "kill" or experiment.faults[0].ends_by_restart):
+            self._timing.learn_restart(experiment.faults[0], specs[0].heal_after_s or 0.0, trial)
         specs, longer_s = self._timing.schedule(experiment, scale=scale, delay_s=delay_s, long=True)
         if _ended_too_early(trial) and longer_s > run_time_s:
             short, trial = trial, self._run(experiment, specs, longer_s, trial.seed)

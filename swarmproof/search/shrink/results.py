@@ -66,7 +66,7 @@ class _Shrinking:
 
     def conduct(self) -> int:
         self._series.say(f"{self._finding.kind}, found with {self._original}")
-        return self._series.conduct(self._shrinker.search, self._summary)
+        return self._series.conduct(self._shrinker.search, self._summary, self._original.faults)
 
     def _fails(self, case: Case) -> bool:
         series = self._series

@@ -4,6 +4,7 @@ import socket
 from collections.abc import Collection, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from enum import Enum
+from functools import lru_cache
 from typing import Final, NamedTuple
 
 from swarmproof._kubernetes import Object
@@ -46,6 +47,15 @@ def ways_to(service: Object, port: int, nodes: Collection[str]) -> Iterator[Way]
         yield from (Way("NodePort", host, node_port) for host in sorted(nodes)[:_MAX_NODES])
     if spec.get("clusterIP", "None") != "None":
         yield Way("ClusterIP", spec["clusterIP"], port)
+
+
+@lru_cache(maxsize=256)
+def resolved(host: str) -> frozenset[str]:
+    """Its numeric addresses; none if it is unknown."""
+    try:
+        return frozenset(str(one[4][0]) for one in socket.getaddrinfo(host, None, type=socket.SOCK_STREAM))
+    except (OSError, UnicodeError):
+        return frozenset()
 
 
 def try_all(ways: Collection[Way]) -> dict[Way, Answer]:

@@ -39,6 +39,10 @@ class KubernetesTable(TargetTableBase):
     """Files and folders of YAML or JSON. They are applied to a fresh namespace, which is removed afterwards."""
     namespace: str | None = Field(None, min_length=1)
     """An existing namespace, instead of `manifests`. Faults need its label `swarmproof/faults=allowed`."""
+    ingress: str | None = None
+    """The Ingress that the load goes through. `{kubernetes.url}` is its first host, and the default `host`."""
+    public_hosts: list[str] = Field([])
+    """With `namespace`: hosts that lead to it in a way that swarmproof cannot see, such as through a CDN."""
     workloads: list[str] = Field([])
     """With `namespace`: use only these Deployments and StatefulSets. Default: all that have replicas."""
     exclude: list[str] = Field([])
@@ -59,7 +63,7 @@ class KubernetesTable(TargetTableBase):
             raise ValueError("give either `manifests`, for a fresh namespace, or an existing `namespace`")
         if self.clock or self.links:
             raise ValueError("`clock` and `links` do not apply to pods")
-        for key in ("workloads",) if self.manifests else ("exclude", "external"):
+        for key in ("workloads", "public_hosts") if self.manifests else ("exclude", "external"):
             if getattr(self, key):
                 raise ValueError(f"`{key}` applies only with `{'namespace' if self.manifests else 'manifests'}`")
         return self
@@ -76,8 +80,13 @@ class KubernetesTable(TargetTableBase):
         try:
             cluster = Cluster(self.context, (folder / self.kubeconfig).absolute() if self.kubeconfig else None)
             objects = _existing(cluster.namespace(self.namespace)) if self.namespace else self._read_manifests(folder)
-            self._definition = Definition(cluster, self.namespace, objects, self.workloads)
-            self._definition.fault_image = self.fault_image
+            definition = Definition(cluster, self.namespace, objects, self.workloads)
+            definition.public_hosts = [host.lower() for host in self.public_hosts]
+            definition.real_hosts = self._names.real_hosts if self._names else ()
+            definition.fault_image = self.fault_image
+            if self.ingress:
+                definition.use_ingress(self.ingress)
+            self._definition = definition
         except TargetError as error:
             raise ValueError(str(error)) from error
         except (AttributeError, KeyError, TypeError) as error:
@@ -91,7 +100,7 @@ class KubernetesTable(TargetTableBase):
         if unknown := [name for name in self.exclude if name not in known]:
             raise ValueError(f"exclude: the manifests have no {unknown[0]}")
         objects = [one for one in objects if {one["kind"], title(one)}.isdisjoint(self.exclude)]
-        self._names = Names(objects, self.external, ())
+        self._names = Names(objects, self.external)
         isolation.check(objects, self._names)
         return objects
 
@@ -104,7 +113,7 @@ class KubernetesTable(TargetTableBase):
 
     @property
     def reference_fields(self) -> tuple[str, ...]:
-        return ("context", "namespace")
+        return ("context", "namespace", *(["url"] if self.ingress else []))
 
     @property
     def instance_fields(self) -> Mapping[str, tuple[str, ...]]:

@@ -6,6 +6,7 @@ from typing import Final, NamedTuple
 
 from swarmproof._kubernetes import Cluster, Object
 from swarmproof.plan._literal_braces import choices
+from swarmproof.systems.kubernetes.manifests import tables_in
 from swarmproof.targets.base import _FaultUse
 
 DEPLOYMENT: Final = "Deployment"
@@ -52,9 +53,13 @@ class Definition:
         self.where = f"the namespace {namespace}" if namespace else "the manifests"
         self.services, self.ingresses = self.of_kind("Service"), self.of_kind("Ingress")
         self.workloads = self._workloads(chosen)
-        #: The ports of Services that the plan refers to, and the Ingresses.
+        #: The name of the Ingress that the load goes through, or "".
+        self.ingress = ""
+        #: Hosts that lead to the existing namespace according to the plan, and those of the manifests' real stack.
+        self.public_hosts: Sequence[str] = ()
+        self.real_hosts: Sequence[str] = ()
+        #: The ports of Services that the plan refers to.
         self.used_ports: set[tuple[str, int]] = set()
-        self.used_ingresses: set[str] = set()
         #: The plan's faults on these workloads, and the image of the agents that some of them need.
         self.planned_faults: Sequence[_FaultUse] = ()
         self.fault_image = ""
@@ -86,6 +91,18 @@ class Definition:
             raise ValueError(f"{written}: the Service {name} selects none of {', '.join(self.workloads)}")
         self.used_ports.add((name, port))
 
+    def use_ingress(self, name: str) -> None:
+        """Errors: ValueError."""
+        if name not in self.ingresses:
+            hint = choices(name, self.ingresses) if self.ingresses else "there are none, or they may not be listed"
+            raise ValueError(f"ingress: there is no Ingress {name!r} in {self.where}; {hint}")
+        if not any(map(self.behind, backends_of(self.ingresses[name]))):
+            raise ValueError(f"ingress: {name} leads to none of {', '.join(self.workloads)}")
+        rules = self.ingresses[name]["spec"].get("rules") or ()
+        if rules and all(rule.get("host", "").startswith("*") for rule in rules):
+            raise ValueError(f"ingress: {name} has only wildcard hosts; use one of its Services")
+        self.ingress = name
+
     def _workloads(self, chosen: Sequence[str]) -> dict[str, WorkloadSpec]:
         bodies = [one for one in self.objects if one["kind"] in RESOURCES and one["spec"].get("replicas") != 0]
         names = [one["metadata"]["name"] for one in bodies]
@@ -102,6 +119,17 @@ class Definition:
             twice = next(name for name in workloads if names.count(name) > 1)
             raise ValueError(f"a Deployment and a StatefulSet in {self.where} are both called {twice}")
         return workloads
+
+
+def hosts_of(ingress: Object) -> list[str]:
+    """Without wildcards."""
+    hosts = (rule.get("host") for rule in ingress["spec"].get("rules") or ())
+    return list(dict.fromkeys(host for host in hosts if host and not host.startswith("*")))
+
+
+def backends_of(ingress: Object) -> list[str]:
+    """The names of its Services."""
+    return [part["service"]["name"] for part in tables_in(ingress["spec"]) if "service" in part]
 
 
 def tcp_ports(service: Object) -> dict[int, Object]:

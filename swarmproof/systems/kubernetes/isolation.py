@@ -84,7 +84,7 @@ def namespace_labels(objects: Sequence[Object]) -> dict[str, str]:
 
 def to_create(definition: Definition) -> list[Object]:
     """In order. An Ingress that the plan does not use is left out."""
-    unused = [one for name, one in definition.ingresses.items() if name not in definition.used_ingresses]
+    unused = [one for name, one in definition.ingresses.items() if name != definition.ingress]
     return [one for kind in KINDS for one in definition.objects if one["kind"] == kind and one not in unused]
 
 
@@ -94,6 +94,11 @@ def isolated(body: Object, definition: Definition, names: Names, namespace: str,
     list(_rewrite(body, definition, names, namespace))
     body["metadata"]["labels"] = (body["metadata"].get("labels") or {}) | {labels.RUN: run}
     return body
+
+
+def host_in(namespace: str, host: str | None) -> str:
+    """What replaces a host of an Ingress. No DNS server knows it."""
+    return ".".join(filter(None, (host, namespace, "test")))
 
 
 def _listed(problems: Sequence[str], at_most: int = 5) -> str:
@@ -124,7 +129,7 @@ def _problems(body: Object) -> Iterator[str]:
 def _rewrite(body: Object, definition: Definition, names: Names, namespace: str) -> Iterator[str]:
     """Change the object, and yield a warning for each change that its author might not expect."""
     kind, name = body["kind"], body["metadata"]["name"]
-    if kind == "Namespace" or (kind == "Ingress" and name not in definition.used_ingresses):
+    if kind == "Namespace" or (kind == "Ingress" and name != definition.ingress):
         return
     # The rest is what `kubectl get -o yaml` adds.
     body["metadata"] = {key: one for key, one in body["metadata"].items() if key in ("name", "labels", "annotations")}
@@ -184,10 +189,11 @@ def _rewrite_ingress(spec: Object, namespace: str) -> Iterator[str]:
     """A rule without a host, or a default backend, would take requests that are meant for others."""
     rules = spec["rules"] = spec.get("rules") or []
     if backend := spec.pop("defaultBackend", None):
-        for rule in rules or [rules.append({}) or rules[0]]:
+        rules += [] if rules else [{}]
+        for rule in rules:
             paths = rule.setdefault("http", {}).setdefault("paths", [])
             if not any(one.get("path", "/") == "/" for one in paths):
                 paths.append({"path": "/", "pathType": "Prefix", "backend": backend})
     for rule in rules:
-        rule["host"] = ".".join(filter(None, (rule.get("host"), namespace, "test")))
+        rule["host"] = host_in(namespace, rule.get("host"))
     yield "its hosts get the suffix .NAMESPACE.test" + (", and no TLS" if spec.pop("tls", None) else "")

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Any, Final
 
 from swarmproof._kubernetes import Object
+from swarmproof.systems.kubernetes.definition import hosts_of
 from swarmproof.systems.kubernetes.manifests import secret_values, tables_in, title
 
 _LABEL: Final = r"[a-z0-9](?:[-a-z0-9]{0,61}[a-z0-9])?"
@@ -24,8 +25,12 @@ _Visit = Callable[[str, str], str]
 class Names:
     """`external`: the hosts that the run may use. Errors: ValueError if the objects name several namespaces."""
 
-    def __init__(self, objects: Sequence[Object], external: Sequence[str], real_hosts: Sequence[str]) -> None:
-        self._objects, self._external, self._real_hosts = objects, external, real_hosts
+    def __init__(self, objects: Sequence[Object], external: Sequence[str]) -> None:
+        self._objects, self._external = objects, external
+        #: Those of the Ingresses.
+        self.real_hosts = [
+            host for one in objects if one["kind"] == "Ingress" for host in hosts_of(one) if host not in external
+        ]
         self._services = {one["metadata"]["name"] for one in objects if one["kind"] == "Service"}
         homes = {one["metadata"].get("namespace") or "" for one in objects}
         homes |= {one["metadata"]["name"] for one in objects if one["kind"] == "Namespace"}

@@ -59,6 +59,10 @@ class Pod:
         return str(self.body.get("status", {}).get("podIP", ""))
 
     @property
+    def labels(self) -> Object:
+        return dict(self.body["metadata"].get("labels", {}))
+
+    @property
     def statuses(self) -> list[Object]:
         """Those of its init containers and containers."""
         status = self.body.get("status", {})

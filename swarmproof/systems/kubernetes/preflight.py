@@ -81,7 +81,7 @@ def _to_run(definition: Definition) -> Iterator[Permission]:
     yield from (Permission(verb, one) for one in ("pods", "events", *sorted(workloads)) for verb in ("list", "watch"))
     yield from (Permission("get", one) for one in sorted(workloads))
     yield from (Permission("get", "pods", "log"), Permission("list", "services"))
-    if definition.used_ingresses:
+    if definition.ingress:
         yield Permission("list", "ingresses")
     yield from registration.PERMISSIONS if definition.is_fresh else ()
     for body in isolation.to_create(definition) if definition.is_fresh else ():

@@ -1,5 +1,6 @@
 """The target that owns a run's namespace: it creates or joins it, follows it, and removes what it has created."""
 
+import json
 import secrets
 import threading
 import time
@@ -11,20 +12,22 @@ from typing import Final
 
 from swarmproof._kubernetes import ApiError, Object, labels
 from swarmproof._kubernetes.registration import Registration
+from swarmproof.fleet._startup import host_table
 from swarmproof.records._observations import Observation
 from swarmproof.records._service_kinds import FAILED_HARNESS, UNHEALTHY_AT_END
 from swarmproof.runtime.errors import TargetError, TargetNotReady, TargetNotStarted
-from swarmproof.runtime.process import LOG_NAME, describe_log
-from swarmproof.systems.kubernetes import cleanup, isolation, preflight
-from swarmproof.systems.kubernetes.addresses import Answer, Way, try_all, ways_to
+from swarmproof.runtime.process import LOG_NAME
+from swarmproof.systems.kubernetes import cleanup, isolation, kubeconfig, preflight
 from swarmproof.systems.kubernetes.agent.agents import Agents
 from swarmproof.systems.kubernetes.changes import Changes
 from swarmproof.systems.kubernetes.definition import Definition
+from swarmproof.systems.kubernetes.entrances import Entrances
 from swarmproof.systems.kubernetes.events import Events, describe
+from swarmproof.systems.kubernetes.jobs import Jobs
 from swarmproof.systems.kubernetes.logs import Logs
 from swarmproof.systems.kubernetes.manifests import title
 from swarmproof.systems.kubernetes.names import Names
-from swarmproof.systems.kubernetes.pod import Pod
+from swarmproof.systems.kubernetes.usage import Meter
 from swarmproof.systems.kubernetes.watch import Watch
 from swarmproof.systems.kubernetes.workload import POLL_S, Workload
 from swarmproof.targets.base import Context, Target, _FaultUse
@@ -32,8 +35,6 @@ from swarmproof.targets.base import Context, Target, _FaultUse
 _IMPORT_ROOT: Final = Path(__file__).parents[3]
 #: Without a readiness probe a pod is ready at once, even if it is about to crash.
 _READY_FOR_S: Final = 1.0
-#: The rules for a new Service take a moment to reach the nodes.
-_REACHABLE_WITHIN_S: Final = 10.0
 _AGAIN_S: Final = 0.25
 _CONFIRM_WITHIN_S: Final = 3.0
 
@@ -42,7 +43,6 @@ class Stack(Target):
     """Faults and the fleet use `cluster`, `namespace`, `run` and `workloads`, which exist before the start."""
 
     kind = "kubernetes"
-    address = ""
     _members = ()
 
     def __init__(
@@ -66,10 +66,12 @@ class Stack(Target):
         }
         self.agents = Agents(definition, self.namespace, self.run, self.workloads)
         self._registration: Registration | None = None
-        #: In a fresh namespace, the pods of Jobs and the like.
-        self._other_pods: dict[str, Pod] = {}
+        self.entrances = Entrances(definition, self.namespace, self.workloads)
+        self.address = self.entrances.url
+        self._jobs = Jobs(definition.of_kind("Job"), self.namespace, self._logs, self._events, self._log_path)
+        slots = [member.process for workload in self.workloads.values() for member in workload.members]
+        self._meter = Meter(self.cluster, self.namespace, slots, self._closed)
         self._watches: list[Watch] = []
-        self._ways: dict[tuple[str, int], Way] = {}
         self._cleanup = cleanup.command_for(self.cluster, self.namespace.name, self.run)
         self._lock = threading.RLock()  # `stop` must not overtake a start that is still creating things
         self._exists = self._is_listing = False
@@ -77,7 +79,7 @@ class Stack(Target):
     def references(self) -> Mapping[str, str]:
         if not self.needs_local_addresses:
             return self.references_in_cluster()
-        return self._fields() | {f"{name}:{port}": way.address for (name, port), way in self._ways.items()}
+        return self._fields() | {f"{name}:{port}": way.address for (name, port), way in self.entrances.ways.items()}
 
     def references_in_cluster(self) -> Mapping[str, str]:
         """As `references`, for a client in any pod of the cluster: `web:80` is `web.NAMESPACE.svc:80`."""
@@ -91,17 +93,28 @@ class Stack(Target):
         return next((f"tcp://{found[key]}" for key in keys if key in found), "")
 
     def _fields(self) -> dict[str, str]:
-        return {"context": self.cluster.context, "namespace": self.namespace.name}
+        fields = {"context": self.cluster.context, "namespace": self.namespace.name}
+        return fields | ({"url": self.address} if self.address else {})
 
     def _routed_addresses(self) -> list[str]:
-        return [f"tcp://{way.address}" for way in self._ways.values()]
+        return [f"tcp://{way.address}" for way in self.entrances.ways.values()]
+
+    def _route_ports(self, taken: Collection[int], *, has_outside_workers: bool) -> None:
+        if "KUBECONFIG" not in self.guard._environment:  # with several namespaces, the first
+            file = self._log_path.with_name("kubeconfig")
+            self.guard._environment |= kubeconfig.environment_for(self.cluster, self.namespace.name, file)
+
+    def _why_missed_by(self, host: str | None) -> str:
+        return self.entrances.why_missed_by(host)
 
     def _permit(self, fault: _FaultUse) -> None:
         preflight.check_fault(self.definition, self.namespace.name, fault)
         self.agents.note_injection(fault)
 
     def limits(self) -> list[str]:
-        return list(self._logs.omissions.values())
+        stated = [f"whether {host} leads to {self.definition.where}" for host in self.definition.public_hosts]
+        pods = [f"the health of the Pod {name}, which is no workload" for name in self.definition.of_kind("Pod")]
+        return [*stated, *pods, self._meter.limit(), *self._logs.omissions.values()]
 
     def start(self) -> None:
         with self._lock:
@@ -113,8 +126,8 @@ class Stack(Target):
                     self._create_objects(self._names)
                 deadline = time.monotonic() + self._ready_within_s
                 self._await_workloads(deadline)
-                if self.needs_local_addresses:
-                    self._find_ways(deadline)
+                self._find_entrances(deadline)
+                self._meter.start()
                 self.agents.start()
                 for workload in self.workloads.values():
                     workload.incidents.is_started = True
@@ -179,11 +192,7 @@ class Stack(Target):
         if workload := next((one for one in self.workloads.values() if one.spec.owns(body)), None):
             workload.note_pod(body, is_gone=is_gone)
         elif self.definition.is_fresh and labels.ROLE not in body["metadata"].get("labels", {}):
-            pod = self._other_pods.setdefault(body["metadata"]["uid"], Pod(body))
-            pod.update(body, is_gone=is_gone)
-            self._logs.follow(pod, self._log_path)
-            if is_gone:
-                del self._other_pods[pod.uid]
+            self._jobs.note_pod(body, is_gone=is_gone)
 
     def _note_event(self, event: Object, is_gone: bool) -> None:
         if is_gone:
@@ -203,78 +212,31 @@ class Stack(Target):
 
     def _await_workloads(self, deadline: float) -> None:
         """Until all are ready at once, and the manifests' Jobs have completed."""
-        jobs, ready_since = set(self.definition.of_kind("Job")), time.monotonic()
+        ready_since, timeout = time.monotonic(), f"within {self._ready_within_s:g} s (ready_within)"
         while True:
             self._check_cancelled()
             now, is_late = time.monotonic(), time.monotonic() > deadline
             unready = [one for one in self.workloads.values() if one.why_unsettled() or one.is_rolling_out()]
             if stuck := [one for one in unready if any(pod.is_live and pod.is_stuck() for pod in one.pods)]:
                 raise stuck[0].not_ready("cannot start")
-            jobs = self._unfinished(jobs, is_late=is_late) if jobs else jobs
+            has_jobs = not self._jobs.are_complete(timeout if is_late else "")
             if is_late and (gaps := [gap for watch in self._watches for gap in watch.gaps()]) and unready:
                 raise TargetNotReady(f"cannot follow the namespace {self.namespace.name}: {gaps[-1].why}")
             if is_late and unready:
-                raise unready[0].not_ready(f"was not ready within {self._ready_within_s:g} s (ready_within)")
-            if unready or jobs:
+                raise unready[0].not_ready(f"was not ready {timeout}")
+            if unready or has_jobs:
                 ready_since = now
             elif now - ready_since >= _READY_FOR_S or not self.definition.is_fresh:
                 return
-            time.sleep(_AGAIN_S if jobs else POLL_S)
+            time.sleep(_AGAIN_S if has_jobs else POLL_S)
 
-    def _unfinished(self, jobs: Collection[str], *, is_late: bool) -> set[str]:
-        """A Job that is no longer there has finished, and its time to live is over."""
-        unfinished = set()
-        for job in self.namespace.list("jobs"):
-            name, conditions = job["metadata"]["name"], job["status"].get("conditions", ())
-            reached = {one["type"] for one in conditions if one["status"] == "True"}
-            if name not in jobs or reached & {"Complete", "Suspended"}:
-                continue
-            unfinished.add(name)
-            pods = [
-                pod
-                for pod in self._other_pods.copy().values()
-                if pod.body["metadata"].get("labels", {}).get("job-name") == name
-            ]
-            is_stuck = any(pod.is_stuck() for pod in pods)
-            if is_late or is_stuck or "Failed" in reached:
-                what = f"did not complete within {self._ready_within_s:g} s (ready_within)" if is_late else "failed"
-                lines = [f"the Job {name} {what}" + (f": {pods[-1].why_not_ready()}" if pods else "")]
-                lines += self._events.warnings_about("")
-                lines += [describe_log(self._log_path, self._logs.last_output(pod)) for pod in pods[-1:]]
-                raise TargetNotStarted("\n    ".join(lines))
-        return unfinished
-
-    def _find_ways(self, deadline: float) -> None:
-        began = time.monotonic()
-        for name, port in sorted(self.definition.used_ports):
-            while (way := self._find_way(name, port, began + _REACHABLE_WITHIN_S, deadline)) is None:
-                self._check_cancelled()
-                time.sleep(_AGAIN_S)
-            self._ways[name, port] = way
-            self._around.say(f"{{{name}:{port}}} is {way.address}, the {way.kind} of the Service {name}")
-
-    def _find_way(self, name: str, port: int, silent_until: float, deadline: float) -> Way | None:
-        """None: ask again. Errors: TargetError."""
-        services = self.namespace.list("services", fields=f"metadata.name={name}")
-        if not services:
-            raise TargetNotReady(f"the Service {name} no longer exists")
-        pods = [pod for one in self.definition.behind(name) for pod in self.workloads[one].pods if pod.is_ready]
-        answers = try_all(list(ways_to(services[0], port, {pod.body["status"]["hostIP"] for pod in pods})))
-        now, accepting = time.monotonic(), [way for way, answer in answers.items() if answer is Answer.ACCEPTS]
-        # A new Service may answer at one address shortly before another. The outermost should get the load.
-        is_outermost = bool(accepting) and accepting[0].kind == next(iter(answers)).kind
-        if accepting and (is_outermost or now > silent_until or not self.definition.is_fresh):
-            return accepting[0]
-        is_balanced = services[0]["spec"].get("type") == "LoadBalancer"
-        may_come = self.definition.is_fresh and (is_balanced or Answer.REFUSES in answers.values())
-        if now < (max(deadline, silent_until) if may_come else silent_until) and (answers or is_balanced):
-            return None
-        tried = "; ".join(f"its {way.kind} {way.address} {answer.value}" for way, answer in answers.items())
-        listens = "check that its pods listen on its targetPort, " if Answer.REFUSES in answers.values() else ""
-        raise TargetNotReady(
-            f"port {port} of the Service {name} cannot be reached from this machine ({tried or 'it is headless'}); "
-            f"{listens}expose it as a NodePort or LoadBalancer, or run the load's workers in the cluster"
-        )
+    def _find_entrances(self, deadline: float) -> None:
+        self.entrances.read()
+        for line in self.entrances.find(deadline, self._check_cancelled) if self.needs_local_addresses else ():
+            self._around.say(line)
+        if table := self.entrances.host_table():
+            table |= json.loads(self.guard._environment.get(host_table.VARIABLE, "{}"))
+            self.guard._environment[host_table.VARIABLE] = json.dumps(table)
 
     def _observe(self, load_start_ns: int, load_end_ns: int, deadline: float) -> Sequence[Observation]:
         workloads = self.workloads.values()

@@ -27,6 +27,9 @@ class WorkloadTarget(Target):
     def default_host(self) -> str:
         raise TargetError('[load] needs a host with a Service and its port, such as host = "http://{web:80}"')
 
+    def _entrances(self) -> list[str] | None:
+        return None if self.stack.definition.public_hosts else self.stack.entrances.of(self.name)
+
     def start(self) -> None:
         self.address = self.stack.address_of(self.name)
 

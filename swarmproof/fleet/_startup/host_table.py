@@ -1,0 +1,29 @@
+"""Host names that the supervisor has decided for the load, as /etc/hosts would: those of a Kubernetes Ingress."""
+
+import json
+import os
+from typing import Any, Final
+
+#: A JSON object that maps a name to its address, or to "" if the load must not reach it.
+VARIABLE: Final = "SWARMPROOF_HOST_TABLE"
+
+
+def install() -> None:
+    """Call it after gevent has patched the standard library, and before the locustfile is imported."""
+    if not (table := json.loads(os.environ.get(VARIABLE, "{}"))):
+        return
+    import socket
+
+    from gevent import _socketcommon
+    from gevent import socket as gevent_socket
+
+    look_up = gevent_socket.getaddrinfo
+
+    def getaddrinfo(host: Any, *arguments: Any, **options: Any) -> Any:
+        name = (host.decode() if isinstance(host, bytes) else str(host)).lower().rstrip(".")
+        if table.get(name) == "":
+            raise socket.gaierror(socket.EAI_NONAME, f"{name} is a host of the real stack, not of this run")
+        return look_up(table.get(name, host), *arguments, **options)
+
+    for module in (socket, gevent_socket, _socketcommon):
+        module.getaddrinfo = getaddrinfo

@@ -1,0 +1,157 @@
+"""How the load gets into the namespace: the address behind each reference, and all others that lead to a workload."""
+
+import time
+from collections.abc import Callable, Iterator, Mapping
+from typing import Final
+
+from swarmproof._kubernetes import Namespace, Object
+from swarmproof.plan.outside import addresses_in
+from swarmproof.records._traffic import address_of
+from swarmproof.redaction import redact
+from swarmproof.runtime.errors import TargetNotReady
+from swarmproof.systems.kubernetes.addresses import Answer, Way, balancer_hosts, resolved, try_all, ways_to
+from swarmproof.systems.kubernetes.definition import Definition, backends_of, hosts_of, tcp_ports
+from swarmproof.systems.kubernetes.isolation import host_in
+from swarmproof.systems.kubernetes.workload import Workload
+
+#: The rules for a new Service take a moment to reach the nodes.
+REACHABLE_WITHIN_S: Final = 10.0
+_AGAIN_S: Final = 0.25
+_FLEET: Final = "run the load's workers in the cluster"
+_USE_REFERENCE: Final = 'use a Service and its port, such as host = "http://{web:80}", or set `ingress`'
+
+
+class Entrances:
+    def __init__(self, definition: Definition, namespace: Namespace, workloads: Mapping[str, Workload]) -> None:
+        self._definition, self._namespace, self._workloads = definition, namespace, workloads
+        #: For each port of a Service that the plan uses, and for its Ingress.
+        self.ways: dict[tuple[str, int], Way] = {}
+        self.ingress_way: Way | None = None
+        #: As the API has them; None before `read`.
+        self._services: dict[str, Object] | None = None
+        self._ingresses = definition.ingresses
+
+    @property
+    def url(self) -> str:
+        """That of the plan's Ingress; "" without one."""
+        if not (name := self._definition.ingress):
+            return ""
+        body = self._definition.ingresses[name]
+        host = next(iter(hosts_of(body)), "")
+        if self._definition.is_fresh:
+            return f"http://{host_in(self._namespace.name, host)}"
+        has_tls = any(host in one.get("hosts", [host]) for one in body["spec"].get("tls", ()))
+        return f"{'https' if has_tls else 'http'}://{host or next(iter(balancer_hosts(body)), name)}"
+
+    def host_table(self) -> dict[str, str]:
+        """Names that the load must resolve to the Ingress's address, or, as those of the real stack, to nothing."""
+        definition, table = self._definition, {}
+        if definition.is_fresh:
+            table = dict.fromkeys(definition.real_hosts, "")
+        if definition.ingress and self.ingress_way:
+            hosts = hosts_of(definition.ingresses[definition.ingress])
+            hosts = [host_in(self._namespace.name, one) for one in [*hosts, ""]] if definition.is_fresh else hosts
+            table |= dict.fromkeys(hosts, self.ingress_way.host)
+        return table
+
+    def read(self) -> None:
+        """Errors: TargetError."""
+        self._services = {one["metadata"]["name"]: one for one in self._namespace.list("services")}
+        if self._definition.ingress:
+            self._ingresses = {one["metadata"]["name"]: one for one in self._namespace.list("ingresses")}
+
+    def find(self, deadline: float, check_cancelled: Callable[[], None]) -> Iterator[str]:
+        """Wait until each address that the plan uses answers, and yield a line about it. Errors: TargetError."""
+        patience = time.monotonic() + REACHABLE_WITHIN_S
+
+        def wait_for(what: str, port: int) -> Way:
+            while (way := self._find(what, port, patience, max(deadline, patience))) is None:
+                check_cancelled()
+                time.sleep(_AGAIN_S)
+                self.read()
+            return way
+
+        for name, port in sorted(self._definition.used_ports):
+            way = self.ways[name, port] = wait_for(name, port)
+            yield f"{{{name}:{port}}} is {way.address}, the {way.kind} of the Service {name}"
+        if self.url:
+            self.ingress_way = wait_for("", 443 if self.url.startswith("https") else 80)
+            yield f"{self.url} is {self.ingress_way.address}, the address of the Ingress {self._definition.ingress}"
+
+    def of(self, workload: str) -> list[str]:
+        """Every numeric address that is known to lead to this workload. A port of `*` is any."""
+        ways = [way for name in self._services or () for way in self._ways_through(name, workload)]
+        for name, ingress in self._ingresses.items():
+            is_chosen = name == self._definition.ingress or not (self._definition.is_fresh or self._definition.ingress)
+            if is_chosen and any(workload in self._definition.behind(one) for one in backends_of(ingress)):
+                ways += [Way("Ingress", host, port) for host in balancer_hosts(ingress) for port in (80, 443)]
+        found = [address_of(ip, way.port) for way in ways for ip in resolved(way.host)]
+        pods = [address_of(pod.ip, 0)[:-1] + "*" for pod in self._workloads[workload].pods if pod.ip]
+        return list(dict.fromkeys(found + pods))
+
+    def why_missed_by(self, host: str | None) -> str:
+        """`host`: the plan's, which has no reference. Return "" if it may lead to the namespace."""
+        definition = self._definition
+        if definition.used_ports:  # `[load] env` has the address
+            return ""
+        if host is None:
+            return (
+                "" if definition.ingress else f"[load] needs a host that leads to {definition.where}; {_USE_REFERENCE}"
+            )
+        if definition.is_fresh:
+            return f"the host {redact(host)} cannot lead to the run's fresh namespace; {_USE_REFERENCE}"
+        for name, port in (
+            addresses_in(host if "://" in host else f"tcp://{host}") if self._services is not None else ()
+        ):
+            if not self._leads_here(name.strip("[]"), port):
+                return (
+                    f"the host {redact(host)} is not the address of a Service or an Ingress in {definition.where}; "
+                    f"{_USE_REFERENCE}, or, if it leads there in another way, add {name!r} to `public_hosts`"
+                )
+        return ""
+
+    def _leads_here(self, name: str, port: int | None) -> bool:
+        """An Ingress controller serves many namespaces, so its address alone proves nothing."""
+        if name in self._definition.public_hosts or name in self.host_table():
+            return True
+        ips, workloads = resolved(name), self._workloads
+        ways = [way for one in self._services or () for behind in workloads for way in self._ways_through(one, behind)]
+        if any(port in (way.port, None) and ips & resolved(way.host) for way in ways):
+            return True
+        return any(
+            (name in hosts_of(one) or not hosts_of(one)) and any(ips & resolved(host) for host in balancer_hosts(one))
+            for one in self._ingresses.values()
+        )
+
+    def _ways_through(self, service: str, workload: str) -> Iterator[Way]:
+        if self._services and workload in self._definition.behind(service):
+            for port in tcp_ports(self._services[service]):
+                yield from ways_to(self._services[service], port, self._nodes_behind(service))
+
+    def _nodes_behind(self, service: str) -> set[str]:
+        pods = [pod for name in self._definition.behind(service) for pod in self._workloads[name].pods]
+        return {node for pod in pods if (node := pod.body["status"].get("hostIP"))}
+
+    def _find(self, service: str, port: int, patience: float, deadline: float) -> Way | None:
+        """Without `service`, for the Ingress. None: ask again. Errors: TargetError."""
+        what = f"port {port} of the Service {service}" if service else f"the Ingress {self._definition.ingress}"
+        body = (self._services or {}).get(service) if service else self._ingresses.get(self._definition.ingress)
+        if body is None:
+            raise TargetNotReady(f"{what} no longer exists")
+        is_balanced = not service or body["spec"].get("type") == "LoadBalancer"
+        ways = [Way("address", host, port) for host in balancer_hosts(body)]
+        ways = list(ways_to(body, port, self._nodes_behind(service))) if service else ways
+        answers = try_all(ways)
+        now, is_fresh = time.monotonic(), self._definition.is_fresh
+        # A new Service may answer at one address before another. The outermost should get the load.
+        if accepting := [way for way, answer in answers.items() if answer is Answer.ACCEPTS]:
+            return accepting[0] if accepting[0].kind == ways[0].kind or now > patience or not is_fresh else None
+        is_refused = Answer.REFUSES in answers.values()
+        if (ways or is_balanced) and now < (deadline if is_fresh and (is_balanced or is_refused) else patience):
+            return None
+        tried = "; ".join(f"its {way.kind} {way.address} {answer.value}" for way, answer in answers.items())
+        advice = "expose it as a NodePort or LoadBalancer" if service else "use a Service"
+        advice = f"check that its pods listen on its targetPort, {advice}" if is_refused and service else advice
+        raise TargetNotReady(
+            f"{what} cannot be reached from this machine ({tried or 'it has no address'}); {advice}, or {_FLEET}"
+        )
