@@ -86,6 +86,9 @@ class KubernetesTable(TargetTableBase):
             definition.fault_image = self.fault_image
             if self.ingress:
                 definition.use_ingress(self.ingress)
+            if self._names:  # whatever is malformed shows now, before the run
+                definition.check_services()
+                list(isolation.differences(definition, self._names))
             self._definition = definition
         except TargetError as error:
             raise ValueError(str(error)) from error

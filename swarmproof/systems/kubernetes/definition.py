@@ -91,6 +91,12 @@ class Definition:
             raise ValueError(f"{written}: the Service {name} selects none of {', '.join(self.workloads)}")
         self.used_ports.add((name, port))
 
+    def check_services(self) -> None:
+        """Errors: AttributeError, KeyError or TypeError if one is malformed."""
+        for name, body in self.services.items():
+            self.behind(name)
+            tcp_ports(body)
+
     def use_ingress(self, name: str) -> None:
         """Errors: ValueError."""
         if name not in self.ingresses:

@@ -16,8 +16,9 @@ _MAX_INCIDENTS: Final = 1000
 @dataclass(slots=True)
 class _Incident:
     observation: Observation
-    #: The pod whose recovery or replacement ends it; None once it has ended.
+    #: The pod whose recovery or replacement ends it. Without one, the workload must become available.
     pod: Pod | None
+    is_open: bool
 
 
 class Incidents:
@@ -42,19 +43,22 @@ class Incidents:
 
     def note_scaling(self, before: int, after: int) -> None:
         self._add(SCALED_WORKLOAD, self._name, f"{self._name} was scaled from {before} to {after} replicas")
+        if not after:
+            self._add(UNHEALTHY, self._name, f"{self._name} was unavailable, having been scaled to 0")
 
     def note_new_template(self) -> None:
         self._add(CHANGED_WORKLOAD, self._name, f"the pod template of {self._name} was changed")
 
     def note_recovery(self, *, is_available: bool) -> None:
         for one in self._incidents:
-            if one.pod and (one.pod.is_ready or (is_available and not one.pod.is_live)):
-                one.observation, one.pod = replace(one.observation, to_ns=time.monotonic_ns()), None
+            if one.is_open and (one.pod.is_ready if one.pod and one.pod.is_live else is_available):
+                one.observation = replace(one.observation, to_ns=time.monotonic_ns())
+                one.pod, one.is_open = None, False
 
     def observations(self, load_start_ns: int, load_end_ns: int) -> list[Observation]:
         """Those of one load. Readiness that is lost after it does not count: some probes need load."""
         now_ns = time.monotonic_ns()
-        found = [replace(one.observation, to_ns=now_ns) if one.pod else one.observation for one in self._incidents]
+        found = [replace(one.observation, to_ns=now_ns) if one.is_open else one.observation for one in self._incidents]
         found = [
             one
             for one in found
@@ -72,5 +76,6 @@ class Incidents:
         if len(self._incidents) >= _MAX_INCIDENTS:
             self._dropped_ns = time.monotonic_ns()
             return
-        self._incidents.append(_Incident(Observation(kind, subject, text, time.monotonic_ns()), pod))
+        observation = Observation(kind, subject, text, time.monotonic_ns())
+        self._incidents.append(_Incident(observation, pod, is_open=kind in (RESTART, UNHEALTHY)))
         self._say(text)

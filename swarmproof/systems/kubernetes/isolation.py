@@ -150,8 +150,9 @@ def _rewrite(body: Object, definition: Definition, names: Names, namespace: str)
         yield "addresses in the application's own namespace are changed to the run's"
     if kind == "Service":
         yield from _rewrite_service(body["spec"], is_used=any(name == used for used, _ in definition.used_ports))
+    accounts = ("default", *definition.of_kind("ServiceAccount"))
     for subject in body.get("subjects") or () if kind == "RoleBinding" else ():
-        if subject.get("kind") == "ServiceAccount" and subject.get("name") in definition.of_kind("ServiceAccount"):
+        if subject.get("kind") == "ServiceAccount" and subject.get("name") in accounts:
             subject["namespace"] = namespace
     for pod in _pod_specs(body):
         if [port.pop("hostPort") for port in tables_in(pod) if "containerPort" in port and port.get("hostPort")]:

@@ -102,6 +102,8 @@ def _malformed(body: Object) -> str:
     kind, spec = body["kind"], body.get("spec")
     if not body["metadata"]["name"]:
         return "metadata.name"
+    if not all(isinstance(body["metadata"].get(key) or {}, dict) for key in ("labels", "annotations")):
+        return "labels or annotations"
     if kind in ("Secret", "ConfigMap"):
         return next((key for key in ("data", "stringData") if not isinstance(body.get(key) or {}, dict)), "")
     if kind in ("Deployment", "StatefulSet", "Service", "Ingress") and not isinstance(spec, dict):

@@ -16,6 +16,8 @@ _BEFORE_HOST: Final = re.compile(r"(?://|@)$")
 _PORT: Final = re.compile(r":\d{2,5}\b")
 _HOST_KEY: Final = re.compile(r"host|addr|server|endpoint|broker|externalName", re.IGNORECASE)
 _HARMLESS: Final = re.compile(r"kubernetes\.default(\.svc.*)?|kube-dns\.kube-system\.svc.*|127\..*|0\.0\.0\.0")
+#: `web.com` is not the Service web of a namespace com.
+_DOMAINS: Final = frozenset({"com", "org", "net", "io", "py", "js"})
 _SHOWN: Final = 5
 
 #: Gets the key of a setting and its text, and returns the new text.
@@ -98,8 +100,8 @@ class Names:
         host, text, parts = found[0], found.string, found[0].split(".")
         if self._is_external(host) or _HARMLESS.fullmatch(host) or self._own_namespace_in(found) is not None:
             return None
-        if text[: found.start()].endswith((").", "}.")) and "svc" in parts[:2]:  # `db.$(NAMESPACE).svc`
-            return None if parts[0] == "svc" or not self._home or parts[0] != self._home else True
+        if parts[0] == "svc":  # `db.$(NAMESPACE).svc.cluster.local`
+            return None
         if "svc" in parts[1:] or key == "externalName":
             return True
         is_address = _BEFORE_HOST.search(text[max(found.start() - 2, 0) : found.start()]) or _PORT.match(
@@ -110,9 +112,6 @@ class Names:
         if parts[-1] in self._services:  # a pod of a StatefulSet: db-0.db
             return None
         return len(parts) == 2 and ((parts[0] in self._services and parts[1] not in _DOMAINS) or parts[1] == self._home)
-
-
-_DOMAINS: Final = frozenset({"com", "org", "net", "io", "py", "js"})
 
 
 def _visit_settings(body: Object, visit: _Visit) -> None:

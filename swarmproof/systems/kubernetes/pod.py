@@ -78,11 +78,15 @@ class Pod:
         return not self.is_terminating and self.body.get("status", {}).get("phase") not in ("Failed", "Succeeded")
 
     @property
+    def has_started(self) -> bool:
+        """Whether all its containers are running."""
+        containers = self.body.get("status", {}).get("containerStatuses", ())
+        return bool(containers) and all("running" in one["state"] for one in containers)
+
+    @property
     def is_ready(self) -> bool:
         """The condition Ready may be updated later than the state of a container."""
-        containers = self.body.get("status", {}).get("containerStatuses", ())
-        is_running = all("running" in one["state"] for one in containers)
-        return self.is_live and is_running and self._condition("Ready").get("status") == "True"
+        return self.is_live and self.has_started and self._condition("Ready").get("status") == "True"
 
     @property
     def grace_s(self) -> float:

@@ -163,7 +163,7 @@ class Workload:
             exits = pod.update(body, is_gone=is_gone)
             if is_gone:
                 del self._pods[pod.uid]
-            if member and pod.started_ns != started_ns:
+            if member and pod.started_ns != started_ns and pod.has_started:
                 member.process.started_ns = pod.started_ns
             self._note_incidents(member.name if member else self.name, pod, exits, was_live, was_ready)
             if member and not pod.is_live:
@@ -202,7 +202,9 @@ class Workload:
             if pod := max(fitting, key=lambda pod: pod.is_ready, default=None):
                 spare.remove(pod)
                 slot = member.process
-                slot.pod, slot.starts, slot.started_ns, slot.is_paused = pod, slot.starts + 1, pod.started_ns, False
+                slot.pod, slot.starts, slot.is_paused = pod, slot.starts + 1, False
+                if pod.has_started:  # otherwise the report would count two restarts
+                    slot.started_ns = pod.started_ns
                 slot.command = [f"pod {pod.name}", *(one["image"] for one in pod.body["spec"]["containers"])]
                 self._logs.note(slot.log_path, f"{member.name} is pod {pod.name}")
                 self._logs.follow(pod, slot.log_path)
