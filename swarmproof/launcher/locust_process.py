@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 from swarmproof.exit_codes import EXIT_THRESHOLD
 from swarmproof.fleet._distributed.loopback_targets import ADVICE, is_loopback, loopback_ports
+from swarmproof.fleet._startup import host_table
 from swarmproof.fleet._startup.jobs import (
     GATEWAY_VARIABLE,
     LOCUST_PROGRAM,
@@ -187,6 +188,8 @@ class LocustFleet:
         # The values to redact include this shell's secrets and the cluster's login, which a pod must not learn.
         for name in ("PYTHONPATH", GATEWAY_VARIABLE, *environment_for_children()):
             env.pop(name, None)
+        if table := self._guard._environment.get(host_table.VARIABLE):
+            env[host_table.VARIABLE] = table
         env |= environment_for_children(within="\n".join(env.values()))
         return [
             PodWorker(

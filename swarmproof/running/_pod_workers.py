@@ -33,6 +33,8 @@ class _InCluster(Protocol):
     """A `kubernetes` target."""
 
     cluster: Cluster
+    #: The URL of the plan's Ingress, or "".
+    address: str
     namespace: Namespace
     #: If false, its references are the names of its Services in the cluster.
     needs_local_addresses: bool
@@ -99,7 +101,7 @@ class PodWorkers:
         if not (table.namespace or beside):
             raise TargetError("[load.kubernetes] needs a `namespace`, because its context is not that of the target")
         for stack in beside:
-            stack.needs_local_addresses = False
+            stack.needs_local_addresses = bool(stack.address)  # an Ingress has no name in the cluster
         if beside and not table.kubeconfig:
             cluster = beside[0].cluster
         else:

@@ -11,7 +11,9 @@ from swarmproof.plan.errors import PlanError
 from swarmproof.plan.load_tables import KubernetesTable
 from swarmproof.plan.overrides import Overrides, override
 from swarmproof.plan.schema import parse_plan
+from swarmproof.plan.toml import dump_toml
 from swarmproof.runtime.errors import TargetError
+from swarmproof.search.variants import BasePlan
 from tests.components import yaml_data
 
 LOAD = '[load]\nlocustfile = "envelope"\nrun_time = "1s"\n'
@@ -70,3 +72,10 @@ def test_a_fleet_is_refused_before_the_kubeconfig_is_read(load, table, words, tm
     plan = {"target": [{"kind": "envelope"}], "load": load | {"kubernetes": {k: v for k, v in table.items() if v}}}
     with pytest.raises(TargetError, match=words):
         run_in_process(plan, {"out": tmp_path}, {}, quiet=True)
+
+
+def test_the_variants_of_a_search_keep_the_fleet_of_the_flags(tmp_path):
+    (tmp_path / "plan.toml").write_text(LOAD)
+    base = BasePlan.open(str(tmp_path / "plan.toml"), Overrides(workers=3, kubernetes=["image=a", "files=x"]))
+    load = parse_plan(dump_toml(base.variant("step", [], 5)), "variant").load
+    assert (load.workers, load.kubernetes) == (3, KubernetesTable(image="a", files=["x"]))
