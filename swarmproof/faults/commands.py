@@ -143,6 +143,7 @@ class UserCommand(Fault):
             if injection.healing.wait(CHECK_AGAIN_S):
                 return
         over_ns = time.monotonic_ns()
+        injection.report("the command has finished")
         if any(target.members for target in injection.targets):
             injection.healing.wait(DIES_WITHIN_S)
         if injection.exited:
@@ -151,7 +152,6 @@ class UserCommand(Fault):
                     return
             over_ns = time.monotonic_ns()
         injection._over_ns = over_ns
-        injection.report("the command has finished")
 
     def end(self, injection: Injection) -> str:
         left: ChildProcess | None = injection.memory.get("left")

@@ -196,7 +196,8 @@ class RollingRestart(_ToMainProcess):
         injection.report("the new version failed, so the rollback begins")
         try:
             for member in injection.may_exit.intersection(members):
-                member.process.kill()
+                if not member.answers():
+                    member.process.kill()
             self._begin(injection, ROLLBACK, members)
             self._finish(injection, members, is_new=False)
         except (TargetError, NoEffect) as error:

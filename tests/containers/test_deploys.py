@@ -89,7 +89,7 @@ at = "5s"
 image = "local/python"
 rollback_after = "2s"
 """
-    run = Run(folder, PLAN.format(run_time="60s", fault=faults), timeout_s=280)
+    run = Run(folder, PLAN.format(run_time="200s", fault=faults), timeout_s=280)
     assert run.code == EXIT_VALID, run.output
     first, partition, kill, second = run.faults
     served = served_in(run)
@@ -114,7 +114,7 @@ rollback_after = "2s"
     ],
 )
 def test_a_failed_deploy_is_unknown_and_the_old_version_goes_on(folder, fault, words):
-    run = Run(folder, PLAN.format(run_time="20s", fault=fault))
+    run = Run(folder, PLAN.format(run_time="120s", fault=fault))
     assert run.code == EXIT_UNKNOWN, run.output
     assert words in run.check("faults")["reason"]
     late = [one for one in served_in(run) if one.at_ns > run.faults[0].healed_ns]

@@ -13,6 +13,24 @@ from tests.verdicts import code_of_run
 APP = Path(__file__).with_name("versioned_app.py")
 #: An instance can serve before its probe has passed.
 READY_SEEN_WITHIN_NS = 1_200_000_000
+#: For a locustfile. It ends the load a little after the last fault, however long a busy machine takes for that.
+UNTIL_HEALED = """
+import json, pathlib, time, gevent
+from locust import events
+
+def end_when_healed(environment):
+    run, healed = pathlib.Path("runs/latest"), set()
+    while len(healed) < pathlib.Path("plan.toml").read_text().count("[[fault]]"):
+        time.sleep(0.2)
+        lines = [line for path in run.glob("faults.jsonl") for line in path.read_text().split("\\n")[:-1]]
+        healed = {one["id"] for one in map(json.loads, lines) if one["healed_ns"]}
+    time.sleep(3.5)
+    environment.runner.quit()
+
+@events.test_start.add_listener
+def watch(environment, **_):
+    gevent.spawn(end_when_healed, environment)
+"""
 #: It does what a load balancer would: an instance that refuses the connection is skipped.
 LOCUSTFILE = """\
 import itertools, os
@@ -71,7 +89,7 @@ def assert_versions_match(deploy, served: list[Served]) -> None:
 class Run:
     def __init__(self, folder: Path, plan: str, *arguments: str, timeout_s: float = 200) -> None:
         shutil.copy(APP, folder)
-        (folder / "locustfile.py").write_text(LOCUSTFILE)
+        (folder / "locustfile.py").write_text(LOCUSTFILE + UNTIL_HEALED)
         (folder / "plan.toml").write_text(plan)
         self.folder, self.directory = folder, RunDirectory(folder / "runs" / "latest")
         done = swarmproof("run", "plan.toml", *arguments, directory=folder, timeout_s=timeout_s)

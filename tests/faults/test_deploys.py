@@ -23,7 +23,7 @@ APP = f"{sys.executable} -S versioned_app.py"
 SECRET = "zQ8-vault-Xk29fLw"
 
 
-def plan(fault, *, run_time="10s", kind="rolling-restart", target="app", urls="{app.urls}", more=""):
+def plan(fault, *, run_time="60s", kind="rolling-restart", target="app", urls="{app.urls}", more=""):
     return f"""
 [[target]]
 kind = "command"
@@ -58,7 +58,7 @@ NO_FAILURES = '[thresholds]\nfail_ratio = "< 0.1%"'
 def test_a_compatible_migration_and_rollback_are_recorded_as_the_application_saw_them(tmp_path, monkeypatch):
     monkeypatch.setenv("VAULT", SECRET)
     fault = migrating("add").replace(" }", ', API_TOKEN = "{env.VAULT}" }') + 'rollback_after = "2s"'
-    run = Run(tmp_path, plan(fault, run_time="12s", more=NO_FAILURES), "--markdown=summary.md")
+    run = Run(tmp_path, plan(fault, more=NO_FAILURES), "--markdown=summary.md")
     assert run.code == EXIT_VALID, run.output
     (record,) = run.faults
     deploy, served = record.deploy, run.served
@@ -92,7 +92,7 @@ def test_a_migration_that_breaks_the_old_version_fails_the_run(tmp_path):
 
 @pytest.mark.extended
 def test_a_restart_never_overlaps_and_a_later_kill_keeps_the_new_version(tmp_path):
-    kill = '[[fault]]\nkind = "kill"\ntarget = "app1"\nat = "4.5s"\nrestart_after = "0.1s"'
+    kill = '[[fault]]\nkind = "kill"\ntarget = "app1"\nat = "6s"\nrestart_after = "0.1s"'
     fault = f'command = "{APP} serve {{port}} . 3-{{name}}"'
     run = Run(tmp_path, plan(fault, kind="restart", more=kill))
     assert run.code == EXIT_VALID, run.output
@@ -115,7 +115,7 @@ def test_a_restart_never_overlaps_and_a_later_kill_keeps_the_new_version(tmp_pat
     ],
 )
 def test_a_version_that_never_serves_is_unknown_and_the_old_one_goes_on(tmp_path, fault, keys, words):
-    run = Run(tmp_path, plan(fault, run_time="9s", **keys))
+    run = Run(tmp_path, plan(fault, **keys))
     assert (run.code, run.check("faults")["verdict"]) == (EXIT_UNKNOWN, "unknown"), run.output
     assert words in run.check("faults")["reason"]
     assert {one.version for one in run.served} == {"1"}
@@ -139,8 +139,9 @@ def test_a_deploy_that_is_hidden_by_its_rollback_or_cut_short_is_unknown(tmp_pat
 
 
 @pytest.mark.extended
-def test_a_deploy_that_changes_nothing_is_not_tested(tmp_path):
-    same = Run(tmp_path, plan(f'command = "{APP} serve {{port}} ."'))
+def test_a_deploy_that_changes_nothing_is_not_tested(tmp_path, monkeypatch):
+    monkeypatch.setenv("RELEASE", "7")  # the old version inherits it
+    same = Run(tmp_path, plan(f'command = "{APP} serve {{port}} ."\nenv = {{ RELEASE = "7" }}'))
     assert same.code == EXIT_HARNESS, same.output
     assert not (tmp_path / "served").exists()
     change = 'env = { VERSION = "3" }'

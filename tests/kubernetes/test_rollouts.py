@@ -9,14 +9,15 @@ import pytest
 from swarmproof.exit_codes import EXIT_HARNESS, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.records.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
-from tests.faults.deploy_runs import APP, Run, assert_versions_match, parse_served
-from tests.kubernetes.cluster import CONTEXT, SLOWLY, apply, kubectl, objects
+from tests.faults.deploy_runs import APP, UNTIL_HEALED, Run, assert_versions_match, parse_served
+from tests.kubernetes.cluster import CONTEXT, SLOWLY, apply, kubectl, objects, restricted_kubeconfig
 from tests.kubernetes.target_manifests import listed, named, service, workload
-from tests.leftovers import swarmproof
+from tests.leftovers import ROOT, swarmproof
 from tests.processes import wait_until
 
 pytestmark = [pytest.mark.kubernetes, pytest.mark.usefixtures("python_image")]
 
+ROLES = ROOT / "deploy" / "kubernetes"
 SECRET = "zQ8-vault-Xk29fLw"
 LOCUSTFILE = """\
 import time
@@ -82,7 +83,7 @@ at = "2s"
 
 @pytest.fixture
 def folder(tmp_path):
-    (tmp_path / "buyer.py").write_text(LOCUSTFILE)
+    (tmp_path / "buyer.py").write_text(LOCUSTFILE + UNTIL_HEALED)
     return tmp_path
 
 
@@ -96,7 +97,10 @@ def test_a_new_version_is_migrated_rolled_out_and_restored(namespace, folder):
     before = install(namespace, revisionHistoryLimit=0, minReadySeconds=2)
     fault = """env = { VERSION = "3", PEER = "{web:80}" }
 migrate = ["sh", "-c", "echo $VERSION $PEER $DB_PASSWORD"]"""
-    run = Run(folder, plan(namespace, fault, "40s"))
+    config = restricted_kubeconfig(
+        folder / "config", namespace, ROLES / "target-role.yaml", ROLES / "rollout-role.yaml"
+    )
+    run = Run(folder, plan(namespace, fault, "150s").replace("[load]", f'kubeconfig = "{config}"\n[load]'))
     assert run.code == EXIT_VALID, run.output
     (record,) = run.faults
     served = parse_served((folder / "served").read_text())
@@ -113,9 +117,11 @@ def test_failed_deploys_to_a_stateful_set_are_rolled_back(namespace, folder):
     before = install(namespace, "StatefulSet", serviceName="web")
     again = '\n[[fault]]\nkind = "rollout"\ntarget = "web"\nat = "3s"\n'
     faults = ['migrate = "python3 -S /code/app.py migrate /data fail"', 'image = "local/absent:9"']
-    run = Run(folder, plan(namespace, again.join(faults), "25s"))
+    faults.append('image = "docker.io/local/python:1"')
+    run = Run(folder, plan(namespace, again.join(faults), "150s"))
     assert run.code == EXIT_UNKNOWN, run.output
-    migration, image = run.faults
+    migration, image, same = run.faults
+    assert "changed nothing" in same.error
     assert "relation orders is locked" in migration.error
     assert all(words in image.error for words in ("rolled back", "local/absent:9", "Warning"))
     assert {one.version for one in parse_served((folder / "served").read_text())} == {"1"}

@@ -6,7 +6,7 @@ from typing import Final, NamedTuple
 from swarmproof.judge._reach import LATE_NS
 from swarmproof.judge.case import NS_PER_S, Case
 from swarmproof.judge.verdict import _name_some
-from swarmproof.records._deploys import MIGRATION, ROLLBACK, Deploy, Period
+from swarmproof.records._deploys import MIGRATION, Deploy, Period
 from swarmproof.records.faults import FaultRecord
 
 #: With less, few requests can have met both versions.
@@ -40,7 +40,7 @@ def coverage_of(case: Case, fault: FaultRecord) -> Coverage | None:
         return Coverage("did not test the new version: less than a whole second of load followed the rollout")
     if not (succeeded := _successes(case, period)):
         return Coverage("did not test the new version: no request succeeded after the rollout")
-    if deploy.phase(ROLLBACK) and (broken := _broken_names(case, fault, period)):
+    if period[1] < load_end_ns and (broken := _broken_names(case, fault, period)):
         return Coverage(f"deployed a version in which {_name_some(broken, _NAMES_SHOWN)} never succeeded")
     has_served = _has_served(case, fault, deploy, end_ns) if deploy.changes else True
     if has_served is False:
@@ -58,16 +58,20 @@ def _seconds_in(period: Period) -> range:
 
 
 def _successes(case: Case, period: Period) -> int:
+    """Some clients of a ledger report no requests."""
+    written = case.events.ledger_acknowledgements
+    recorded = int(((written > period[0]) & (written < period[1])).sum())
     if case.latency is None:
-        return 0
+        return recorded
     seconds = _seconds_in(period)
     flowing = case.latency.evidence.streams.flowing_seconds().intersection(seconds)
-    return case.latency.outcomes(None, seconds.start, seconds.stop)[0] or len(flowing)
+    return case.latency.outcomes(None, seconds.start, seconds.stop)[0] or len(flowing) or recorded
 
 
 def _broken_names(case: Case, fault: FaultRecord, period: Period) -> list[str]:
-    """The names that worked before and only failed in the new version. After a rollback, they count as recovered."""
-    assert case.latency is not None
+    """The names that worked before and only failed in the new version. The next version makes them recover."""
+    if case.latency is None:
+        return []
     seconds, broken = _seconds_in(period), []
     for name in case.latency.operations():
         ok, failed, unknown, _ = case.latency.outcomes(name, seconds.start, seconds.stop)

@@ -1,5 +1,6 @@
 """A new command or environment for the instances of a command."""
 
+import os
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -32,7 +33,9 @@ class CommandRollout(ByRestart):
         return not all(map(self.runs_new, self._members))
 
     def runs_new(self, member: Member) -> bool:
-        return _settings_of(member) == self._new[member]
+        """A variable that it inherits from our environment is no change."""
+        (command, env), (new_command, new_env) = _settings_of(member), self._new[member]
+        return command == new_command and {**os.environ, **env} == {**os.environ, **new_env}
 
     def install(self, member: Member, *, is_new: bool) -> None:
         self._provide_data(member)

@@ -106,6 +106,7 @@ class PodRollout(ByController):
                     report(event)
                     deadline = time.monotonic() + waits_s
                 if is_done:
+                    self._check_image()
                     return
                 self._check(pods, deadline, within_s)
 
@@ -147,6 +148,17 @@ class PodRollout(ByController):
         if time.monotonic() > deadline + grace_s:
             what = f"made no progress for {within_s:g} s (ready_within)"
             raise self._failure(what, unready[0]) if unready else workload.not_ready(what)
+
+    def _check_image(self) -> None:
+        """Only the pods show whether another tag names the same image. Errors: TargetError."""
+        if not (self._wants_new and self.version.image):
+            return
+        old, new = (_container_in(one, self.version.container) for one in (self._old, self._asked["spec"]["template"]))
+        ids: dict[bool, set[str]] = {True: set(), False: set()}
+        for pod in self._pods.values():
+            ids[self._is_new(pod)] |= {one["imageID"] for one in pod.statuses if one["name"] == new["name"]} - {""}
+        if new | {"image": old["image"]} == old and ids[True] and ids[True] == ids[False]:
+            raise TargetError(f"it changed nothing, because {new['image']} is the same image as {old['image']}")
 
     def _failure(self, what: str, pod: Pod) -> TargetError:
         workload = self._workload
