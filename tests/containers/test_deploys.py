@@ -10,6 +10,7 @@ pytestmark = [pytest.mark.containers, pytest.mark.usefixtures("nothing_left")]
 
 SECRET = "zQ8$vault-Xk29fLw"
 COMPOSE = """
+name: real
 services:
   app:
     image: local/python
@@ -19,10 +20,11 @@ services:
     restart: always
     secrets: [token]
     volumes: ["./versioned_app.py:/app.py:ro", "data:/data"]
-    networks: {default: {aliases: [shop]}}
   watcher:
     image: local/python
-    command: [sh, -c, 'touch /data/served; tail -f /data/served & while sleep 0.3; do wget -qO- -T1 shop:8000; done']
+    command: >
+      sh -c 'touch /data/served; tail -f /data/served &
+      while sleep 0.5; do for n in 1 2; do wget -qO- -T1 http://real-app-$$n:8000/ & done; done'
     stop_grace_period: 1s
     volumes: ["data:/data"]
 volumes: {data: {}}
@@ -76,7 +78,7 @@ kind = "partition"
 target = "app"
 from = "watcher"
 at = "3s"
-for = "2s"
+for = "3s"
 [[fault]]
 kind = "kill"
 target = "app1"
@@ -95,7 +97,7 @@ rollback_after = "2s"
     served = served_in(run)
     assert {one.status for one in served} == {201}
     assert_versions_match(first.deploy, [one for one in served if one.at_ns < second.requested_ns])
-    assert partition.figures["packets_dropped"] > 0, "the alias and the sidecars of the new containers work"
+    assert partition.figures["packets_dropped"] > 0, "the aliases and the sidecars of the new containers work"
     begin_ns, end_ns = second.deploy.rolled_out(served[-1].at_ns)
     assert {one.version for one in served if begin_ns < one.at_ns < end_ns} == {"1"}
     assert {one.version for one in served if kill.requested_ns < one.at_ns < second.requested_ns} <= {"2"}

@@ -109,7 +109,7 @@ migrate = ["sh", "-c", "echo $VERSION $PEER $DB_PASSWORD"]"""
     assert sorted(one.is_new for one in record.deploy.instances) == [False, False, True, True]
     log = run.directory.file("nodes/fault-1-migrate/log").read_text()
     assert log.split() == ["3", f"web.{namespace}.svc:80", "***"]
-    assert (spec_of(namespace), traces(namespace)) == (before, [])
+    assert (spec_of(namespace), traces(namespace)) == (before, []), run.output
     assert not run.files_with(SECRET)
 
 
@@ -125,7 +125,7 @@ def test_failed_deploys_to_a_stateful_set_are_rolled_back(namespace, folder):
     assert "relation orders is locked" in migration.error
     assert all(words in image.error for words in ("rolled back", "local/absent:9", "Warning"))
     assert {one.version for one in parse_served((folder / "served").read_text())} == {"1"}
-    assert (spec_of(namespace, "StatefulSet"), traces(namespace)) == (before, [])
+    assert (spec_of(namespace, "StatefulSet"), traces(namespace)) == (before, []), run.output
 
 
 @pytest.mark.parametrize("who", ["guard", "clean"])
