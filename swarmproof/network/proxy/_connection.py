@@ -136,9 +136,8 @@ class Connection:
             return
         up, down = self.up, self.down
         if self.client is not None:
-            mask = (READ if up.wants_to_read() and not self._has_unread_replies() else 0) | (
-                WRITE if down.backlog else 0
-            )
+            reads = up.wants_to_read() and not self._has_unread_replies()
+            mask = (READ if reads else 0) | (WRITE if down.backlog else 0)
             self.loop.watch(self.client, mask, self._client_ready)
         if self.server is not None:
             mask = (READ if down.wants_to_read() else 0) | (WRITE if up.backlog else 0)

@@ -19,7 +19,7 @@ _REQUEST_LINE: Final = re.compile(rb"([A-Z][A-Z_-]{0,31}) ([!-~\x80-\xff]+) HTTP
 _REQUEST_START: Final = re.compile(rb"[A-Z][A-Z_-]{0,31}(?: [!-~\x80-\xff]*(?: [HTP/1.0]{0,8}\r?)?)?\Z")
 _STATUS_LINE: Final = re.compile(rb"HTTP/1\.([01]) ([1-9]\d\d)(?: [^\n]*|\r)?\n")
 _STATUS_START: Final = b"HTTP/1."
-_FIELDS: Final = re.compile(rb"\n(content-length|transfer-encoding|connection|expect):([^\n]*)", re.IGNORECASE)
+_FIELDS: Final = re.compile(rb"\n(content-length|transfer-encoding|connection|expect):([^\n]*)")
 _HOST: Final = re.compile(rb"(?<=\n)host:[^\r\n]*", re.IGNORECASE)
 _ORIGIN: Final = re.compile(r"^https?://[^/?]*", re.IGNORECASE)
 _LENGTH: Final = re.compile(rb"\d{1,18}")
@@ -179,8 +179,8 @@ def _protocol_of(data: bytes) -> str:
 def _fields(head: bytes) -> dict[bytes, list[bytes]]:
     """The items of the fields that decide the framing, in lower case."""
     fields: dict[bytes, list[bytes]] = {}
-    for name, value in _FIELDS.findall(head):
-        fields.setdefault(name.lower(), []).extend(item.strip() for item in value.lower().split(b","))
+    for name, value in _FIELDS.findall(head.lower()):
+        fields.setdefault(name, []).extend(map(bytes.strip, value.split(b",")))
     return fields
 
 
