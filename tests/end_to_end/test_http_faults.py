@@ -41,7 +41,7 @@ def swarmproof(folder: Path, fault: str) -> "subprocess.CompletedProcess[str]":
 def run(folder: Path, targets: str, fault: str, *, host: str, options: str = "") -> tuple[int, dict[str, Any], str]:
     """Return the exit code, the ledger's evidence and everything that was printed or stored."""
     (folder / "buyers.py").write_text(LOCUSTFILE.format(options=options))
-    load = f'[load]\nlocustfile = "buyers.py"\nusers = 2\nspawn_rate = 10\nrun_time = "4s"\nhost = "{host}"\n'
+    load = f'[load]\nlocustfile = "buyers.py"\nusers = 2\nspawn_rate = 10\nrun_time = "7s"\nhost = "{host}"\n'
     (folder / "plan.toml").write_text(load + 'env = {PAYMENTS = "{payments.url}"}\n' + targets)
     done = swarmproof(folder, fault)
     verdict = json.loads(next((folder / "runs").glob("*/verdict.json")).read_text())
@@ -69,7 +69,7 @@ def test_a_retry_charges_twice_only_after_a_replaced_reply_and_without_a_key(
     command = json.dumps([*PROGRAM, "shop", "{port}", "{payments.url}", key])
     shop = f'[[target]]\nkind = "command"\nname = "shop"\ncommand = {command}\nready = "http://127.0.0.1:{{port}}/"\n'
     with sandbox(tmp_path, tls=True) as service:
-        fault = f"link payments {toxic} from=shop @1.5s for 0.7s"
+        fault = f"link payments {toxic} from=shop @1.5s for 1s"
         found, evidence, _ = run(tmp_path, service.table + shop, fault, host="{shop.url}")
     assert (found, evidence["duplicated"]) == (code, charged_twice(service))
     assert bool(charged_twice(service)) == (code == EXIT_INVALID)
@@ -90,7 +90,7 @@ def test_a_status_injected_into_the_load_never_accuses_a_correct_service(
     with sandbox(tmp_path) as service:
         table, fault = (
             service.table.replace("://", f"://shop:{PASSWORD}@"),
-            f"link payments {toxic} method=POST @1.5s for 0.7s",
+            f"link payments {toxic} method=POST @1.5s for 1s",
         )
         found, evidence, output = run(tmp_path, table, fault, host="{payments.url}", options=options)
     assert (found, evidence["found"]) == (code, len(service.logged("charged")))
@@ -128,7 +128,7 @@ def test_a_store_is_not_blamed_for_what_its_client_repeats(
     tmp_path: Path, refusals: str, copies: int, code: int
 ) -> None:
     (tmp_path / "store.py").write_text(STORE.format(refusals=refusals, copies=copies))
-    load = '[load]\nlocustfile = "store.py"\nusers = 2\nspawn_rate = 10\nrun_time = "5s"\nhost = "tcp://127.0.0.1:{payments.port}"\n'
+    load = '[load]\nlocustfile = "store.py"\nusers = 2\nspawn_rate = 10\nrun_time = "7s"\nhost = "tcp://127.0.0.1:{payments.port}"\n'
     with sandbox(tmp_path) as service:
         (tmp_path / "plan.toml").write_text(load + service.table)
         assert swarmproof(tmp_path, "link payments replace=503 method=PUT first=3 @1.5s for 1.5s").returncode == code
