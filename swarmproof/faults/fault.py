@@ -31,6 +31,8 @@ if TYPE_CHECKING:
 PEER_LINKS: Final = PEERS
 CLIENT_LINKS: Final = CLIENTS
 WITH_LINKS: Final = "with links (`links = true` in [[target]], or `swarmproof up --links`)"
+#: Begins the error of a fault that needed more load. `explore` then repeats the run with more.
+_ENDED_EARLY: Final = "the load ended, or the fault was healed,"
 
 T = TypeVar("T")
 MEMBER_TARGETS: Final = ("leader", "follower", "majority", "all", "node")

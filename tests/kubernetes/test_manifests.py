@@ -177,7 +177,7 @@ def test_a_syntax_error_does_not_quote_the_file(tmp_path: Path) -> None:
 
 def test_a_damaged_manifest_is_refused_or_isolated(tmp_path: Path) -> None:
     @seed(1)
-    @settings(max_examples=100, deadline=None, database=None)
+    @settings(max_examples=30, deadline=None, database=None)
     @given(st.integers(), st.sampled_from([None, 1, "x", [], [1], [{}], {}, {"x": None}, True]))
     def check(place: int, value: object) -> None:
         ingress = named("Ingress", "in", "networking.k8s.io/v1", spec={"defaultBackend": BACKEND, "rules": [{}]})

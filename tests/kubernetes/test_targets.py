@@ -106,7 +106,7 @@ def test_a_graceful_deletion_in_a_fresh_namespace_is_valid_and_leaves_no_secret(
         workload("web", 2, env=[*env, {"name": "DRAIN", "value": "4"}]),
         service("web", type="NodePort"),
         named("Job", "migrate", "batch/v1", spec={"template": {"spec": job}}),
-        seconds=16,
+        seconds=18,
         more='[[fault]]\nkind = "command"\nat = "1s"\nfor = "0.1s"\ncommand = "kubectl get pods -o name > pods.txt"',
     )
     done = run(tmp_path, "--fault", "delete web1 @2s")
@@ -138,8 +138,8 @@ def test_writes_that_die_with_their_pod_are_lost_and_a_replacement_must_become_r
         tmp_path,
         workload("web", kind="StatefulSet"),
         service("web"),
-        workload("worker", env=env),
-        target='ready_within = "25s"',
+        workload("worker", env=env, pod={"terminationGracePeriodSeconds": 1}),
+        target='ready_within = "20s"',
         seconds=15,
         script=ORDERING,
         more='[[fault]]\nkind = "command"\nat = "1s"\nfor = "0.1s"\n'
@@ -151,8 +151,16 @@ def test_writes_that_die_with_their_pod_are_lost_and_a_replacement_must_become_r
     before = (tmp_path / "runs/latest/nodes/web-0/log").read_text().rpartition("started with")[0].count("POST /notes")
     (ledger,) = (one for one in checks.values() if one["verdict"] == "invalid" and "notes" in one["name"])
     assert ledger["evidence"]["lost"] == before > 0
-    assert [bool(one["error"]) for one in faults_of(tmp_path)] == [False, False, True]
+    assert "not ready" in faults_of(tmp_path)[2]["error"]
     assert (kinds.UNHEALTHY_AT_END, "worker") in observed(tmp_path)
+
+
+def test_a_load_that_ends_within_the_grace_period_proves_nothing(tmp_path: Path) -> None:
+    stubborn = workload("web", 2, env=[{"name": "DRAIN", "value": "100"}], pod={"terminationGracePeriodSeconds": 8})
+    write_plan(tmp_path, stubborn, service("web"), seconds=4)
+    assert run(tmp_path, "--fault", "term web1 @2s").returncode == 2
+    assert checks_of(tmp_path)["faults"]["verdict"] == "unknown"
+    assert faults_of(tmp_path)[0]["figures"]["exit_s"] >= 8
 
 
 @pytest.mark.parametrize(

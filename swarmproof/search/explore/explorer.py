@@ -8,6 +8,7 @@ from typing import Final
 
 from swarmproof.exit_codes import EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.faults.catalogue import CATALOGUE
+from swarmproof.faults.fault import _ENDED_EARLY
 from swarmproof.faults.schedule import FaultSpec
 from swarmproof.plan.errors import PlanError
 from swarmproof.search.explore.candidates import Candidate, candidates_of, services_of, why_impossible
@@ -197,4 +198,7 @@ def _ended_too_early(trial: Trial) -> bool:
     if "faults" not in unknown:
         return True
     evidence = trial.result.checks["faults"].evidence
-    return any(not one["chosen"] or one["kind"].startswith("rolling") for one in evidence["faults"])
+    return any(
+        not one["chosen"] or one["kind"].startswith("rolling") or one.get("error", "").startswith(_ENDED_EARLY)
+        for one in evidence["faults"]
+    )

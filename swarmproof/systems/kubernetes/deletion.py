@@ -6,7 +6,7 @@ from typing import Final, cast
 
 from swarmproof._kubernetes import ApiError
 from swarmproof.faults._recipes import ALL_DOWN, Hold, Recipe
-from swarmproof.faults.fault import Fault, Injection, NoEffect, names_of
+from swarmproof.faults.fault import _ENDED_EARLY, Fault, Injection, NoEffect, names_of
 from swarmproof.records.periods import show_s
 from swarmproof.stores.systems import PODS
 from swarmproof.systems.kubernetes.member import PodMember
@@ -38,18 +38,27 @@ class Delete(Fault):
             f"pod {pod.name} was {self._done}" if pod.is_terminating else None for pod in _removed(injection).values()
         ]
 
-    def heal_one(self, injection: Injection, member: Member) -> None:
-        if not isinstance(member, PodMember) or (old := _removed(injection).get(member)) is None:
-            return
-        workload = member.workload
-        new = member.wait_until_replaced(old, injection.is_abandoned)
-        if not injection.is_abandoned():
-            after_s = round(((old.gone_ns or 0) - old.removed_ns) / 1e9, 2)
-            injection.figures["exit_s"] = max(after_s, injection.figures.get("exit_s") or 0.0)
-            then = f"{workload.name} was scaled down"
+    def follow(self, injection: Injection) -> None:
+        """Requests are dropped when the old pod exits or the new one starts, so both must happen under load."""
+        injection.memory["is_followed"] = True
+        for member, old in _removed(injection).items():
+            new = member.wait_until_replaced(old, injection.is_abandoned)
+            if injection.is_abandoned():
+                return
+            exit_s = _since_removal_s(old, max((one.at_ns for one in old.exits.values()), default=0) or old.gone_ns)
+            injection.figures["exit_s"] = max(exit_s, injection.figures.get("exit_s") or 0.0)
+            then = f"{member.workload.name} was scaled down"
             if new is not None:
-                then = f"{new.name} was ready after {show_s(round(max(new.ready_ns - old.removed_ns, 0) / 1e9, 2))}"
-            injection.report(f"{old.name} {old.describe_end()} and was gone after {show_s(after_s)}; {then}")
+                then = f"{new.name} was ready after {show_s(_since_removal_s(old, new.ready_ns))}"
+            injection.report(f"{old.name} {old.describe_end()}, and {then}")
+        if injection.healing.is_set():
+            grace_s = max(old.grace_s for old in _removed(injection).values())
+            raise NoEffect(f"{_ENDED_EARLY} before the replacement was complete; the grace period is {grace_s:g} s")
+
+    def heal_one(self, injection: Injection, member: Member) -> None:
+        """If it could not remove all its pods, the others must still be back for the final reads."""
+        if isinstance(member, PodMember) and member in _removed(injection) and "is_followed" not in injection.memory:
+            member.wait_until_replaced(_removed(injection)[member], injection.is_abandoned)
 
     def healed(self, members: Sequence[Member]) -> str:
         return ""
@@ -98,6 +107,7 @@ class Evict(Delete):
                 raise NoEffect(f"the eviction stopped before {names_of(others[done:])}: {error}") from error
             delay = f", after its PodDisruptionBudget had refused for {show_s(round(waited_s, 1))}" if waited_s else ""
             injection.report(f"pod {_removed(injection)[member].name} was evicted{delay}")
+        super().follow(injection)
 
     def _evict(self, injection: Injection, member: PodMember, within_s: float) -> float:
         """Return for how long it was refused."""
@@ -134,3 +144,7 @@ def _members(injection: Injection) -> Sequence[PodMember]:
 def _removed(injection: Injection) -> dict[PodMember, Pod]:
     removed: dict[PodMember, Pod] = injection.memory.setdefault("removed", {})
     return removed
+
+
+def _since_removal_s(pod: Pod, until_ns: int | None) -> float:
+    return round(max((until_ns or 0) - pod.removed_ns, 0) / 1e9, 2)

@@ -11,6 +11,7 @@ from swarmproof.systems.kubernetes.pod import Exit, Pod
 
 #: For each workload.
 _MAX_INCIDENTS: Final = 1000
+_EXIT_NOTICED_NS: Final = 3_000_000_000
 
 
 @dataclass(slots=True)
@@ -33,6 +34,10 @@ class Incidents:
 
     def note_exit(self, subject: str, pod: Pod, end: Exit) -> None:
         where = f"pod {pod.name}" + (f", container {end.container}" if len(pod.statuses) > 1 else "")
+        # A probe may notice a crash before the kubelet does.
+        early = [one for one in self._incidents if one.pod is pod and one.observation.kind == UNHEALTHY]
+        early = [one for one in early if end.at_ns - (one.observation.from_ns or 0) < _EXIT_NOTICED_NS]
+        self._incidents = [one for one in self._incidents if one not in early]
         self._add(RESTART, subject, f"{subject} {end} and was restarted ({where})", pod)
 
     def note_loss(self, subject: str, pod: Pod) -> None:

@@ -125,18 +125,18 @@ class Workload:
         deadline = time.monotonic() + timeout_s
         while not (condition() or give_up() or self.closed.wait(POLL_S)):
             if any(pod.is_live and pod.is_stuck() for pod in self.pods):
-                raise self.not_ready("cannot start")
+                raise self.not_ready("cannot start", "; ")
             if time.monotonic() > deadline:
-                raise self.not_ready(f"was not ready within {timeout_s:g} s (ready_within)")
+                raise self.not_ready(f"was not ready within {timeout_s:g} s (see ready_within)", "; ")
 
-    def not_ready(self, what: str) -> TargetNotReady:
+    def not_ready(self, what: str, separator: str = "\n    ") -> TargetNotReady:
         """The error for a workload that does not become ready, with its warning events and the end of a log."""
         leaving = [f"pod {pod.name} is still terminating" for pod in self.pods if pod.is_terminating]
         message = f"{self.name} {what}: {self.why_unsettled() or next(iter(leaving), 'its rollout has not finished')}"
-        message += "".join(f"\n    {line}" for line in self._events.warnings_about(self.name))
+        message += "".join(separator + line for line in self._events.warnings_about(self.name))
         unready = next((member for member in self.members if member.pod and not member.answers()), None)
         if unready and unready.pod and (lines := self._logs.last_output(unready.pod)):
-            message += f"\n    {describe_log(unready.process.log_path, lines)}"
+            message += separator + describe_log(unready.process.log_path, lines if "\n" in separator else lines[-1:])
         return TargetNotReady(message)
 
     def note_change(self, body: Object | None) -> None:
