@@ -26,6 +26,9 @@ pytestmark = [pytest.mark.kubernetes, pytest.mark.usefixtures("python_image")]
 
 ROLE = ROOT / "deploy/kubernetes/target-role.yaml"
 PASSWORD = "tr0ub4dor-and-3-horses"
+PATH = {"path": "/", "pathType": "Prefix", "backend": {"service": {"name": "web", "port": {"number": 80}}}}
+RULE = {"host": "shop.example.test", "http": {"paths": [PATH]}}
+INGRESS = named("Ingress", "shop", "networking.k8s.io/v1", spec={"rules": [RULE]})
 ORDERING = """
 from locust import HttpUser, constant, task
 from swarmproof import Ledger
@@ -60,10 +63,8 @@ def observed(folder: Path) -> set[tuple[str, str]]:
 
 @pytest.fixture(scope="module")
 def shop() -> Iterator[str]:
-    """An existing namespace, without the label. `web` answers for the Ingress, as a controller would."""
+    """An existing namespace, without the label."""
     budget = {"minAvailable": 1, "selector": {"matchLabels": {"app": "db"}}}
-    path = {"path": "/", "pathType": "Prefix", "backend": {"service": {"name": "web", "port": {"number": 80}}}}
-    rules = [{"host": "shop.example.test", "http": {"paths": [path]}}]
     with new_namespace() as name:
         manifests = listed(
             workload("web", 2),
@@ -71,16 +72,19 @@ def shop() -> Iterator[str]:
             workload("db", kind="StatefulSet", resources={"limits": {"memory": "64Mi"}}),
             service("db"),
             named("PodDisruptionBudget", "db", "policy/v1", spec=budget),
-            named("Ingress", "shop", "networking.k8s.io/v1", spec={"rules": rules}),
+            INGRESS,
         )
         apply(manifests, name)
-        status = {"status": {"loadBalancer": {"ingress": [{"ip": cluster_ip(name, "web")}]}}}
-        kubectl(
-            "patch", "ingress/shop", "--subresource=status", "--type=merge", "-p", json.dumps(status), namespace=name
-        )
+        publish_ingress(name)
         for one in ("deployment/web", "statefulset/db"):
             kubectl("rollout", "status", one, "--timeout=120s", namespace=name)
         yield name
+
+
+def publish_ingress(namespace: str) -> None:
+    """The Service `web` stands in for a controller."""
+    status = json.dumps({"status": {"loadBalancer": {"ingress": [{"ip": cluster_ip(namespace, "web")}]}}})
+    kubectl("patch", "ingress/shop", "--subresource=status", "--type=merge", "-p", status, namespace=namespace)
 
 
 def cluster_ip(namespace: str, name: str) -> str:
@@ -155,10 +159,17 @@ def test_writes_that_die_with_their_pod_are_lost_and_a_replacement_must_become_r
     assert (kinds.UNHEALTHY_AT_END, "worker") in observed(tmp_path)
 
 
-def test_a_load_that_ends_within_the_grace_period_proves_nothing(tmp_path: Path) -> None:
+def test_a_load_through_an_ingress_that_ends_within_the_grace_period_proves_nothing(tmp_path: Path) -> None:
     stubborn = workload("web", 2, env=[{"name": "DRAIN", "value": "100"}], pod={"terminationGracePeriodSeconds": 8})
-    write_plan(tmp_path, stubborn, service("web"), seconds=4)
-    assert run(tmp_path, "--fault", "term web1 @2s").returncode == 2
+    write_plan(tmp_path, stubborn, service("web"), INGRESS, target='ingress = "shop"', host=None, seconds=4)
+    with contextlib.closing(Command("run", "plan.toml", "--fault", "term web1 @2s", directory=tmp_path)) as command:
+        name = created_by(command.read_until("created the namespace"))
+        kubectl("wait", "--for=create", "ingress/shop", "--timeout=60s", namespace=name)
+        publish_ingress(name)
+        assert command.wait(120) == 2, command.log()
+    logs = "".join(file.read_text() for file in tmp_path.glob("runs/latest/nodes/web?/log"))
+    assert f"GET / shop.example.test.{name}.test" in logs
+    assert checks_of(tmp_path)["targets"]["verdict"] == "valid"
     assert checks_of(tmp_path)["faults"]["verdict"] == "unknown"
     assert faults_of(tmp_path)[0]["figures"]["exit_s"] >= 8
 

@@ -17,7 +17,7 @@ from swarmproof.systems.kubernetes.workload import Workload
 #: The rules for a new Service take a moment to reach the nodes.
 REACHABLE_WITHIN_S: Final = 10.0
 _AGAIN_S: Final = 0.25
-_FLEET: Final = "run the load's workers in the cluster"
+_FLEET: Final = "run the load's workers in the cluster, with [load.kubernetes]"
 _USE_REFERENCE: Final = 'use a Service and its port, such as host = "http://{web:80}", or set `ingress`'
 
 
