@@ -49,7 +49,7 @@ def reach_through(gateway_url: str, hosts: Sequence[str]) -> None:
 
     def redirected_connect_ex(self: socket.socket, address: Any) -> int:
         if not (destination := access.destination(self, address)):
-            return connect_ex(self, address)
+            return int(connect_ex(self, address))
         try:
             access.connect(self, connect, *destination)
         except OSError as error:
@@ -57,7 +57,7 @@ def reach_through(gateway_url: str, hosts: Sequence[str]) -> None:
         return 0
 
     resolver.getaddrinfo = lambda host, *rest, **named: access.look_up(look_up, host, *rest, **named)
-    sockets.connect, sockets.connect_ex = redirected_connect, redirected_connect_ex  # type: ignore[method-assign,assignment]
+    sockets.connect, sockets.connect_ex = redirected_connect, redirected_connect_ex
     if any(name.lower() in ("http_proxy", "https_proxy", "all_proxy") for name in os.environ):
         known = os.environ.get("no_proxy") or os.environ.get("NO_PROXY")
         direct = "*" if known == "*" else ",".join(filter(None, (known, *hosts, *_CLUSTER_SUFFIXES)))
