@@ -243,6 +243,10 @@ class ServiceWatch:
         found += self._of_targets
         return [*self._failures, *found, *(one for watch in self._children for one in watch.observations())]
 
+    def restarts_by_platform(self) -> list[str]:
+        """The exits that targets have observed themselves, and so have not reported to the supervisor."""
+        return [one.text for one in self._of_targets if one.kind == RESTART]
+
     def not_checked(self) -> list[str]:
         return [*self._not_checked, *(one for watch in self._children for one in watch.not_checked())]
 

@@ -211,13 +211,15 @@ class Session:
         lost = [Observation(FAILED_HARNESS, "disk", sentence) for sentence in self._lost_disks]
         for observation in (*self._supervisor._service_watch.observations(), *lost):
             append_observation(self._run, observation)
+        deaths = [sentence for _, sentence in self._supervisor.deaths]
+        deaths += self._supervisor._service_watch.restarts_by_platform()
         ending = RunInfo(
             end_ns=time.monotonic_ns(),
             end_time=time.time(),
             interrupted=self._interrupted,
             limits=[*_limits(self._schedule, self._supervisor.targets), *self._supervisor._service_watch.not_checked()],
             final_reads={name: FinalRead.from_json(one) for name, one in self._reads.items()},
-            unexpected_deaths=[*(sentence for _, sentence in self._supervisor.deaths), *self._lost_disks],
+            unexpected_deaths=[*deaths, *self._lost_disks],
             actions=[Action(at_ns=at_ns, what=sentence) for at_ns, sentence in self._supervisor.actions],
             harness_problems=self._problems,
             locust_settings=LocustSettings.from_json(self._fleet.settings()),

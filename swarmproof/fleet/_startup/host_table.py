@@ -26,4 +26,4 @@ def install() -> None:
         return look_up(table.get(name, host), *arguments, **options)
 
     for module in (socket, gevent_socket, _socketcommon):
-        module.getaddrinfo = getaddrinfo
+        vars(module)["getaddrinfo"] = getaddrinfo

@@ -37,6 +37,8 @@ class Meter:
     def __init__(self, cluster: Cluster, namespace: Namespace, slots: Sequence[Slot], closed: threading.Event) -> None:
         self._cluster, self._namespace, self._slots, self._closed = cluster, namespace, slots, closed
         self._figures: dict[str, _Figures] = {}
+        #: Those from before the load, which would pass for measurements of it until they are renewed.
+        self._idle: dict[str, _Figures] = {}
         #: For each slot: its latest start, when it was last read, and its CPU time until then.
         self._totals: dict[Slot, tuple[int, float, float]] = {}
         self._has_source = self._has_figures = False
@@ -44,7 +46,7 @@ class Meter:
     def start(self) -> None:
         for source in (self._from_metrics_api, self._from_kubelets):
             if self._poll(source):
-                self._has_source = True
+                self._has_source, self._idle = True, self._figures
                 for slot in self._slots:
                     slot.measure = self._measure
                 threading.Thread(target=self._follow, args=(source,), name="pod-usage", daemon=True).start()
@@ -54,7 +56,11 @@ class Meter:
         """For the limits of the verdict."""
         if self._has_figures:
             return "brief peaks of the pods' CPU and memory: Kubernetes measures them every 10 to 60 s"
-        why = "has measured none yet" if self._has_source else "gives neither metrics.k8s.io nor the kubelet's summary"
+        why = (
+            "measured none during the load"
+            if self._has_source
+            else "gives neither metrics.k8s.io nor the kubelet's summary"
+        )
         return f"the pods' CPU and memory: the cluster {why}"
 
     def _follow(self, source: Callable[[], Iterator[tuple[str, _Figures]]]) -> None:
@@ -72,6 +78,7 @@ class Meter:
         now, pod = time.monotonic(), slot.pod
         started_ns, read_at, cpu_s = self._totals.get(slot, (0, now, 0.0))
         figures = self._figures.get(pod.name) if pod else None
+        figures = None if pod and figures == self._idle.get(pod.name) else figures
         cpu_s = (cpu_s if started_ns == slot.started_ns else 0.0) + (figures.cores * (now - read_at) if figures else 0)
         self._totals[slot] = (slot.started_ns, now, cpu_s)
         self._has_figures |= figures is not None
