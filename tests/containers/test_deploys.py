@@ -22,9 +22,15 @@ services:
     volumes: ["./versioned_app.py:/app.py:ro", "data:/data"]
   watcher:
     image: local/python
-    command: >
-      sh -c 'touch /data/served; tail -f /data/served &
-      while sleep 0.5; do for n in 1 2; do wget -qO- -T1 http://real-app-$$n:8000/ & done; done'
+    command:
+      - python
+      - -Sc
+      - |
+        import contextlib, os, socket, time
+        os.system("touch /data/served; tail -f /data/served &")
+        while not time.sleep(0.2):
+            for name in ("real-app-1", "real-app-2"):
+                with contextlib.suppress(OSError): socket.create_connection((name, 8000), 0.2).close()
     stop_grace_period: 1s
     volumes: ["data:/data"]
 volumes: {data: {}}
@@ -86,20 +92,20 @@ at = "4s"
 restart_after = "0.1s"
 [[fault]]
 kind = "rolling-restart"
-target = "app"
+target = "app1"
 at = "5s"
 image = "local/python"
 rollback_after = "2s"
 """
     run = Run(folder, PLAN.format(run_time="200s", fault=faults), timeout_s=280)
     assert run.code == EXIT_VALID, run.output
-    first, partition, kill, second = run.faults
+    first, partition, kill, second = sorted(run.faults, key=lambda one: one.id)
     served = served_in(run)
     assert {one.status for one in served} == {201}
     assert_versions_match(first.deploy, [one for one in served if one.at_ns < second.requested_ns])
     assert partition.figures["packets_dropped"] > 0, "the aliases and the sidecars of the new containers work"
     begin_ns, end_ns = second.deploy.rolled_out(served[-1].at_ns)
-    assert {one.version for one in served if begin_ns < one.at_ns < end_ns} == {"1"}
+    assert {one.version for one in served if begin_ns < one.at_ns < end_ns} == {"1", "2"}
     assert {one.version for one in served if kill.requested_ns < one.at_ns < second.requested_ns} <= {"2"}
     assert {one.version for one in served if one.at_ns > second.healed_ns} == {"2"}
     hidden, peer, version = run.directory.file("nodes/fault-1-migrate/log").read_text().split()

@@ -45,9 +45,9 @@ class Buyer(HttpUser):
     def send(self, method, path):
         for _ in range(4):
             try:
-                status = requests.request(method, next(URLS) + path, timeout=5).status_code
+                status = requests.request(method, next(URLS) + path, timeout=2).status_code
                 break
-            except requests.ConnectionError:
+            except requests.RequestException:
                 status = 599
         error = RuntimeError(status) if status >= 500 else None
         self.environment.events.request.fire(
