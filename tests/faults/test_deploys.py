@@ -156,7 +156,7 @@ def test_shrink_keeps_a_deploy_without_its_secrets(tmp_path, monkeypatch):
     fault = 'env = { VERSION = "no-orders", API_TOKEN = "{env.VAULT}", DB_PASSWORD = "hunter-Two-22" }'
     run = Run(tmp_path, plan(fault, run_time="12s", more="[evidence]\nrecovery_within_s = 1"))
     assert run.check("liveness")["verdict"] == "invalid", run.output
-    done = swarmproof("shrink", "--for=20s", "--write=small.toml", directory=tmp_path, timeout_s=200)
+    done = swarmproof("shrink", "runs/latest", "--for=60s", "--write=small.toml", directory=tmp_path, timeout_s=200)
     (table,) = tomllib.loads((tmp_path / "small.toml").read_text())["fault"]
     assert table["env"] == {"VERSION": "no-orders", "API_TOKEN": "{env.VAULT}", "DB_PASSWORD": "***"}
     for secret in (SECRET, "hunter-Two-22"):
