@@ -88,7 +88,7 @@ class Evict(Delete):
 
     name = "evict"
     summary = "evicts a Kubernetes pod, as a drain of its node does; a PodDisruptionBudget may refuse that"
-    recipes = (Recipe("{main}", Hold.NONE, optional="a PodDisruptionBudget may refuse it", rank=520),)
+    recipes = (Recipe("{main}", Hold.NONE, optional="a PodDisruptionBudget may refuse it", rank=517),)
     requires = (PODS,)
     _done = "evicted"
 
