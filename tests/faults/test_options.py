@@ -1,5 +1,6 @@
 """Toxics, options, links and moments in a fault's sentence and in a plan; what makes no sense is a sentence."""
 
+import tomllib
 from collections.abc import Callable
 
 import pytest
@@ -208,7 +209,11 @@ def test_a_script_is_read_as_the_device_reads_it(script: str) -> None:
 def test_every_option_has_an_example_that_is_taken_and_a_reader_that_refuses() -> None:
     for fault in CATALOGUE.values():
         assert set(fault.readers) == set(fault.options)
-        for name, example in fault.options.items():
+        for option in (one for one in fault.accepts if getattr(one, "encode", None)):  # a plan's list or table
+            option.read(option.text(tomllib.loads(f"value = {option.example}")["value"]))
+            with pytest.raises(ValueError, match=r"empty|table"):
+                option.text("")
+        for name, example in ((one.name, one.example) for one in fault.accepts if not getattr(one, "encode", None)):
             fault.readers[name](example)
             bad, words = (" ", "it is empty") if fault.name == "command" else ("no such value(", "no such value")
             with pytest.raises(ValueError, match=words):
@@ -226,6 +231,7 @@ KINDS_LEFT_OUT = {
     "rpc-errors": "a cluster has no WebSocket server",
     "kill-child": "its nodes have no child processes",
     "signal": "for a node without children it is `term`",
+    "restart": "it is `term` of all nodes, for deploys",
     "rolling-restart": "it combines `term` and `rolling-kill`; test_services.py runs it on this cluster",
 }
 TOXICS_LEFT_OUT = {
