@@ -45,7 +45,7 @@ class Rollout(NamedTuple):
     def __repr__(self) -> str:
         total = self.result.total
         return (
-            f"{self.plan}: exit {self.result.exit_code}, {total.failed} of {total.requests} requests failed; "
+            f"{self.plan}: exit {self.result.exit_code}, {total.failed} of {total.count} requests failed; "
             f"{self.polls.count(False)} of {len(self.polls)} polls failed, {self.stored} orders stored"
         )
 
