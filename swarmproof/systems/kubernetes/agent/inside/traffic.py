@@ -51,14 +51,15 @@ class Traffic:
                 self._impairer.withdraw(number, time.monotonic())
                 del self._reported[number]
             self._send_due()  # what was delayed goes before what no longer is
-            sources, destinations = ({rule[end] for rule in request} - {self._address} for end in (1, 2))
-            self._queue.divert(sources, destinations)
+            own = {self._address}
+            self._queue.divert({rule[1] for rule in request} - own, {rule[2] for rule in request} - own)
         return counts
 
     def work_until_readable(self, descriptor: int, deadline_s: float) -> bool:
         while time.monotonic() < deadline_s:
             wake_s = min(self._impairer.next_due_s() or deadline_s, deadline_s)
-            ready = select.select([descriptor, self._queue.socket], [], [], max(wake_s - time.monotonic(), 0))[0]
+            watched = [descriptor, self._queue.socket.fileno()]
+            ready = select.select(watched, [], [], max(wake_s - time.monotonic(), 0))[0]
             self._forward()
             if descriptor in ready:
                 return True
