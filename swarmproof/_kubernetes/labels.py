@@ -1,5 +1,6 @@
 """The labels by which runs and `swarmproof clean` recognize their objects."""
 
+import re
 from typing import Final
 
 #: The user sets this to `FAULTS_ALLOWED` on an existing namespace to permit faults in it.
@@ -12,10 +13,11 @@ ROLE: Final = "swarmproof/role"
 
 
 def agent_name(run: str, suffix: str) -> str:
-    """An ephemeral container has no labels, so its name identifies the run. `suffix` has no hyphen."""
+    """An ephemeral container has no labels, so its name identifies the run. `suffix`: a word, and 4 hex digits."""
     return f"swarmproof-{run}-{suffix}"
 
 
 def run_of_agent(name: str) -> str:
     """The inverse of `agent_name`; "" for any other container."""
-    return name.removeprefix("swarmproof-").rpartition("-")[0] if name.startswith("swarmproof-") else ""
+    found = re.fullmatch(r"swarmproof-([0-9a-f]+)-[a-z]+[0-9a-f]{4}", name)
+    return found[1] if found else ""

@@ -113,6 +113,7 @@ def test_a_rejected_connection_fails_at_once(site):
     with impaired(site, between("web", ["db1", "db2"], refuse, refuse)) as counts:
         assert {call(site.web, host)["error"] for host in (site.db, site.db1)} == {"ConnectionRefusedError"}
     assert total(counts.values()).rejected == 2
+    assert all("pod" in call(site.web, site.db) for _ in range(5))
 
 
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGSTOP])

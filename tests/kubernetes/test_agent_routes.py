@@ -1,10 +1,19 @@
 """Which end of a route impairs which addresses. These tests need no cluster."""
 
+import json
+
 from swarmproof.network.packets import Impairment, Route
+from swarmproof.plan.schema import load_plan
+from swarmproof.search.explore.candidates import candidates_of
 from swarmproof.systems.kubernetes.agent.routes import OTHER_POD, Place, backends_of, paths_at
+from tests.kubernetes import peers
 
 CUT, SLOW = Impairment(loss=1.0), Impairment(delay_s=0.1)
 SERVICE = "10.96.0.1"
+UNUSED_KUBECONFIG = {
+    "clusters": [{"name": "none", "cluster": {"server": "https://127.0.0.1:1"}}],
+    "contexts": [{"name": "none", "context": {"cluster": "none"}}],
+}
 
 
 def place(address, *endpoints, app="db"):
@@ -48,3 +57,21 @@ def test_a_service_that_also_leads_to_other_pods_is_not_cut():
     behind = backends_of([service], pods, [WEB, DB1, DB2])[SERVICE]
     assert behind == {"db1", "db2", OTHER_POD}
     assert (0, WEB.address, SERVICE) not in paths(WEB, to(CUT, "db1", "db2"), behind=behind)
+
+
+def test_explore_tries_pod_faults_and_cuts_only_the_ways_that_a_workload_names(tmp_path):
+    (tmp_path / "config").write_text(json.dumps(UNUSED_KUBECONFIG))
+    web = peers.container("image", env=[{"name": "DATABASE", "value": "postgres://app@db:5432/orders"}])
+    workloads = [peers.deployment("web", 2, web), peers.deployment("db", 1, peers.container("image"))]
+    (tmp_path / "app.json").write_text(json.dumps(peers.listed(*workloads, peers.service("web"), peers.service("db"))))
+    (tmp_path / "plan.toml").write_text(
+        '[[target]]\nkind = "kubernetes"\ncontext = "none"\nkubeconfig = "config"\nmanifests = ["app.json"]\n'
+        '[load]\nlocustfile = "locustfile.py"\nhost = "http://{web:8000}"\nrun_time = "10s"\n'
+    )
+    tried = {
+        one.label
+        for one in candidates_of(load_plan(tmp_path / "plan.toml")[1], set(), all_faults=False)
+        if not one.excluded
+    }
+    assert {"kill web1", "pause db", "partition db", "link db latency=200ms", "partition-out db from=web"} <= tried
+    assert not [label for label in tried if "from=db" in label], tried

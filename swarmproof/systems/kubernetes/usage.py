@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import suppress
 from typing import Final, NamedTuple
 
-from swarmproof._kubernetes import Cluster, Namespace
+from swarmproof._kubernetes import Cluster, Namespace, labels
 from swarmproof.runtime.errors import TargetError
 from swarmproof.runtime.node import Usage
 from swarmproof.systems.kubernetes.member import Slot
@@ -86,9 +86,8 @@ class Meter:
 
     def _from_metrics_api(self) -> Iterator[tuple[str, _Figures]]:
         for pod in self._namespace.list("metrics.k8s.io/v1beta1/pods"):
-            cores, size = (
-                sum(read_quantity(one["usage"][key]) for one in pod["containers"]) for key in ("cpu", "memory")
-            )
+            own = [one for one in pod["containers"] if not labels.run_of_agent(one["name"])]
+            cores, size = (sum(read_quantity(one["usage"][key]) for one in own) for key in ("cpu", "memory"))
             yield pod["metadata"]["name"], _Figures(cores, int(size))
 
     def _from_kubelets(self) -> Iterator[tuple[str, _Figures]]:
@@ -99,4 +98,7 @@ class Meter:
             for pod in summary.get("pods") or ():
                 rate, size = pod.get("cpu", {}).get("usageNanoCores"), pod.get("memory", {}).get("workingSetBytes")
                 if pod["podRef"]["uid"] in uids and rate is not None and size:
+                    for agent in (one for one in pod.get("containers") or () if labels.run_of_agent(one["name"])):
+                        rate = max(rate - agent.get("cpu", {}).get("usageNanoCores", 0), 0)
+                        size = max(size - agent.get("memory", {}).get("workingSetBytes", 0), 0)
                     yield pod["podRef"]["name"], _Figures(rate / 1e9, size)

@@ -53,12 +53,7 @@ def describe(definition: Definition, faults: Sequence[_FaultUse]) -> list[str]:
     for program in (PROCESSES, TRAFFIC):
         members = {name for one in faults if program_for(one.kind) is program for name in members_for(definition, one)}
         if members:
-            names = [
-                name
-                for one in definition.workloads.values()
-                for name in ([one.name] if members.issuperset(one.member_names) else one.member_names)
-                if name == one.name or name in members
-            ]
+            names = [name for one in definition.workloads.values() for name in _names_for(one, members)]
             lasting = "" if definition.is_fresh else "; its entry cannot be removed until the pod is replaced"
             lines.append(
                 f"add an ephemeral container ({definition.fault_image}, as root with "
@@ -94,6 +89,12 @@ def callees_of(definition: Definition, workload: WorkloadSpec) -> set[str]:
     return {name for service in hosts & definition.services.keys() for name in definition.behind(service)} - {
         workload.name
     }
+
+
+def _names_for(workload: WorkloadSpec, members: set[str]) -> list[str]:
+    """Those of its members that are among these, or its own name if all are."""
+    found = [name for name in workload.member_names if name in members]
+    return [workload.name] if len(found) == len(workload.member_names) else found
 
 
 def _members_named(definition: Definition, name: str) -> set[str]:
