@@ -28,6 +28,7 @@ _POLL_S: Final = 0.2
 _EVENTS_SHOWN: Final = 3
 _MAX_DETAIL_CHARS: Final = 300
 _STILL_STARTING: Final = ("ContainerCreating", "PodInitializing")
+_CANNOT_RUN: Final = ("RunContainerError", "StartError")
 _IMAGE_ADVICE: Final = "`fault_image` must name an image that the node can pull, with `python3` 3.11 or later"
 # The agent is a child, because PID 1 would ignore the signals that end it. An ignored SIGTERM would also delay the
 # deletion of the pod by its whole grace period.
@@ -96,9 +97,9 @@ class Containers:
     def start(self, pod: Object, program: Program, argument: str, beside: str = "") -> str:
         """Return the container's name once it runs. `beside`: the container whose processes it must see."""
         with self._first:  # alone, so that a bad image leaves its entry in only one pod
-            if self._bad_image:
-                raise self._bad_image
             if not self._has_started:
+                if self._bad_image:
+                    raise self._bad_image
                 name = self._start(pod, program, argument, beside)
                 self._has_started = True
                 return name
@@ -117,11 +118,12 @@ class Containers:
             if (reason := stuck.get("reason")) and reason not in _STILL_STARTING:
                 detail = redact(f" ({stuck['message'][:_MAX_DETAIL_CHARS]})" if stuck.get("message") else "")
                 error = self._failure(pod, program, f"{reason}{detail}; {_IMAGE_ADVICE}{self._events(pod, name)}")
-                self._bad_image = error if "Image" in reason else None
+                self._bad_image = error if "Image" in reason or reason in _CANNOT_RUN else None
                 raise error
             if time.monotonic() > deadline:
                 why = f"its container did not start within {START_WITHIN_S:g} s{self._events(pod, name)}"
-                raise self._failure(pod, program, why)
+                self._bad_image = self._failure(pod, program, why)
+                raise self._bad_image
         raise self._failure(pod, program, "the run has ended")
 
     def current(self, pod: Object) -> Object | None:
