@@ -53,7 +53,7 @@ class Channel:
         if (connected := self._connection.sock) is not None:
             with suppress(OSError):
                 socket.socket.shutdown(connected, socket.SHUT_RDWR)  # below TLS, whose state another thread may use
-        self._connection.shutdown()
+        self._connection.shutdown()  # type: ignore[no-untyped-call]
 
 
 def exit_code(status: bytes) -> int | None:

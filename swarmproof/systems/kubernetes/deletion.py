@@ -23,7 +23,10 @@ class Delete(Fault):
     """The fault `term` for pods."""
 
     name = "term"
-    recipes = (Recipe("{main}", Hold.NONE, rank=30), Recipe("{several}", Hold.NONE, optional=ALL_DOWN, rank=515))
+    recipes: Sequence[Recipe] = (
+        Recipe("{main}", Hold.NONE, rank=30),
+        Recipe("{several}", Hold.NONE, optional=ALL_DOWN, rank=515),
+    )
     heal_word = "restart"
     is_instant = is_deadly = dates_from_injection = True
     effect_within_s = 10.0
