@@ -130,7 +130,8 @@ def test_each_fault_takes_effect_with_only_the_permissions_of_the_role(tmp_path,
     assert [record["took_effect"] and not record["error"] for record in records.values()] == [True] * 4
 
     def during(kind):
-        begin, end = records[kind]["effect_ns"], records[kind]["healed_ns"]
+        """For its planned time. A request that waits at the heal is answered before the heal is recorded."""
+        begin, end = records[kind]["effect_ns"], records[kind]["effect_ns"] + 3e9
         return [reply for asked, reply, answered in seen if begin < asked and answered < end]
 
     assert {reply.get("error") for reply in during("partition")} == {"TimeoutError"}
