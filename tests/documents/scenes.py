@@ -467,9 +467,14 @@ ELSEWHERE = {
     "pip install uv": "downloads",
     "pip install '.[grpc]' grpcio-tools": "downloads; the lock installs it for the tests",
     "uv pip compile --generate-hashes --no-annotate --no-header --no-emit-index-url --universal --python-version 3.11 "
-    "--extra dev --extra controls --extra grpc --extra stores pyproject.toml -o requirements.lock": "asks a registry; "
-    "that the lock is complete is "
+    "--extra dev --extra controls --extra grpc --extra kubernetes --extra stores pyproject.toml "
+    "-o requirements.lock": "asks a registry; that the lock is complete is "
     "tests/test_deployment.py::test_every_locked_requirement_has_a_hash_and_every_dependency_is_locked",
+    "docker build -t registry.example.com/swarmproof:1 . && docker push registry.example.com/swarmproof:1": "needs a "
+    "registry; tests/containers/test_own_compose_file.py builds the image",
+    "kubectl --context staging label namespace shop swarmproof/faults=allowed": "needs a cluster; "
+    "tests/kubernetes/test_targets.py::test_without_the_label_no_kind_of_fault_changes_anything",
+    ".ci/with-kubernetes DIR python -m benchmarks.pod_fleet": "minutes, and needs a cluster",
     "make lint": ".ci/run does it before the tests",
     "swarmproof run raft-failover --web": "in a browser, with a plan of its own: "
     "tests/fleet/web/test_page.py::test_when_the_test_has_ended_it_is_judged_and_the_report_can_be_opened",

@@ -20,7 +20,7 @@ COMES_WITH |= {"brotli": "geventhttpclient", "urllib3": "requests", "pydantic-co
 DISTRIBUTIONS = {"hdrh": "hdrhistogram", "google_crc32c": "google-crc32c", "prometheus_client": "prometheus-client"}
 DISTRIBUTIONS |= {"flask_login": "flask-login", "zmq": "pyzmq", "pydantic_core": "pydantic-core"}
 DISTRIBUTIONS |= {"backports": "backports.zstd", "websocket": "websocket-client", "nats": "nats-py"}
-DISTRIBUTIONS |= {"grpc": "grpcio"}
+DISTRIBUTIONS |= {"grpc": "grpcio", "yaml": "pyyaml"}
 #: Of Pythons newer than the oldest that will do.
 NEWER: frozenset[str] = frozenset({"compression"})
 
@@ -60,8 +60,8 @@ def test_every_library_that_the_packages_import_is_a_dependency() -> None:
     """The lock installs more than pyproject asks for: what is imported must be asked for."""
     packages = ("servers", "users", "swarmproof", "locustfiles")
     project = PROJECT["project"]
-    known = names(project["dependencies"]) | names(project["optional-dependencies"]["controls"])
-    known |= names(project["optional-dependencies"]["stores"]) | names(project["optional-dependencies"]["grpc"])
+    extras = [libraries for name, libraries in project["optional-dependencies"].items() if name != "dev"]
+    known = names(project["dependencies"]).union(*map(names, extras))
     foreign = set()
     for package in packages:
         for source in (ROOT / package).rglob("*.py"):
