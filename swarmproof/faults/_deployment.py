@@ -3,7 +3,7 @@
 import time
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from swarmproof.faults._deploy_options import version_of
 from swarmproof.faults.commands import Commands
@@ -12,11 +12,14 @@ from swarmproof.faults.selection import candidates
 from swarmproof.records._deploys import MIGRATION, Deploy, InstanceRun, Phase
 from swarmproof.records.periods import show_s
 from swarmproof.runtime.errors import TargetError
+from swarmproof.runtime.process import describe_log
 from swarmproof.targets._rollouts import ByController, ByRestart, Rollout, Site, Version
 from swarmproof.targets.base import Member, Target
 
 if TYPE_CHECKING:
     from swarmproof.faults.schedule import FaultSpec
+
+_WATCH_S: Final = 0.05
 
 
 class Deployment:
@@ -37,8 +40,10 @@ class Deployment:
             raise NoEffect(_changes_nothing(self._target, self.version))
         self.controller = self._rollout if isinstance(self._rollout, ByController) else None
         self.record = Deploy(self._target.name, self.version.changes)
-        #: The members whose settings have been changed, in that order.
+        #: The members whose settings have been changed, in that order, except that one that has failed is last.
         self.changed: list[Member] = []
+        #: The members that became ready in the new version, and how often each had been started by then.
+        self._new_starts: dict[Member, int] = {}
 
     def begin(self, name: str) -> None:
         """Record the start of a phase."""
@@ -70,10 +75,38 @@ class Deployment:
             raise NoEffect(f"nothing was restarted, because {error}") from error
         self._injection.report(f"the migration took {show_s(round((time.monotonic_ns() - phase.from_ns) / 1e9, 2))}")
 
-    def note_exit(self, member: Member) -> None:
+    def watch(self, seconds: float) -> bool:
+        """Wait, and return whether the fault was healed meanwhile. Errors: TargetError once a new instance exits."""
+        deadline = time.monotonic() + seconds
+        while True:
+            is_healed = self._injection.healing.wait(min(max(deadline - time.monotonic(), 0.0), _WATCH_S))
+            if not self._injection.is_abandoned():
+                self._check_new()
+            if is_healed or time.monotonic() >= deadline:
+                return is_healed
+
+    def _check_new(self) -> None:
+        if self.controller:
+            self.controller.check_new()
+        for member, starts in self._new_starts.items():
+            process = member.process
+            if process.pid is None or process.starts != starts:
+                process.wait_until_reported()
+                self.note_exit(member)
+                self.changed = [*(one for one in self.changed if one is not member), member]
+                end = process.describe_end() if process.starts == starts else "exited and was restarted"
+                log = describe_log(process.log_path, process.last_lines())
+                raise TargetError(f"{member.name} {end} after it was ready; {log}")
+
+    def note_stop(self, member: Member) -> None:
+        """The deploy is about to stop it."""
         for run in self.record.instances:
-            if run.name == member.name and run.to_ns is None:
-                run.to_ns = max(member.process.ended_ns or time.monotonic_ns(), run.from_ns)
+            if run.name == member.name and run.to_ns is None and member.process.pid is not None:
+                run.stop_ns = time.monotonic_ns()
+
+    def note_exit(self, member: Member) -> None:
+        ready_ns = max((run.from_ns for run in self.record.instances if run.name == member.name), default=0)
+        self.record.note_exit(member.name, max(member.process.ended_ns or time.monotonic_ns(), ready_ns))
 
     def start(self, member: Member, *, is_new: bool) -> None:
         """Start a stopped member in the new version or the old one, and wait until it is ready. Errors: TargetError."""
@@ -84,6 +117,8 @@ class Deployment:
         member.start(*([within_s] if within_s else []))
         if self.is_deploy and member.process.pid is None:  # a container that exits with 0 passes for a finished job
             raise TargetError(f"{member.name} did not start: it {member.process.describe_end()}")
+        if is_new and self.version.changes:
+            self._new_starts[member] = member.process.starts
         self.record.instances.append(InstanceRun(member.name, self._runs_new(member), time.monotonic_ns()))
 
     def _runs_new(self, member: Member) -> bool:

@@ -13,6 +13,7 @@ from typing import ClassVar, Final
 
 from swarmproof.faults.fault import Fault, Injection, NoEffect
 from swarmproof.faults.options import Option
+from swarmproof.records.faults import _QUIET_FROM_S, _QUIET_UNTIL_S
 from swarmproof.records.periods import show_s
 from swarmproof.redaction._logs import quote_output
 from swarmproof.runtime.errors import TargetError
@@ -114,7 +115,7 @@ class UserCommand(Fault):
         injection.memory["texts"], heal = texts, texts.get("heal")
         if heal is not None:
             commands.guard.run_when_killed(heal, commands.folder)
-        injection.memory["began"] = True
+        injection.memory["began"] = time.monotonic()
         injection.memory["left"] = commands.begin(name, texts["command"], injection.is_abandoned)
 
     def evidence(self, injection: Injection) -> Sequence[str | None]:
@@ -136,9 +137,11 @@ class UserCommand(Fault):
 
     def follow(self, injection: Injection) -> None:
         """A one-off command is over when its processes have exited, unless it has taken down one of the run's."""
-        if "heal" in injection.options or injection.heal_after_s is not None:
-            return
         shell: ChildProcess = injection.memory["left"]
+        if "heal" in injection.options or injection.heal_after_s is not None:
+            if len(shell.pids()) <= 1:
+                injection.figures[_QUIET_FROM_S] = _elapsed_s(injection)
+            return
         while len(shell.pids()) > 1:
             if injection.healing.wait(CHECK_AGAIN_S):
                 return
@@ -147,6 +150,7 @@ class UserCommand(Fault):
         if any(target.members for target in injection.targets):
             injection.healing.wait(DIES_WITHIN_S)
         if injection.exited:
+            injection.figures[_QUIET_FROM_S] = round(over_ns / 1e9 - injection.memory["began"], 4)
             while any(member.process.pid is None for member in tuple(injection.exited)):
                 if injection.healing.wait(CHECK_AGAIN_S):
                     return
@@ -157,6 +161,8 @@ class UserCommand(Fault):
         left: ChildProcess | None = injection.memory.get("left")
         if left is not None:
             left.kill()
+        if _QUIET_FROM_S in injection.figures:
+            injection.figures[_QUIET_UNTIL_S] = _elapsed_s(injection)
         if "heal" not in injection.options or not injection.memory.get("began"):
             return ""
         commands, heal = _commands(injection), injection.memory["texts"]["heal"]
@@ -174,6 +180,10 @@ def _commands(injection: Injection) -> Commands:
     if injection.commands is None:
         raise NoEffect("commands are only run by `swarmproof run` with a plan")
     return injection.commands
+
+
+def _elapsed_s(injection: Injection) -> float:
+    return round(time.monotonic() - float(injection.memory["began"]), 4)
 
 
 def _wait(process: ChildProcess, text: str, is_over: Callable[[], bool], give_up: Callable[[], bool]) -> None:

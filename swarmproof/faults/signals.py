@@ -167,13 +167,13 @@ class RollingRestart(_ToMainProcess):
             self._begin(injection, ROLLOUT, injection.members)
         try:
             self._finish(injection, injection.members, is_new=True)
+            if ROLLBACK_AFTER.name in injection.options and deployment.watch(injection.value(ROLLBACK_AFTER)):
+                raise NoEffect(f"{_ENDED} before the rollback")
         except TargetError as error:
             if not deployment.version.changes or injection.is_abandoned():
                 raise
             raise NoEffect(f"the new version failed, {self._recover(injection)}: {error}") from error
         if ROLLBACK_AFTER.name in injection.options:
-            if injection.healing.wait(injection.value(ROLLBACK_AFTER)):
-                raise NoEffect(f"{_ENDED} before the rollback")
             injection.report("the rollback begins")
             try:
                 self._begin(injection, ROLLBACK, injection.members)
@@ -221,12 +221,10 @@ class RollingRestart(_ToMainProcess):
                 if injection.healing.is_set() and not is_recovering:
                     raise NoEffect(f"{_ENDED} before all pods were replaced")
                 return
-            turns = self._turns(members)
+            turns, wait = self._turns(members), deployment.watch if is_new else injection.healing.wait
             for done, turn in enumerate(turns):
                 if done:
-                    if injection.is_abandoned() or (
-                        not is_recovering and injection.healing.wait(injection.value(INTERVAL))
-                    ):
+                    if injection.is_abandoned() or (not is_recovering and wait(injection.value(INTERVAL))):
                         raise NoEffect(f"{_ENDED} before the turn of {names_of(turn)}")
                     self._ask_to_stop(injection, turn)
                 try:
@@ -236,11 +234,13 @@ class RollingRestart(_ToMainProcess):
                     spared = f", so the restart stopped before {names_of(rest)}" if rest else ""
                     raise TargetError(f"{names_of(turn)} did not come back{spared}: {error}") from error
                 injection.may_exit.difference_update(turn)
+            wait(0.0)  # an instance may have exited while another was starting
 
     def _ask_to_stop(self, injection: Injection, members: Sequence[Member]) -> None:
         deployment = _deployment(injection)
         is_under_way = len(deployment.record.phases) > 1 or bool(deployment.changed)
         for member in members:
+            deployment.note_stop(member)
             if is_under_way and member.process.pid is None:  # a migration or the new version has made it crash
                 member.process.wait_until_reported()
                 injection.may_exit.add(member)

@@ -1,6 +1,7 @@
 """Accounts for every observation of a run: a fault or a tolerance explains it, or it decides, or it is noted."""
 
 import contextlib
+import re
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import Final
@@ -9,6 +10,8 @@ from swarmproof.judge._rules import DEFAULT_RULE, NOTED, RULES, Tolerance, parse
 from swarmproof.judge.case import NS_PER_S, Case
 from swarmproof.judge.verdict import _SEVERITY, INVALID, UNKNOWN, Check, _Ruling
 from swarmproof.records._observations import Observation
+from swarmproof.records._service_kinds import RESTART, UNHEALTHY
+from swarmproof.records.faults import FaultPeriod
 
 EXPLAINED: Final = "explained"
 
@@ -28,23 +31,39 @@ class Accounting:
             with contextlib.suppress(ValueError):  # that of a later release explains nothing here
                 self.tolerances.append(parse_tolerance(text))
         #: The periods that faults explain, merged and in order: begin, end and the first fault's title.
-        self.windows: list[tuple[float, float, str]] = []
-        deadline_ns = case._recovery_bound_s * NS_PER_S
-        for fault in sorted(case.fault_periods, key=lambda fault: fault.requested_ns):
+        self.windows = self._windows_of(case.fault_periods)
+
+    def _windows_of(self, faults: Iterable[FaultPeriod]) -> list[tuple[float, float, str]]:
+        windows: list[tuple[float, float, str]] = []
+        deadline_ns = self._case._recovery_bound_s * NS_PER_S
+        for fault in sorted(faults, key=lambda fault: fault.requested_ns):
             begin = fault.requested_ns // NS_PER_S * NS_PER_S  # many observations are only known by their second
             end = float("inf") if fault.healed_ns is None else fault.healed_ns + deadline_ns
-            if self.windows and begin <= self.windows[-1][1]:
-                first, last, title = self.windows[-1]
-                self.windows[-1] = first, max(last, end), title
+            if windows and begin <= windows[-1][1]:
+                first, last, title = windows[-1]
+                windows[-1] = first, max(last, end), title
             else:
-                self.windows.append((begin, end, fault.title))
+                windows.append((begin, end, fault.title))
+        return windows
+
+    def _windows_for(self, observation: Observation, at_ns: int) -> list[tuple[float, float, str]]:
+        """A deploy does not explain the failure of a version that it has started. Another fault may."""
+        if observation.kind not in (RESTART, UNHEALTHY):
+            return self.windows
+        case, subject = self._case, observation.subject
+        services = {subject, *(one.name for one in case.info.targets if subject in (m.name for m in one.members))}
+        deploys = {one.id: one.deploy for one in case.faults if one.deploy and one.deploy.service in services}
+        names = {subject, *re.findall(r"[\w.-]+", observation.text)}  # only the text names a pod
+        if not any(deploy.leaves_new_running(names, at_ns) for deploy in deploys.values()):
+            return self.windows
+        return self._windows_of(FaultPeriod.of(one) for one in case.faults if one.took_effect and one.id not in deploys)
 
     def explanation(self, observation: Observation) -> str:
         """Return what explains an observation, such as "the fault kill db"; "" if nothing does."""
         rule = RULES.get(observation.kind, DEFAULT_RULE)
         if rule.by_fault and observation.from_ns is not None:
             to_ns = observation.from_ns if observation.to_ns is None else observation.to_ns
-            for begin, end, title in self.windows:
+            for begin, end, title in self._windows_for(observation, observation.from_ns):
                 if begin <= observation.from_ns and to_ns <= end:
                     return f"the fault {title}"
         for tolerance in self.tolerances:

@@ -16,6 +16,9 @@ _HTTP_ANSWERED: Final = "http_answered"
 _HTTP_REPLACED: Final = "http_replaced"
 _HTTP_PASSED: Final = "http_passed"
 _HTTP_UNPARSED_BYTES: Final = "http_unparsed_bytes"
+# The figures of a lasting `command` fault: between these seconds after its request, none of its processes ran.
+_QUIET_FROM_S: Final = "quiet_from_s"
+_QUIET_UNTIL_S: Final = "quiet_until_s"
 
 
 @dataclass(slots=True)

@@ -12,8 +12,10 @@ from typing import Any, Final, TypeVar
 from swarmproof.outages.affected import is_connection_attempt
 from swarmproof.records._damage import needs_cross_check, open_salvaged
 from swarmproof.records._formats import check_run_formats
+from swarmproof.records._observations import Observation, read_observations
 from swarmproof.records._run_info import RunInfo
 from swarmproof.records._salvage import SalvagedRun
+from swarmproof.records._service_kinds import EXIT
 from swarmproof.records.breakers import Breakers, read_breakers
 from swarmproof.records.faults import FaultRecord, read_faults
 from swarmproof.records.latency import LatencyStore
@@ -162,6 +164,7 @@ def read_contents(run: RunDirectory) -> Contents:
     contents.counterexample = _read_object(contents, COUNTEREXAMPLE_JSON, "") or None
 
     contents.faults = _read(contents, "faults", lambda: read_faults(run), [])
+    _end_exited_instances(contents)
     contents.latency = _read(contents, "latencies", lambda: LatencyStore.load(run), LatencyStore())
     _leave_out_warm_up(contents)
     if not contents.latency.operations():
@@ -222,6 +225,16 @@ def _read(contents: Contents, what: str, read: Callable[[], T], nothing: T) -> T
         reason = error.strerror if isinstance(error, OSError) else error
         contents.notes.append(f"the {what} of this run cannot be read: {reason or type(error).__name__}")
         return nothing
+
+
+def _end_exited_instances(contents: Contents) -> None:
+    """The record of a deploy lacks the exits after its end."""
+    if deploys := [fault.deploy for fault in contents.faults if fault.deploy]:
+        found: list[Observation] = _read(contents, "observations", lambda: read_observations(contents.run), [])
+        for one in found:
+            for deploy in deploys:
+                if one.kind == EXIT and one.from_ns is not None:
+                    deploy.note_exit(one.subject, one.from_ns)
 
 
 def _read_services(contents: Contents) -> dict[str, ServiceUsage]:

@@ -139,6 +139,10 @@ class ByController(Rollout):
     def follow(self, instances: list[InstanceRun], report: Callable[[str], None], give_up: Callable[[], bool]) -> None:
         """Return when all instances are replaced and ready, or on `give_up`. Keeps `instances` up to date."""
 
+    @abstractmethod
+    def check_new(self) -> None:
+        """Raise if an instance of the new version has exited since it was ready. `follow` does so too."""
+
 
 def shown_command(words: Sequence[str]) -> str:
     """A command line for a message: in one line, short, and without secrets."""

@@ -139,6 +139,34 @@ def test_a_deploy_that_is_hidden_by_its_rollback_or_cut_short_is_unknown(tmp_pat
 
 
 @pytest.mark.extended
+@pytest.mark.parametrize(("wait", "target"), [("interval", "app"), ("rollback_after", "app2")])
+def test_a_new_instance_that_exits_later_stops_the_deploy_at_once(tmp_path, wait, target):
+    run = Run(tmp_path, plan(f'env = {{ VERSION = "crashing" }}\n{wait} = "40s"', target=target, more=NO_FAILURES))
+    assert (run.code, run.check("faults")["verdict"]) == (EXIT_UNKNOWN, "unknown"), run.output
+    (record,) = run.faults
+    new = [one for one in run.served if one.version == "crashing"]
+    assert len({one.instance for one in new}) == 1
+    ((_, overlap_end_ns),) = record.deploy.side_by_side(run.served[-1].at_ns)
+    rollback = record.deploy.phase(ROLLBACK)
+    assert new[-1].at_ns < overlap_end_ns <= rollback.from_ns < new[-1].at_ns + 5e9
+    assert rollback.is_complete
+    late = {(one.instance, one.version) for one in run.served if one.at_ns > record.healed_ns}
+    assert late == {(one.instance, "1") for one in run.served}
+
+
+@pytest.mark.extended
+def test_smoke_tests_are_not_the_load_of_a_canary(tmp_path):
+    fetch = f"{sys.executable} -c 'import sys, urllib.request as r; r.urlopen(sys.argv[1])' {{app2.url}}"
+    smoke = '[[fault]]\nkind = "command"\ntarget = "smoke"\nat = "5s"\nfor = "2s"\n'
+    smoke += "".join(f'{key} = "{fetch}"\n' for key in ("command", "check", "heal"))
+    run = Run(tmp_path, plan('env = { VERSION = "3" }', target="app2", urls="{app1.url}", more=smoke))
+    assert {one.version for one in run.served} == {"1"}
+    assert run.faults[1].figures["quiet_from_s"] + 1 < run.faults[1].figures["quiet_until_s"]
+    assert run.code == EXIT_UNKNOWN, run.output
+    assert "received no traffic" in run.check("faults")["reason"]
+
+
+@pytest.mark.extended
 def test_a_deploy_that_changes_nothing_is_not_tested(tmp_path, monkeypatch):
     monkeypatch.setenv("RELEASE", "7")  # the old version inherits it
     same = Run(tmp_path, plan(f'command = "{APP} serve {{port}} ."\nenv = {{ RELEASE = "7" }}'))

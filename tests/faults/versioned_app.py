@@ -4,9 +4,11 @@
     versioned_app.py migrate FOLDER add|rename|fail
 
 Version 1 writes the column `title`. Version 2 writes `label`, which a migration must provide. `broken` exits at once,
-and `no-orders` refuses every order. Each order is logged in FOLDER/served as "MONOTONIC_NS HOST:PORT VERSION STATUS".
+`crashing` exits after its tenth order, and `no-orders` refuses every order. Each order is logged in FOLDER/served as
+"MONOTONIC_NS HOST:PORT VERSION STATUS".
 """
 
+import itertools
 import os
 import signal
 import socket
@@ -41,6 +43,7 @@ def serve(port, folder, version=None):
     if version == "broken":
         sys.exit("no setting PAYMENTS_URL")
     execute(folder, "create table if not exists orders (title)")
+    orders = itertools.count(1)
 
     class Handler(BaseHTTPRequestHandler):
         def do_GET(self):
@@ -54,6 +57,8 @@ def serve(port, folder, version=None):
                 status = 500
             note(f"{folder}/served", f"{socket.gethostname()}:{port}", version, status)
             self.answer(status)
+            if version == "crashing" and next(orders) == 10:
+                os._exit(3)
 
         def answer(self, status):
             self.send_response(status)

@@ -128,6 +128,16 @@ def test_failed_deploys_to_a_stateful_set_are_rolled_back(namespace, folder):
     assert (spec_of(namespace, "StatefulSet"), traces(namespace)) == (before, []), run.output
 
 
+def test_a_pod_that_exits_after_it_was_ready_is_rolled_back_at_once(namespace, folder):
+    install(namespace, replicas=1)
+    run = Run(folder, plan(namespace, 'env = { VERSION = "crashing" }\nrollback_after = "100s"', "90s"))
+    assert run.code == EXIT_UNKNOWN, run.output
+    (record,) = run.faults
+    assert all(words in record.error for words in ("was rolled back", "code 3")), run.output
+    assert run.check("services")["verdict"] == "unknown", run.output
+    assert parse_served((folder / "served").read_text())[-1].version == "1"
+
+
 @pytest.mark.parametrize("who", ["guard", "clean"])
 def test_the_template_is_restored_after_a_sigkill(namespace, folder, who):
     before = install(namespace, replicas=1)

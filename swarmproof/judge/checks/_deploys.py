@@ -3,6 +3,7 @@
 import math
 from typing import Final, NamedTuple
 
+from swarmproof.judge._command_traffic import CommandPeriods
 from swarmproof.judge._reach import LATE_NS
 from swarmproof.judge.case import NS_PER_S, Case
 from swarmproof.judge.verdict import _name_some
@@ -13,6 +14,8 @@ from swarmproof.records.faults import FaultRecord
 _BRIEF_OVERLAP_NS: Final = NS_PER_S
 #: Fewer failures of a request name may be chance.
 _MIN_FAILURES: Final = 3
+#: A version must have had an outage for so many whole seconds before it was replaced, which causes outages too.
+_LAST_SECONDS: Final = 2
 _NAMES_SHOWN: Final = 3
 #: A flow with more bursts may have been merged, and a busy port is only sampled, so a short period may seem silent.
 _EXACT_BURSTS, _BUSY_CONNECTIONS = 400, 50
@@ -42,6 +45,8 @@ def coverage_of(case: Case, fault: FaultRecord) -> Coverage | None:
         return Coverage("did not test the new version: no request succeeded after the rollout")
     if period[1] < load_end_ns and (broken := _broken_names(case, fault, period)):
         return Coverage(f"deployed a version in which {_name_some(broken, _NAMES_SHOWN)} never succeeded")
+    if period[1] < load_end_ns and (down := _names_down_at_end(case, fault, period)):
+        return Coverage(f"deployed a version in which {_name_some(down, _NAMES_SHOWN)} had an outage until its end")
     has_served = _has_served(case, fault, deploy, end_ns) if deploy.changes else True
     if has_served is False:
         return Coverage("did not test the new version: it received no traffic")
@@ -80,19 +85,46 @@ def _broken_names(case: Case, fault: FaultRecord, period: Period) -> list[str]:
     return broken
 
 
+def _names_down_at_end(case: Case, fault: FaultRecord, period: Period) -> list[str]:
+    """The names whose outage, such as a hang, ended only when the new version was replaced."""
+    if case.latency is None:
+        return []
+    last, end_s = _seconds_in(period)[-_LAST_SECONDS:], period[1] / NS_PER_S
+    # An outage that began during another fault that is still in force may be that fault's.
+    others = (one for one in case.faults if one is not fault and one.took_effect)
+    active = [one for one in others if one.healed_ns is None or one.healed_ns > last.start * NS_PER_S]
+    latest_s = min([last.start, *(one.requested_ns // NS_PER_S - 1 for one in active)])
+    down = []
+    for one in case._incidents:
+        if one.is_doubtful or one.begin_s > latest_s or one.end_s < end_s:
+            continue
+        # One incident may join the outages of the rollout and the rollback, although requests succeeded between them.
+        outages = (impact.outages[one.name] for impact in case.impacts if one.name in impact.outages)
+        is_unbroken = any(begin <= last.start and end_s <= end for outage in outages for begin, end in outage.downtime)
+        if is_unbroken or not case.latency.outcomes(one.name, last.start, last.stop)[0]:
+            down.append(one.name)
+    return list(dict.fromkeys(down))
+
+
 def _has_served(case: Case, fault: FaultRecord, deploy: Deploy, end_ns: int) -> bool | None:
-    """Whether data was sent to an instance while it ran the new version; None if the sockets do not show that."""
+    """Whether the load sent data to an instance while it ran the new version; None if the sockets do not show that."""
     traffic = case._traffic
     if traffic is None or traffic.unobserved:
         return None
     members = {one.name: one for one in traffic.members if one.target == deploy.service}
-    sent = {name: [flow.sent for flow in traffic.flows if flow.address in members[name].addresses] for name in members}
-    is_certain = traffic.overflow_ns < fault.requested_ns and any(map(any, sent.values()))  # a worker is sent nothing
+    commands = CommandPeriods(case.faults, traffic.to_ns)
+    flows = list(zip(traffic.flows, commands.removed_from(traffic).flows, strict=True))
+    sent = {
+        name: [(flow.sent, of_load.sent) for flow, of_load in flows if flow.address in members[name].addresses]
+        for name in members
+    }
+    is_server = any(bursts for pairs in sent.values() for bursts, _ in pairs)  # a worker is sent nothing
+    is_certain = traffic.overflow_ns < fault.requested_ns and is_server
     for run in (one for one in deploy.instances if one.is_new and one.name in fault.chosen.split(", ")):
-        if run.name not in members or members[run.name].hidden:
+        if run.name not in members or members[run.name].hidden or commands.cover(run.from_ns, run.to_ns or end_ns):
             is_certain = False
-        for bursts in sent.get(run.name, ()):
-            if any(run.from_ns + LATE_NS < one.at_ns < (run.to_ns or end_ns + LATE_NS) for one in bursts):
+        for bursts, of_load in sent.get(run.name, ()):
+            if any(run.from_ns + LATE_NS < one.at_ns < (run.to_ns or end_ns + LATE_NS) for one in of_load):
                 return True
             is_sampled = len(bursts) > _EXACT_BURSTS or any(one.connections > _BUSY_CONNECTIONS for one in bursts)
             is_certain &= not (is_sampled and bursts[-1].at_ns > run.from_ns)

@@ -4,6 +4,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final
 
+from swarmproof.judge._command_traffic import CommandPeriods
 from swarmproof.judge._reach import Period, Reach, Reached
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks import _entrances
@@ -52,6 +53,10 @@ def _check_traffic(case: Case) -> Check | None:
     traffic, period = case._traffic, _period(case)
     if traffic is None or period is None or case.latency is None:
         return None
+    commands = CommandPeriods(case.faults, traffic.to_ns)
+    traffic = commands.removed_from(traffic)
+    if commands.cover(period.start_ns, period.end_ns):
+        traffic = replace(traffic, unobserved=traffic.unobserved or "the plan's commands ran throughout the load")
     recorded = case.latency.evidence
     target_of = {member.name: member.target for member in traffic.members}
     hit = {name for fault in case.faults if fault.took_effect for name in fault.chosen.split(", ")} & target_of.keys()

@@ -105,10 +105,20 @@ class PodRollout(ByController):
                 for event in self._note(pods, instances):
                     report(event)
                     deadline = time.monotonic() + waits_s
+                self.check_new()
                 if is_done:
                     self._check_image()
                     return
                 self._check(pods, deadline, within_s)
+
+    def check_new(self) -> None:
+        if not (self._wants_new and self.version.changes):
+            return
+        for uid, run in self._runs.items():
+            pod = self._pods[uid]
+            if run.is_new and pod.is_live and (ends := [one for one in pod.exits.values() if one.at_ns > run.from_ns]):
+                run.to_ns = ends[0].at_ns
+                raise self._failure("did not stay up", pod, f"pod {pod.name} {ends[0]} after it was ready")
 
     def _is_done(self, pods: Sequence[Pod]) -> bool:
         workload = self._workload
@@ -160,9 +170,10 @@ class PodRollout(ByController):
         if new | {"image": old["image"]} == old and ids[True] and ids[True] == ids[False]:
             raise TargetError(f"it changed nothing, because {new['image']} is the same image as {old['image']}")
 
-    def _failure(self, what: str, pod: Pod) -> TargetError:
+    def _failure(self, what: str, pod: Pod, why: str = "") -> TargetError:
         workload = self._workload
-        lines = [f"{workload.name} {what}: {pod.why_not_ready()}", *workload._events.warnings_about(workload.name)]
+        why = why or pod.why_not_ready()
+        lines = [f"{workload.name} {what}: {why}", *workload._events.warnings_about(workload.name)]
         if output := workload._logs.last_output(pod):
             lines.append(describe_log(workload.log_path_of(pod), output))
         return TargetNotReady("\n    ".join(lines))
