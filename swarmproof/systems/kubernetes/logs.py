@@ -1,6 +1,7 @@
 """Copies the output of every container into its member's log, without secrets, across restarts and replaced pods."""
 
 import threading
+import time
 from collections import Counter, deque
 from collections.abc import Iterator
 from contextlib import suppress
@@ -20,8 +21,6 @@ MAX_STREAMS: Final = 200
 MAX_LOG_BYTES: Final = 64 * 1024 * 1024
 _MAX_LINE_BYTES: Final = 64 * 1024
 _AGAIN_S: Final = 1.0
-#: Of a container that was running before the run began.
-_EARLIER_LINES: Final = 10
 
 
 @dataclass(slots=True)
@@ -41,7 +40,7 @@ class Logs:
         self._sizes: Counter[Path] = Counter()
         self._streams = 0
         self._lock = threading.Lock()
-        #: Whether the containers that are found now were running before the run began.
+        #: Whether the containers that are found now started before the run. What they have logged is not copied.
         self.skips_history = True
         #: What is missing from the logs, for the limits of the verdict.
         self.omissions: dict[str, str] = {}
@@ -69,7 +68,7 @@ class Logs:
                 for run, is_previous in _runs_of(status):
                     if run not in known:
                         known.append(run)
-                        if not (is_previous and self.skips_history and "running" in status["state"]):
+                        if not self.skips_history or (not is_previous and "running" in status["state"]):
                             self._start(source, pod, status["name"], run, is_previous)
 
     def _start(self, source: _Source, pod: Pod, container: str, run: str, is_previous: bool) -> None:
@@ -77,13 +76,14 @@ class Logs:
             self.omissions["streams"] = f"the logs of more than {MAX_STREAMS} containers at a time"
             return
         self._streams += 1
-        options = {"previous": is_previous, "tailLines": _EARLIER_LINES if self.skips_history else None}
+        options = {"previous": is_previous, "tailLines": 0 if self.skips_history else None}
         arguments = (source, pod, container, run, options)
         threading.Thread(target=self._copy, args=arguments, name=f"log-{pod.name}", daemon=True).start()
 
     def _copy(self, source: _Source, pod: Pod, container: str, run: str, options: Object) -> None:
         """The kubelet ends a stream when it rotates the log. The timestamps show where to continue."""
         prefix, last, problem = f"[{pod.name}/{container}] ", "", ""
+        began = time.monotonic()
         while not self._closed.is_set() and self._sizes[source.path] < MAX_LOG_BYTES:
             copied_until, problem = last, ""
             try:
@@ -103,7 +103,10 @@ class Logs:
                 break
             if problem:
                 self.omissions["failed"] = f"a part of the log of pod {pod.name}: {problem}"
-            options = {"sinceTime": last} if last else options
+            if last:
+                options = {"sinceTime": last}
+            elif options.get("tailLines") == 0 or "sinceSeconds" in options:  # the node's clock may differ from ours
+                options = {"sinceSeconds": max(int(time.monotonic() - began), 1)}
         with self._lock:
             self._streams -= 1
 
