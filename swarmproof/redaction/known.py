@@ -11,7 +11,7 @@ from typing import Final
 from urllib.parse import quote, quote_plus, unquote
 
 from swarmproof.redaction._pieces import Pieces, lines_of
-from swarmproof.redaction.names import is_distinctive, looks_random
+from swarmproof.redaction.names import HIDDEN, is_distinctive, looks_random
 from swarmproof.redaction.patterns import SEPARATOR, Span, find_secrets, hide
 
 #: Passes the supervisor's secrets to its Locust processes, which do not read the plan.
@@ -21,6 +21,8 @@ _MAX_VARIABLE_CHARS: Final = 100_000
 #: Counts spellings and lines: a password has up to ten, a private key 150.
 _MAX_VALUES: Final = 10_000
 _MAX_PARTS: Final = 500
+#: Shorter values, such as `5432` and `false`, are also parts of addresses and records.
+_MIN_DECLARED_CHARS: Final = 6
 _MAX_CACHED_CHARS: Final = 1_000
 # A server may repeat only the token of "Bearer TOKEN", one cookie of several, or the password of "user/password".
 _PART: Final = re.compile(r"(?:^(?i:bearer|basic|token) +|(?:^|; ?)[\w.-]+=|^[\w.@-]+[:/](?!/))([^\s;]+)")
@@ -92,6 +94,13 @@ def remember_secret(value: str) -> None:
     parts.update(filter(looks_random, [*value.split(), *filter(_ITEM.fullmatch, _DELIMITER.split(value))]))
     distinctive = sorted(filter(is_distinctive, parts), key=len, reverse=True)[:_MAX_PARTS]
     _add({spelling: (0, 0) for one in distinctive for spelling in _spellings(one)})
+
+
+def _remember_declared(value: str) -> None:
+    """As `remember_secret`, for a value that is declared to be secret: even a word or a number is hidden."""
+    remember_secret(value)
+    if len(value) >= _MIN_DECLARED_CHARS and HIDDEN not in value:
+        _add(dict.fromkeys(_spellings(value), (0, 0)))
 
 
 def _remember_with_name(name: str, value: str) -> None:

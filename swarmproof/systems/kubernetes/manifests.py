@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from swarmproof._kubernetes import Object
 from swarmproof.redaction import remember, remember_secret
+from swarmproof.redaction.known import _remember_declared
 
 SUFFIXES: Final = (".yaml", ".yml", ".json")
 _MAX_FILE_BYTES: Final = 16 * 1024 * 1024
@@ -27,7 +28,18 @@ def read_manifests(folder: Path, paths: Sequence[str]) -> list[Object]:
             key = (body["kind"], body["metadata"]["name"], str(body["metadata"].get("namespace") or ""))
             if objects.setdefault(key, body) is not body:
                 raise ValueError(f"{file}: {title(body)} is defined twice")
+    _remember_plain_values(list(objects.values()))
     return list(objects.values())
+
+
+def _remember_plain_values(objects: Sequence[Object]) -> None:
+    """The words and numbers in Secrets, except those in names by which the run's records identify things."""
+    names = ["swarmproof", "kubernetes", *(one["metadata"]["name"] for one in objects)]
+    for body in (one for one in objects if one["kind"] == "Secret"):
+        for value in secret_values(body).values():
+            for spelling in (value.strip(), base64.b64encode(value.encode()).decode()):
+                if not any(spelling in name for name in names):
+                    _remember_declared(spelling)
 
 
 def title(body: Object) -> str:
