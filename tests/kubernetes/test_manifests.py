@@ -4,18 +4,22 @@ import base64
 import json
 import random
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from hypothesis import given, seed, settings
 from hypothesis import strategies as st
 
+from swarmproof._kubernetes import ApiError
 from swarmproof.faults.schedule import FaultMistake, parse_fault
 from swarmproof.plan.errors import PlanError
 from swarmproof.plan.fault_table import FaultTable
 from swarmproof.plan.schema import load_plan
 from swarmproof.redaction import redact
+from swarmproof.redaction.known import forget
+from swarmproof.runtime.errors import TargetError
 from swarmproof.search.explore.candidates import candidates_of
-from swarmproof.systems.kubernetes import isolation
+from swarmproof.systems.kubernetes import isolation, neighbours
 from swarmproof.systems.kubernetes.manifests import tables_in
 from swarmproof.systems.kubernetes.usage import read_quantity
 from tests.kubernetes.target_manifests import named, service, workload, write_kubeconfig
@@ -116,6 +120,57 @@ def test_only_the_applications_own_names_are_rewritten(tmp_path: Path) -> None:
     assert PASSWORD not in redact(f"no such password {PASSWORD}")
     with pytest.raises(PlanError, match="prod, shop"):
         plan_with(tmp_path, in_namespace("shop", settings_of()), in_namespace("prod", workload("db")))
+
+
+class Namespaces:
+    """A cluster that has only the namespaces prod and shop."""
+
+    context = "private"
+
+    def __init__(self, *, may_list: bool) -> None:
+        self.may_list, self.asked = may_list, []
+
+    def read(self, _: str) -> dict:
+        if not self.may_list:
+            raise ApiError("forbidden", 403, "")
+        return {"items": [{"metadata": {"name": name}} for name in ("prod", "shop")]}
+
+    def namespace(self, name: str) -> SimpleNamespace:
+        def describe() -> None:
+            self.asked.append(name)
+            if name not in ("prod", "shop"):
+                raise ApiError("not found", 404, "")
+
+        return SimpleNamespace(describe=describe)
+
+
+@pytest.mark.parametrize("may_list", [True, False])
+def test_a_word_that_ends_in_an_existing_namespace_is_refused(may_list: bool, tmp_path: Path) -> None:
+    def check(body: dict, target: str = "") -> None:
+        neighbours.check(cluster, plan_with(tmp_path, in_namespace("shop", body), target=target).target[0]._names)
+
+    cluster = Namespaces(may_list=may_list)
+    for text in ("db.prod", "host=db.prod port=1", "a.b,db-0.db.prod", "${DB:-db.prod}", "DB.Prod.", "$(DB).prod"):
+        for body in (
+            settings_of(x=text),
+            workload("x", args=["-x", text]),
+            named("Secret", "x", stringData={"x": text}),
+        ):
+            with pytest.raises(TargetError, match=body["kind"]):
+                check(body)
+    check(settings_of(own="web.shop", file="main.py", other="db.production", domain="db.prod.example.test"))
+    check(settings_of(x="db.prod"), 'external = ["db.prod"]')
+    check(named("Secret", "x", stringData={"x": "left.right"}), "" if may_list else 'external = ["Secret/x"]')
+    assert "right" not in cluster.asked
+    forget()
+
+
+def test_words_and_numbers_in_a_secret_are_hidden_unless_short_or_names(tmp_path: Path) -> None:
+    values = {"pin": "4815162342", "word": "sesame", "port": "5432", "user": "postgres"}
+    plan_with(tmp_path, named("Secret", "x", stringData=values), workload("postgres"))
+    shown = redact(" ".join(values.values()))
+    forget()
+    assert shown == "*** *** 5432 postgres"
 
 
 def test_hosts_outside_the_cluster_cause_a_warning(tmp_path: Path) -> None:

@@ -10,7 +10,7 @@ from pydantic import Field, PrivateAttr, model_validator
 from swarmproof._kubernetes import ApiError, Cluster, Namespace, Object, Permission
 from swarmproof.runtime.errors import TargetError
 from swarmproof.runtime.guard import Guard
-from swarmproof.systems.kubernetes import isolation, preflight
+from swarmproof.systems.kubernetes import isolation, neighbours, preflight
 from swarmproof.systems.kubernetes.agent.container import DEFAULT_IMAGE
 from swarmproof.systems.kubernetes.agent.needs import callees_of
 from swarmproof.systems.kubernetes.definition import RESOURCES, Definition, WorkloadSpec
@@ -136,7 +136,10 @@ class KubernetesTable(TargetTableBase):
 
     def _preflight(self, faults: Sequence[_FaultUse]) -> list[str]:
         self.definition.planned_faults = [fault for fault in faults if preflight.concerns(self.definition, fault)]
-        return preflight.check_plan(self.definition, self.namespace or "swarmproof-new", faults)
+        lines = preflight.check_plan(self.definition, self.namespace or "swarmproof-new", faults)
+        if self._names:
+            neighbours.check(self.definition.cluster, self._names)
+        return lines
 
     def build(self, context: Context) -> Stack:
         key, name = (self.definition, context.guard), self.name or self.kind

@@ -62,8 +62,12 @@ def check(objects: Sequence[Object], names: Names) -> None:
         advice = 'change that, or leave the object out, as with exclude = ["Kind/name"] or ["Kind"]'
         raise ValueError(f"the manifests would reach beyond the run's namespace: {_listed(problems)}; {advice}")
     if problems := names.problems():
-        advice = "change that, or list the host in `external` if the run may use it"
-        raise ValueError(f"the manifests would reach the real stack: {_listed(problems)}; {advice}")
+        raise ValueError(reaching_real_stack(problems))
+
+
+def reaching_real_stack(problems: Sequence[str]) -> str:
+    advice = "change that, or list the name in `external` if the run may use it or it is no host"
+    return f"the manifests would reach the real stack: {_listed(problems)}; {advice}"
 
 
 def differences(definition: Definition, names: Names) -> Iterator[str]:

@@ -3,7 +3,7 @@
 import base64
 import re
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from swarmproof._kubernetes import Object
 from swarmproof.systems.kubernetes.definition import hosts_of
@@ -12,6 +12,8 @@ from swarmproof.systems.kubernetes.manifests import secret_values, tables_in, ti
 _LABEL: Final = r"[a-z0-9](?:[-a-z0-9]{0,61}[a-z0-9])?"
 #: Any dotted name. It may begin with a variable, as in `$(POD_NAME).db.shop.svc`.
 _NAME: Final = re.compile(rf"(?<![-\w]){_LABEL}(?:\.{_LABEL}){{1,12}}(?![-\w])", re.ASCII)
+#: As `_NAME`, but also directly after an option or in a shell's default: `-hdb.prod`, `${DB:-db.prod}`, `$(DB).prod`.
+_WORD: Final = re.compile(rf"(?:(?<![a-z0-9]){_LABEL}|\$[({{]\w{{1,99}}[)}}])(?:\.{_LABEL}){{1,12}}(?![-\w])", re.ASCII)
 _BEFORE_HOST: Final = re.compile(r"(?://|@)$")
 _PORT: Final = re.compile(r":\d{2,5}\b")
 _HOST_KEY: Final = re.compile(r"host|addr|server|endpoint|broker|externalName", re.IGNORECASE)
@@ -22,6 +24,27 @@ _SHOWN: Final = 5
 
 #: Gets the key of a setting and its text, and returns the new text.
 _Visit = Callable[[str, str], str]
+
+
+class Mention(NamedTuple):
+    """A word that is the address of a Service or a pod if `namespace` exists."""
+
+    #: The title of the object, and the key of the setting.
+    owner: str
+    key: str
+    word: str
+    namespace: str
+
+    @property
+    def is_secret(self) -> bool:
+        return self.owner.startswith("Secret/")
+
+    @property
+    def is_domain(self) -> bool:
+        return self.namespace in _DOMAINS
+
+    def __str__(self) -> str:
+        return f"{self.owner} ({self.key}) names {'a host' if self.is_secret else self.word}"
 
 
 class Names:
@@ -58,6 +81,27 @@ class Names:
 
     def problems(self) -> list[str]:
         return list(dict.fromkeys(f"{where} names {host}" for where, host, is_real in self._hosts() if is_real))
+
+    def mentions(self) -> list[Mention]:
+        """Each `A.B` and `POD.A.B` that is neither rewritten nor allowed. Only the cluster knows which are hosts."""
+        found: list[Mention] = []
+        for body in (one for one in self._objects if one["kind"] not in ("Ingress", "Namespace")):
+
+            def note(key: str, text: str, body: Object = body) -> str:
+                rest = _NAME.sub(lambda name: name[0] if self._own_namespace_in(name) is None else " ", text)
+                for word in _WORD.findall(rest.lower()):
+                    parts = word.split(".")
+                    parts = parts[: parts.index("svc", 1)] if "svc" in parts[1:] else parts
+                    if len(parts) in (2, 3) and not (self._is_external(word) or _HARMLESS.fullmatch(word)):
+                        found.append(Mention(title(body), key, word, parts[-1]))
+                return text
+
+            _visit_settings(body, note)
+        return list(dict.fromkeys(found))
+
+    def is_trusted(self, mention: Mention) -> bool:
+        """Whether `external` lists its object, whose words then need not be looked up."""
+        return mention.owner in self._external
 
     def warnings(self) -> Iterator[str]:
         if found := list(dict.fromkeys(f"{host} in {where}" for where, host, is_real in self._hosts() if not is_real)):
