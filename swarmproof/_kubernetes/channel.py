@@ -1,13 +1,12 @@
 """A WebSocket to a pod, for `exec`, `attach` and `portforward`. Each message begins with the number of its stream."""
 
 import json
-import socket
-from contextlib import suppress
-from typing import Final
+from typing import Any, Final
 
 import websocket
 
 from swarmproof._kubernetes.errors import ApiUnreachable
+from swarmproof._kubernetes.shared_socket import SharedSocket
 
 STDIN, STDOUT, STDERR, STATUS = range(4)
 _MAX_MESSAGE_BYTES: Final = 32 * 1024
@@ -16,8 +15,10 @@ _MAX_MESSAGE_BYTES: Final = 32 * 1024
 class Channel:
     """One thread may send while another receives."""
 
-    def __init__(self, connection: websocket.WebSocket) -> None:
+    def __init__(self, connection: Any) -> None:
+        """`connection`: an open `websocket.WebSocket`."""
         self._connection = connection
+        self._socket = connection.sock = SharedSocket(connection.sock)
 
     def send(self, data: bytes, stream: int = STDIN) -> None:
         """Errors: ApiUnreachable."""
@@ -46,14 +47,11 @@ class Channel:
 
     def set_timeout(self, timeout_s: float | None) -> None:
         """Limit each send and receive. There is no limit at first."""
-        self._connection.settimeout(timeout_s)
+        self._socket.settimeout(timeout_s)
 
     def close(self) -> None:
         """End the connection at once, which also wakes a thread in `receive`."""
-        if (connected := self._connection.sock) is not None:
-            with suppress(OSError):
-                socket.socket.shutdown(connected, socket.SHUT_RDWR)  # below TLS, whose state another thread may use
-        self._connection.shutdown()  # type: ignore[no-untyped-call]
+        self._socket.close()
 
 
 def exit_code(status: bytes) -> int | None:
