@@ -4,6 +4,7 @@ import resource
 from collections.abc import Sequence
 
 from swarmproof.faults.schedule import FaultSpec, ScheduledFault
+from swarmproof.judge._idle_pods import why_some_are_idle
 from swarmproof.plan.schema import Plan
 from swarmproof.records.periods import show_s
 
@@ -18,6 +19,7 @@ def warnings(plan: Plan, schedule: Sequence[ScheduledFault]) -> list[str]:
         *_too_few_descriptors(plan),
         *_no_peers(plan),
         *_of_systems(plan),
+        *_idle_pods(plan),
     ]
 
 
@@ -27,6 +29,20 @@ def _of_systems(plan: Plan) -> list[str]:
         specs = [fault.spec for fault in reversed(faults) if fault.affects(table.name or table.kind)]
         found += table.warnings({spec.kind: spec.describe() for spec in specs})
     return list(dict.fromkeys(found))
+
+
+def _idle_pods(plan: Plan) -> list[str]:
+    found, faults = [], plan._resolved_faults()
+    for table in plan.target:
+        name, pods = table.name or table.kind, len(table.member_names)
+        if (setting := table._why_uneven()) is None or pods < 2 or not any(one.affects(name) for one in faults):
+            continue
+        if why := why_some_are_idle(setting, plan.load.users, pods):
+            found.append(
+                f"some pods of {name} may get no load, because {why}; the verdict will be unknown if a fault on only "
+                "some of them has no effect on the clients"
+            )
+    return found
 
 
 def _no_peers(plan: Plan) -> list[str]:

@@ -105,6 +105,8 @@ class TargetInfo(JsonRecord):
     in_load_env: bool = False
     #: For a target elsewhere, such as a Kubernetes workload: the addresses that lead straight to it.
     entrances: Sequence[str] | None = None
+    #: For pods, whose load is not measured: the setting that may leave some of them idle, or "".
+    uneven_load: str | None = None
     members: Sequence[MemberInfo] = ()
     #: The store's names for the operations of a history, such as "INSERT" for "append".
     words: Mapping[str, str] = EMPTY

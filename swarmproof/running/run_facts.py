@@ -84,6 +84,7 @@ def origin_of(file: Path | None, folder: Path | None, launch: Launch) -> dict[st
 def _describe_targets(plan: Plan, targets: Sequence[Target]) -> list[TargetInfo]:
     graph = plan._services.graph
     in_load_env = {graph.owner(one) for text in plan.load.env.values() for one in graph.references(text, ("load",))}
+    uneven = {table.name or table.kind: table._why_uneven() for table in plan.target}
     return [
         TargetInfo(
             name=target.name,
@@ -101,6 +102,7 @@ def _describe_targets(plan: Plan, targets: Sequence[Target]) -> list[TargetInfo]
         )
         | _words_and_advice(target, plan)
         | (TargetInfo() if (entrances := target._entrances()) is None else TargetInfo(entrances=entrances))
+        | (TargetInfo() if (why := uneven.get(target.name)) is None else TargetInfo(uneven_load=why))
         for target in targets
     ]
 

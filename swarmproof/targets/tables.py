@@ -129,6 +129,10 @@ class TargetTableBase(BaseModel):
         """The table with its relative paths resolved against the plan's folder."""
         return self
 
+    def _why_uneven(self) -> str | None:
+        """For pods, whose load is not measured: the setting that may leave some idle, or "". None for other members."""
+        return None
+
     def warnings(self, faults: Mapping[str, str]) -> list[str]:
         """Shown before the run. `faults`: kind -> description of the first fault of that kind on this target."""
         return []

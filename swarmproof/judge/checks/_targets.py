@@ -4,6 +4,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final
 
+from swarmproof.judge import _idle_pods
 from swarmproof.judge._command_traffic import CommandPeriods
 from swarmproof.judge._reach import Period, Reach, Reached
 from swarmproof.judge.case import Case
@@ -36,6 +37,18 @@ _WHY_HIDDEN: Final = {
 
 
 def check(case: Case) -> Check | None:
+    found, period = _check_targets(case), _period(case)
+    if period is None or all(one.uneven_load is None for one in case.info.targets):
+        return found
+    if not (doubts := list(dict.fromkeys(_idle_pods.doubts(case.info.targets, case.impacts, case.info.load.users)))):
+        return found
+    found = found or Check(NAME, *_UNOBSERVED, {}, examined=Examined(period.requests, "requests"))
+    found = replace(found, not_checked=(*found.not_checked, *(one.sentence for one in doubts if not one.is_gap)))
+    gaps = [*([found.reason] if found.verdict == UNKNOWN else []), *(one.sentence for one in doubts if one.is_gap)]
+    return replace(found, verdict=UNKNOWN, reason="; ".join(gaps)) if gaps else found
+
+
+def _check_targets(case: Case) -> Check | None:
     local, period = _check_traffic(case), _period(case)
     if period is None or case.latency is None or (found := _entrances.examine(case, case.latency.evidence)) is None:
         return local

@@ -182,6 +182,9 @@ class WorkloadTable(TargetTableBase):
     def publish(self, name: str, port: int) -> None:
         self._whole.publish(name, port)
 
+    def _why_uneven(self) -> str:
+        return self._whole.definition.why_uneven(self._spec.name)
+
     def _check_version(self, version: Version) -> None:
         """All options apply. The preflight checks them against the workload."""
 

@@ -14,6 +14,7 @@ STATEFUL_SET: Final = "StatefulSet"
 RESOURCES: Final = {DEPLOYMENT: "deployments", STATEFUL_SET: "statefulsets"}
 #: Generated names have no vowels.
 _SUFFIXES: Final = {DEPLOYMENT: r"(-[b-df-hj-np-tv-xz2-9]{5,10}){0,2}", STATEFUL_SET: r"(-\d+)?"}
+_UNEVEN: Final = {"sessionAffinity": "ClientIP", "externalTrafficPolicy": "Local", "internalTrafficPolicy": "Local"}
 
 
 class WorkloadSpec(NamedTuple):
@@ -75,6 +76,18 @@ class Definition:
         """The workloads to which a Service leads."""
         selector = self.services.get(service, {}).get("spec", {}).get("selector")
         return [name for name, one in self.workloads.items() if selector and selector.items() <= one.labels.items()]
+
+    def why_uneven(self, workload: str) -> str:
+        """The setting of a Service that sends one client's connections to only some of its pods; "" if none does."""
+        services = [name for name in self.services if workload in self.behind(name)]
+        used = [name for name in services if any(name == one for one, _ in self.used_ports)]
+        settings = [(name, key, value) for name in used or services for key, value in _UNEVEN.items()]
+        found = (
+            f"the Service {name} has {key}: {value}"
+            for name, key, value in settings
+            if self.services[name]["spec"].get(key) == value
+        )
+        return next(found, "")
 
     def use_port(self, name: str, port: int) -> None:
         """The plan has `{name:port}`. Errors: ValueError."""

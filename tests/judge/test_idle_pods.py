@@ -1,0 +1,31 @@
+"""A fault on some of a workload's pods counts only as far as they are known to have had load."""
+
+import pytest
+
+from swarmproof.judge._idle_pods import doubts
+from swarmproof.outages._detection import Outage, State
+from swarmproof.outages.impact import Impact
+from swarmproof.records._run_info import MemberInfo, TargetInfo
+from swarmproof.records.faults import FaultRecord
+
+
+def impact(chosen: str, *, has_outage: bool = False) -> Impact:
+    fault = FaultRecord(1, "pause", chosen, chosen, requested_ns=1, healed_ns=2, took_effect=True)
+    return Impact(fault, 0, 9, 2.0, {"GET /": Outage(State.WORKS, 0, [(1.0, 2.0)] if has_outage else [])})
+
+
+@pytest.mark.parametrize(
+    ("setting", "users", "impacts", "gaps"),
+    [
+        ("", 4, [impact("web1")], [False]),
+        ("", 1, [impact("web1")], [True]),
+        ("affinity", 4, [impact("web1")], [True]),
+        ("affinity", 4, [impact("web1", has_outage=True)], []),
+        ("affinity", 4, [impact("db"), impact("web1", has_outage=True)], [True]),
+        ("affinity", 4, [impact("web1, web2")], []),
+        (None, 1, [impact("web1")], []),
+    ],
+)
+def test_an_unnoticed_fault_on_some_pods_is_in_doubt(setting, users, impacts, gaps) -> None:
+    web = TargetInfo(name="web", uneven_load=setting, members=[MemberInfo(name="web1"), MemberInfo(name="web2")])
+    assert [one.is_gap for one in doubts([web], impacts, users)] == gaps
