@@ -1,11 +1,14 @@
 """Turns a plan's [load] table and the addresses of its targets into the `Load` that Locust is started with."""
 
+import socket
 from collections.abc import Sequence
 from pathlib import Path
 
 from swarmproof.launcher.locust_process import Load
 from swarmproof.launcher.scenarios import is_built_in
 from swarmproof.network.linked_hosts import through_links
+from swarmproof.plan.outside import addresses_in
+from swarmproof.records._traffic import is_loopback_host
 from swarmproof.running._request import RunRequest
 from swarmproof.running._resolved import ResolvedPlan
 from swarmproof.running.load_hosts import _refuse_unrouted_host, environment_for, hosts_for, hosts_for_own
@@ -39,6 +42,7 @@ def describe_load(request: RunRequest, scenario: Path, targets: Sequence[Target]
         hosts=hosts,
         targets=addresses,
         links=links,
+        _is_host_fixed=any(target._why_missed_by(None) is not None for target in targets),
         launch=request.launch,
         options=load.locust_options,
         env=environment_for(load.env, targets),
@@ -51,8 +55,7 @@ def choose_hosts(resolved: ResolvedPlan, targets: Sequence[Target]) -> dict[str,
     load, scenario = resolved.plan.load, resolved.scenario
     _refuse_unrouted_host(load.host, load.env, targets)
     graph = resolved.services.graph
-    kinds = {target.kind for target in targets if target.members}
-    if len(kinds) == 1 and not graph.references(load.host or "", ("load", "host")):
+    if not graph.references(load.host or "", ("load", "host")):
         _check_literal_host(load.host, targets)
     host = load.host and expand(load.host, {target.name: target for target in targets})
     if is_built_in(scenario):
@@ -62,6 +65,18 @@ def choose_hosts(resolved: ResolvedPlan, targets: Sequence[Target]) -> dict[str,
 
 def _check_literal_host(host: str | None, targets: Sequence[Target]) -> None:
     """It is enough that it leads to one of the targets that check it, such as one of two namespaces."""
-    reasons = [reason for target in targets if (reason := target._why_missed_by(host)) is not None]
-    if reasons and all(reasons):
-        raise TargetError(reasons[0])
+    reasons = {target: reason for target in targets if (reason := target._why_missed_by(host)) is not None}
+    kinds = {target.kind for target in reasons}
+    others = [target for target in targets if target.members and target.kind not in kinds]
+    if reasons and all(reasons.values()) and not (others and _may_lead_to(others, host)):
+        raise TargetError(next(iter(reasons.values())))
+
+
+def _may_lead_to(targets: Sequence[Target], host: str | None) -> bool:
+    """Whether it names only this machine and the hosts of these targets."""
+    known = {"0.0.0.0", socket.gethostname().lower(), *(name for one in targets for name in _names_in(one.address))}
+    return all(name in known or name.endswith("localhost") or is_loopback_host(name) for name in _names_in(host or ""))
+
+
+def _names_in(address: str) -> list[str]:
+    return [one.host.strip("[]") for one in addresses_in(address if "://" in address else f"tcp://{address}")]

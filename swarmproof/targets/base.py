@@ -257,7 +257,7 @@ class Target(ABC):
     def _why_missed_by(self, host: str | None) -> str | None:
         """Return why the plan's `host`, which has no reference, would miss it; "" if it may not, None if unknown.
 
-        It is asked before and after the start, if all targets with members have the same kind.
+        It is asked before and after the start. If a target answers, Locust's settings and web UI cannot set a host.
         """
         return None
 

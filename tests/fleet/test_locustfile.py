@@ -55,6 +55,13 @@ def test_a_host_that_was_asked_for_is_for_all() -> None:
     assert environment.host == "http://127.0.0.1:2"
 
 
+def test_locusts_settings_cannot_replace_a_checked_host() -> None:
+    context = PlanContext(["http://127.0.0.1:1"], True, {}, is_host_fixed=True)
+    assert applied(context, "http://127.0.0.1:2").host == "http://127.0.0.1:1"
+    with pytest.raises(ValueError, match="--host"):
+        applied(context, None, host="http://127.0.0.1:2")
+
+
 def test_who_has_no_host_is_named_and_others_need_none() -> None:
     with pytest.raises(ValueError, match=r"^no host for Page0 and Page2"):
         applied(PlanContext([], True, {}), None, "http://a", None)

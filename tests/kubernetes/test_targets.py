@@ -11,6 +11,7 @@ import threading
 from collections.abc import Iterator
 from pathlib import Path
 from urllib.parse import urlsplit
+from urllib.request import urlopen
 
 import pytest
 
@@ -126,6 +127,7 @@ def test_a_graceful_deletion_in_a_fresh_namespace_is_valid_and_leaves_no_secret(
     assert 4 <= faults_of(tmp_path)[1]["figures"]["exit_s"] < 14
     targets = checks_of(tmp_path)["targets"]
     assert (targets["verdict"], targets["evidence"]["reached"]) == ("valid", ["web"])
+    assert "whether web1 had any of the load" in done.stdout
     assert abs("".join(logs.values()).count("] GET / ") - targets["examined"]["operations"]) <= 2
     stored = b"".join(file.read_bytes() for file in latest.rglob("*") if file.is_file()) + done.stdout.encode()
     assert PASSWORD.encode() not in stored
@@ -310,3 +312,23 @@ def test_a_lost_api_and_load_that_goes_elsewhere_are_missing_evidence(shop: str,
     assert (kinds.FAILED_HARNESS, "kubernetes") in observed(tmp_path)
     targets = checks_of(tmp_path)["targets"]
     assert (targets["verdict"], targets["evidence"]["other_destinations"]) == ("unknown", [f"127.0.0.1:{other}"])
+
+
+def test_a_foreign_host_old_log_lines_and_a_fault_on_an_idle_pod(shop: str, in_shop: str, tmp_path: Path) -> None:
+    kubectl("label", "--overwrite", "namespace", shop, "swarmproof/faults=allowed")
+    kubectl("rollout", "status", "deployment/web", "--timeout=60s", namespace=shop)
+    apply(service("sticky", "web", sessionAffinity="ClientIP"), shop)
+    write_plan(tmp_path, target=f'{in_shop}\nworkloads = ["web"]', host="http://{sticky:80}", seconds=7)
+    done = run(tmp_path, "--host", f"http://{cluster_ip(shop, 'db')}")
+    assert (done.returncode, "public_hosts" in done.stderr) == (3, True)
+
+    pods = [one for one in pods_of(shop, "web") if "deletionTimestamp" not in one["metadata"]]
+    names = sorted(one["metadata"]["name"] for one in pods)
+    urlopen(f"http://{cluster_ip(shop, 'sticky')}/earlier", timeout=5).close()
+    (idle,) = (place for place, name in enumerate(names, 1) if "/earlier" not in kubectl("logs", name, namespace=shop))
+    done = run(tmp_path, "--fault", f"term web{idle} @1s")
+    logs = {number: (tmp_path / f"runs/latest/nodes/web{number}/log").read_text() for number in (1, 2)}
+    assert ("GET / " in logs[idle], "GET / " in logs[3 - idle]) == (False, True)
+    assert not any(word in logs[3 - idle] for word in ("/earlier", "started with"))
+    assert (done.returncode, checks_of(tmp_path)["targets"]["verdict"]) == (2, "unknown")
+    assert "ClientIP" in done.stderr

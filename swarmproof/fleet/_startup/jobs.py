@@ -29,12 +29,14 @@ class PlanContext(NamedTuple):
     has_end: bool
     #: For each target's port, the port of the proxy in front of it.
     links: Mapping[int, int]
+    #: Whether the host must be one that the supervisor has checked.
+    is_host_fixed: bool = False
 
     @classmethod
     def from_json(cls, fields: Sequence[Any]) -> "PlanContext":
         """Restore a context from its JSON form, in which the ports of `links` have become strings."""
-        addresses, has_end, links = fields
-        return cls(addresses, has_end, {int(port): link for port, link in dict(links).items()})
+        addresses, has_end, links, is_host_fixed = fields
+        return cls(addresses, has_end, {int(port): link for port, link in dict(links).items()}, is_host_fixed)
 
 
 @dataclass(frozen=True)

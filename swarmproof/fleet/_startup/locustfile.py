@@ -32,6 +32,14 @@ def apply_plan(
 ) -> None:
     """Set the hosts of this process's user classes, and `say` what changed; `refuse` what cannot run."""
     worker = isinstance(environment.runner, WorkerRunner)
+    environment._is_host_fixed = context.is_host_fixed  # for the web UI
+    if (
+        context.is_host_fixed
+        and context.addresses
+        and not worker
+        and environment.host not in (None, "", *context.addresses)
+    ):
+        refuse("Locust's own settings name a host, which may not lead to the target; set it in [load] or with --host")
     try:
         point_at_targets(environment, context.addresses, context.links, (lambda line: None) if worker else say)
     except UnknownPort as error:

@@ -122,11 +122,13 @@ def attach(environment: Any, live: Live) -> None:
 
 
 def _unused_host(environment: Any) -> str:
-    """Refuses a host in the start form that no user would load: the verdict would be about other servers."""
+    """Refuses a host in the start form that is unused or unchecked: the verdict would be about other servers."""
     is_changed = request.form.get("host", "") not in ("", environment.host)
     is_unused = all(getattr(user, "host_option", "") for user in environment.user_classes)
     if is_changed and is_unused and is_planned(environment.parsed_options):
         return "Host is not used here: the servers under test are chosen when the command starts. Leave it as it was."
+    if is_changed and getattr(environment, "_is_host_fixed", False):
+        return "Host cannot be changed here: it is checked against the target when the command starts. Use --host."
     return ""
 
 

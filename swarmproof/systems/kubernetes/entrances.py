@@ -90,14 +90,11 @@ class Entrances:
         return list(dict.fromkeys(found + pods))
 
     def why_missed_by(self, host: str | None) -> str:
-        """`host`: the plan's, which has no reference. Return "" if it may lead to the namespace."""
+        """`host`: that of the load, which has no reference. Return "" if it may lead to the namespace."""
         definition = self._definition
-        if definition.used_ports:  # `[load] env` has the address
-            return ""
         if host is None:
-            return (
-                "" if definition.ingress else f"[load] needs a host that leads to {definition.where}; {_USE_REFERENCE}"
-            )
+            has_address = definition.ingress or definition.used_ports  # as the default, or in `[load] env`
+            return "" if has_address else f"[load] needs a host that leads to {definition.where}; {_USE_REFERENCE}"
         if definition.is_fresh:
             return f"the host {redact(host)} cannot lead to the run's fresh namespace; {_USE_REFERENCE}"
         for name, port in (
