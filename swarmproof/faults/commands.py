@@ -47,18 +47,21 @@ class Commands:
         self.folder = folder
         self._directory = directory
 
-    def run(self, name: str, text: str, give_up: Callable[[], bool], *, leaves: bool = False) -> None:
-        """To its end. Errors: CommandFailed. `leaves`: what it has started in the background stays."""
-        process = self._started(name, ["sh", "-c", text], leaves=leaves)
+    def run(self, name: str, text: str, give_up: Callable[[], bool], *, leaves: bool = False, script: str = "") -> None:
+        """To its end. Errors: CommandFailed. `leaves`: what it has started in the background stays.
+
+        `script` is the text with its references replaced. It may hold secrets, so messages quote `text`.
+        """
+        process = self._started(name, ["sh", "-c", script or text], leaves=leaves)
         _wait(process, text, lambda: process.wait_for_exit(LOOK_AGAIN_S), give_up)
         _check(text, process, process.exit_code)
 
-    def begin(self, name: str, text: str, give_up: Callable[[], bool]) -> ChildProcess:
+    def begin(self, name: str, text: str, give_up: Callable[[], bool], *, script: str = "") -> ChildProcess:
         """To its end, and give the shell that keeps what it left in the background. Errors: CommandFailed."""
         status = self._directory / name / "status"
         status.parent.mkdir(parents=True, exist_ok=True)
         status.unlink(missing_ok=True)
-        process = self._started(name, ["sh", "-c", _AND_STAY, "sh", text, str(status.absolute())])
+        process = self._started(name, ["sh", "-c", _AND_STAY, "sh", script or text, str(status.absolute())])
         try:
             _wait(process, text, lambda: _has_ended(status) or process.wait_for_exit(0), give_up)
             if not _has_ended(status):
@@ -116,17 +119,20 @@ class UserCommand(Fault):
         if heal is not None:
             commands.guard.run_when_killed(heal, commands.folder)
         injection.memory["began"] = time.monotonic()
-        injection.memory["left"] = commands.begin(name, texts["command"], injection.is_abandoned)
+        injection.memory["left"] = commands.begin(
+            name, injection.options["command"], injection.is_abandoned, script=texts["command"]
+        )
 
     def evidence(self, injection: Injection) -> Sequence[str | None]:
-        check = injection.memory["texts"].get("check")
+        check = injection.options.get("check")
         if check is None:
             injection.memory["unseen_effect"] = True
             return ["effect not verified: the fault has no check"]
         if time.monotonic() < injection.memory.get("check_at", 0.0):
             return [None]
         try:
-            _commands(injection).run(f"fault-{injection.owner}-check", check, injection.is_abandoned)
+            script = injection.memory["texts"]["check"]
+            _commands(injection).run(f"fault-{injection.owner}-check", check, injection.is_abandoned, script=script)
         except CommandFailed as error:
             injection.memory["check_at"], injection.memory["unseen"] = time.monotonic() + CHECK_AGAIN_S, str(error)
             return [None]
@@ -165,11 +171,11 @@ class UserCommand(Fault):
             injection.figures[_QUIET_UNTIL_S] = _elapsed_s(injection)
         if "heal" not in injection.options or not injection.memory.get("began"):
             return ""
-        commands, heal = _commands(injection), injection.memory["texts"]["heal"]
+        commands, heal, script = _commands(injection), injection.options["heal"], injection.memory["texts"]["heal"]
         try:
-            commands.run(f"fault-{injection.owner}-heal", heal, lambda: False, leaves=True)
+            commands.run(f"fault-{injection.owner}-heal", heal, lambda: False, leaves=True, script=script)
         finally:
-            commands.guard.run_when_killed(heal, commands.folder, wanted=False)
+            commands.guard.run_when_killed(script, commands.folder, wanted=False)
         return f"; healed by `{heal}`"
 
     def healed(self, members: Sequence[Member]) -> str:

@@ -14,7 +14,7 @@ from typing import Any, Final
 from swarmproof.plan._literal_braces import is_for_program, protect_script_variables
 from swarmproof.plan.errors import Place, PlacedError, PlanError
 from swarmproof.redaction import redact_data, remember
-from swarmproof.targets._shell import SHELL_PART
+from swarmproof.targets._shell import mark_variable, quote_variables
 from swarmproof.targets.command_lines import split_commands
 
 _REFERENCE: Final = re.compile(
@@ -61,9 +61,9 @@ class _Expansion:
             return value
         match place:
             case ("fault", _, "command" | "check" | "heal") if not is_command_line:
-                return SHELL_PART.sub(lambda part: self._for_shell(part[0], place), value)
+                return self._for_shell(value, place)
             case ("target", _, "leader") if not value.startswith("log:"):
-                return SHELL_PART.sub(lambda part: self._for_shell(part[0], place), value)
+                return self._for_shell(value, place)
             case _ if is_command_line:  # split first: a value with spaces or quotes stays one argument
                 try:
                     return self.expand(shlex.split(value), place)
@@ -96,16 +96,20 @@ class _Expansion:
                 return protected
         return command
 
-    def _for_shell(self, part: str, place: Place) -> str:
+    def _for_shell(self, script: str, place: Place) -> str:
         """The shell reads the variable itself, so its value is neither recorded nor taken for shell syntax."""
-        before, after = {'"': ("", ""), "'": ("'\"", "\"'")}.get(part[0], ('"', '"'))
 
-        def reference(found: re.Match[str]) -> str:
+        def mark(found: re.Match[str]) -> str:
             if found["literal"] or self._value(found, place) is None:
                 return found["literal"] or found[0]
-            return f"{before}${{{found['name']}}}{after}"
+            return mark_variable(found["name"])
 
-        return _REFERENCE.sub(reference, part)
+        if "\0" in script:
+            raise self._error(place, "", f"{place[-1]} contains a NUL character")
+        try:
+            return quote_variables(_REFERENCE.sub(mark, script))
+        except ValueError as error:
+            raise self._error(place, "{env.", f"cannot replace the variables in {place[-1]}: {error}") from error
 
     def _value(self, found: re.Match[str], place: Place) -> str | None:
         """None if the braces are passed on as they are."""
