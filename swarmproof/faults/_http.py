@@ -8,6 +8,7 @@ from swarmproof.faults.fault import Injection, NoEffect
 from swarmproof.network.links import LinkControl
 from swarmproof.network.proxy.toxics._http import HttpCounts, HttpRule
 from swarmproof.records import faults as records
+from swarmproof.redaction import redact
 
 _KEY: Final = "http"
 
@@ -56,7 +57,7 @@ class HttpEffect:
 
     def end(self) -> str:
         """Remove the rule, and return the totals. Errors: TargetError."""
-        return f"; in total it {self._read(ends=True).describe(self.rule.kind)}"
+        return redact(f"; in total it {self._read(ends=True).describe(self.rule.kind)}")
 
     def wait_for_retries(self) -> None:
         """A client that obeys Retry-After stays away for that long, which must not count against its recovery."""
@@ -69,6 +70,7 @@ class HttpEffect:
             records._HTTP_STATUS: self.rule.status,
             records._HTTP_ANSWERED: counts.answered,
             records._HTTP_REPLACED: counts.replaced,
+            records._HTTP_UNSAFE: counts.unsafe,
             records._HTTP_PASSED: counts.passed,
             records._HTTP_UNPARSED_BYTES: sum(counts.unparsed.values()),
         }

@@ -20,3 +20,7 @@ class Reachability(NamedTuple):
     failed: int = 0
     error: str = ""
     has_last_failed: bool = False
+    #: The HTTP requests passed to the service, its replies, and the latest reason for a missing one.
+    asked: int = 0
+    answered: int = 0
+    why_unanswered: str = ""

@@ -14,6 +14,7 @@ from typing import Any, Final
 from swarmproof.plan._literal_braces import is_for_program, protect_script_variables
 from swarmproof.plan.errors import Place, PlacedError, PlanError
 from swarmproof.redaction import redact_data, remember
+from swarmproof.redaction._urls import remember_url_path, remember_url_tokens
 from swarmproof.targets._shell import mark_variable, quote_variables
 from swarmproof.targets.command_lines import split_commands
 
@@ -74,7 +75,10 @@ class _Expansion:
             replacement = found["literal"] or self._value(found, place)
             return found[0] if replacement is None else replacement
 
-        return _REFERENCE.sub(replace, value)
+        expanded = _REFERENCE.sub(replace, value)
+        if place[::2] == ("target", "url") and len(place) == 3 and self._at(place[:2]).get("kind") == "external":
+            remember_url_path(expanded)
+        return expanded
 
     def _is_command_line(self, place: Place) -> bool:
         """Whether it is the command of a target, or of its new version. No shell runs those."""
@@ -120,6 +124,8 @@ class _Expansion:
         variable = {name: os.environ[name]}
         # A title is meant to be shown, even with a commit id, which looks like a token.
         remember(variable if place == ("title",) else {"env": variable})
+        if place != ("title",):
+            remember_url_tokens(variable[name])
         if self._set_for_program(name, place) not in (None, variable[name]):
             advice = f"write {{{found[0]}}} if the program reads it"
             self._warn(place, found[0], f"{found[0]} is taken from your environment, not the target's `env`; {advice}")

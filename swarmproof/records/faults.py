@@ -14,6 +14,7 @@ from swarmproof.redaction import redact_data
 _HTTP_STATUS: Final = "http_status"
 _HTTP_ANSWERED: Final = "http_answered"
 _HTTP_REPLACED: Final = "http_replaced"
+_HTTP_UNSAFE: Final = "http_unsafe"
 _HTTP_PASSED: Final = "http_passed"
 _HTTP_UNPARSED_BYTES: Final = "http_unparsed_bytes"
 # The figures of a lasting `command` fault: between these seconds after its request, none of its processes ran.

@@ -261,6 +261,10 @@ class ServiceWatch:
             if found.has_last_failed:
                 text = f"the external target {target.name} could not be reached: {found.error}; {count}"
                 self._failures.append(Observation(FAILED_HARNESS, target.name, text))
+            elif found.asked and not found.answered:
+                cause = found.why_unanswered or found.error or "it stayed silent"
+                text = f"the external target {target.name} answered none of its requests ({found.asked}): {cause}"
+                self._failures.append(Observation(FAILED_HARNESS, target.name, text))
             elif found.failed:
                 self._not_checked.append(f"an outage of the external target {target.name}: {count} ({found.error})")
 

@@ -18,7 +18,7 @@ from swarmproof.judge.verdict import NOT_APPLICABLE, UNKNOWN, VALID, Check, Exam
 from swarmproof.outages.affected import Clients
 from swarmproof.records._observations import Observation
 from swarmproof.records._service_kinds import FAILED_HEAL
-from swarmproof.records.faults import _HTTP_UNPARSED_BYTES, FaultRecord
+from swarmproof.records.faults import _HTTP_REPLACED, _HTTP_UNPARSED_BYTES, _HTTP_UNSAFE, FaultRecord
 from swarmproof.records.ledgers import LEDGER
 
 NAME = "faults"
@@ -74,6 +74,8 @@ def check(case: Case) -> Check:
             unhealed += [] if deploy else [Observation(FAILED_HEAL, fault.chosen or fault.target, text)]
         if fault.took_effect and (unparsed := fault.figures.get(_HTTP_UNPARSED_BYTES)):
             skipped += (f"{plural(int(unparsed), 'byte')} that passed {_title(case, fault)}: they were not HTTP/1",)
+        if fault.figures.get(_HTTP_REPLACED) and fault.figures.get(_HTTP_UNSAFE) == 0:
+            skipped += (f"idempotency under {_title(case, fault)}: it replaced only replies to GET, HEAD or OPTIONS",)
         if age_ms := detail.get("newest_write_age_ms"):
             age = lasting(age_ms * 1_000_000)
             skipped += (f"the loss of writes younger than {age} in {_title(case, fault)}: the users sent none",)

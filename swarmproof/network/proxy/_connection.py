@@ -85,6 +85,7 @@ class Connection:
         if self.http is not None and stream is self.up:
             self._pass_http(self.http.client_ended())
         elif self.http is not None:
+            self._note_end_of_server(None)
             self.http.server_ended()
         stream.end_here()
         self._pass_http()
@@ -110,8 +111,10 @@ class Connection:
             self._close(sock, reset=reset)
         self.client = self.server = None
 
-    def broken(self, source: socket.socket | None) -> None:
+    def broken(self, source: socket.socket | None, error: OSError | None = None) -> None:
         """One side is gone without a goodbye. A link that swallows does not tell the other one."""
+        if source is not None and source is self.server:
+            self._note_end_of_server(error)
         if "swallow" not in (self.link.up.mode, self.link.down.mode):
             self.end(reset=True)
             return
@@ -143,6 +146,10 @@ class Connection:
             mask = (READ if down.wants_to_read() else 0) | (WRITE if up.backlog else 0)
             self.loop.watch(self.server, mask if self.connected else WRITE, self._server_ready)
 
+    def _note_end_of_server(self, error: OSError | None) -> None:
+        if self.link.remote is not None and not self.up.done:  # otherwise the client gave up first
+            self.link.remote.note_end(error)
+
     def _has_unread_replies(self) -> bool:
         """A client that does not read would otherwise make the link's own replies pile up."""
         if self.http is None:
@@ -158,7 +165,8 @@ class Connection:
             self.loop.call_at(time.monotonic() + _REPLACED_WITHIN_S, call)
 
         outside = self.link.remote.outside if self.link.remote else Outside()
-        return HttpSession(later, host=outside.http_host, prefix=outside.prefix, rules=self.link.rules)
+        answers = self.link.remote.answers if self.link.remote and outside.http_host else None
+        return HttpSession(later, host=outside.http_host, prefix=outside.prefix, rules=self.link.rules, answers=answers)
 
     def _pass_http(self, requests: bytes = b"") -> None:
         """Send these bytes to the server and the session's replies to the client, through the other toxics."""

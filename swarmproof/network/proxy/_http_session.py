@@ -13,8 +13,9 @@ from http import HTTPStatus
 from typing import Final
 
 from swarmproof.network.proxy import _http_framing as framing
+from swarmproof.network.proxy._answers import Answers
 from swarmproof.network.proxy._http_framing import Body, Head, Request, Unparsable
-from swarmproof.network.proxy.toxics._http import STATUS, ActiveRule, HttpRule
+from swarmproof.network.proxy.toxics._http import STATUS, ActiveRule, HttpRule, route_of
 
 #: With so many requests awaiting their replies, or so many bytes of injected replies, the client is not read.
 MAX_PIPELINED: Final = 4096
@@ -31,13 +32,14 @@ class _Exchange:
     rule: ActiveRule | None = None
     is_local: bool = False
     owes_continue: bool = False
+    route: str = ""
 
 
 class HttpSession:
     """Feed it both directions. `from_client` returns the bytes for the server; `take_replies` has those for the client.
 
     `later` calls a function when a reply that is being replaced has had enough time to end. `host` replaces the `Host`
-    of each request, and `prefix` is the path of the service's URL.
+    of each request, and `prefix` is the path of the service's URL. `answers` counts for an external service.
     """
 
     def __init__(
@@ -47,9 +49,10 @@ class HttpSession:
         host: str = "",
         prefix: str = "",
         rules: Sequence[ActiveRule] = (),
+        answers: Answers | None = None,
     ) -> None:
         self._later, self._host, self._prefix = later, host, prefix
-        self._rules = rules
+        self._rules, self._answers = rules, answers
         #: The link has sent its last reply, and the connection is to be closed.
         self.is_closing = False
         self._exchanges: deque[_Exchange] = deque()
@@ -66,7 +69,7 @@ class HttpSession:
         self._response: framing.Response | None = None
         #: Set while the service's reply is being discarded.
         self._replacement: HttpRule | None = None
-        self._is_timed = False
+        self._is_timed = self._may_be_refusal = False
 
     @property
     def is_transparent(self) -> bool:
@@ -164,12 +167,15 @@ class HttpSession:
             return end
         rule = self._select(request) if self._holds_head else None
         is_local = rule is not None and rule.rule.kind == STATUS
+        route = route_of(request.method, request.path, self._prefix) if rule is not None else ""
         request = request._replace(target="")  # it may be long, and thousands of requests may be waiting
-        self._last = _Exchange(request, rule, is_local, is_local and request.expects_continue)
+        self._last = _Exchange(request, rule, is_local, is_local and request.expects_continue, route)
         self._exchanges.append(self._last)
         whole = head.take()
+        if self._answers is not None and not is_local:
+            self._answers.note_request()
         if rule is not None and is_local:
-            rule.note_action()
+            rule.note_action(route)
         elif self._holds_head:
             passed.append(framing.with_host(whole, self._host) if self._host else whole)
         return end
@@ -208,6 +214,8 @@ class HttpSession:
             try:
                 start = self._read_response(data, start)
             except Unparsable as error:
+                if self._answers is not None and self._exchanges:
+                    self._answers.problem = "its reply was not HTTP/1; check the scheme and port of `url`"
                 self._give_up_responses(self._unparsed_requests or str(error))
         if self._replacement is not None and not self._is_timed:
             self._is_timed, response = True, self._response
@@ -229,6 +237,8 @@ class HttpSession:
             end = self._read_response_head(data, start)
         else:
             end = self._response.body.skip(data, start)
+            if self._may_be_refusal and self._answers is not None and self._answers.is_refusal(data[start:end]):
+                self._may_be_refusal = False
             if self._replacement is None:
                 self._replies += data[start:end]
         if self._response is not None and self._response.body.is_complete:
@@ -253,9 +263,11 @@ class HttpSession:
             return end
         whole = head.take()
         if response.status >= 200 or response.switches:
-            self._response = response
+            self._response, self._may_be_refusal = response, response.status == 400
+            if self._answers is not None:
+                self._answers.note_reply()
             if exchange.rule is not None and exchange.rule.is_active:
-                exchange.rule.note_action()
+                exchange.rule.note_action(exchange.route)
                 self._replacement, self._is_timed = exchange.rule.rule, False
         if exchange.rule is not None and self._replacement is None:
             self._replies += whole

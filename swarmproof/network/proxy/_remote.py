@@ -13,6 +13,7 @@ from collections.abc import Callable
 from typing import Any, Final
 
 from swarmproof.network._outside import Outside, Reachability
+from swarmproof.network.proxy._answers import Answers
 from swarmproof.network.proxy.loop import READ, WRITE, Loop
 
 #: A hosted service's addresses change. If a later lookup fails, the earlier ones are kept.
@@ -47,7 +48,8 @@ class Remote:
 
     def __init__(self, loop: Loop, address: tuple[str, int], outside: Outside) -> None:
         self.loop, self.address, self.outside = loop, address, outside
-        self.reachability = Reachability()
+        self.answers = Answers()
+        self._connections = Reachability()
         self.context = ssl.create_default_context(cafile=outside.ca_file or None) if outside.uses_tls else None
         if self.context is not None:
             self.context.sslsocket_class = _TlsSocket
@@ -56,6 +58,21 @@ class Remote:
         self._valid_until_s = 0.0
         self._is_looking_up = False
         self._waiting: set[Dial] = set()
+
+    @property
+    def reachability(self) -> Reachability:
+        answers = self.answers
+        return self._connections._replace(
+            asked=answers.asked, answered=answers.answered, why_unanswered=answers.problem
+        )
+
+    def note_end(self, error: OSError | None) -> None:
+        """The service has ended a connection. With TLS 1.3, a missing client certificate shows only here."""
+        if isinstance(error, ssl.SSLError) and error.reason and "ALERT" in error.reason:
+            self.answers.problem = f"it ended TLS ({error.reason.lower().replace('_', ' ')})"
+        elif not self.answers.problem:
+            hint = "a client certificate" if self.outside.uses_tls else "TLS (https://)"
+            self.answers.problem = f"it closed the connection, and may require {hint}"
 
     def look_up(self, dial: "Dial") -> None:
         """Give it the addresses as soon as there are any."""
@@ -75,11 +92,11 @@ class Remote:
 
     def note(self, error: str) -> None:
         """Record the result of one connection attempt; `error` is empty for a success."""
-        before = self.reachability
+        before = self._connections
         if error and error != before.error:
             print(f"cannot reach {self.address[0]}:{self.address[1]}: {error}", flush=True)
         failed = before.failed + bool(error)
-        self.reachability = Reachability(before.attempts + 1, failed, error or before.error, bool(error))
+        self._connections = Reachability(before.attempts + 1, failed, error or before.error, bool(error))
 
     def _resolve(self) -> None:
         found: list[_Address] = []

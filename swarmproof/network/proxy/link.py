@@ -71,6 +71,8 @@ class Link:
             ends = {toxic.kind: TOXICS[toxic.kind].ends_after(toxic) for toxic in mine}
             flow.toxics = tuple(toxic for toxic in mine if modes[toxic.kind] == "carry" and ends[toxic.kind] is None)
             self._end_after = next((end for end in ends.values() if end is not None), self._end_after)
+        if self.remote is not None:
+            self.remote.answers.is_cut = self._end_after is not None or bool(self.up.silent or self.down.silent)
         if self.up.mode != "carry":
             self._listener.open()  # a link that loses or holds everything does not tell that nobody is there
         for connection in list(self.connections):

@@ -126,8 +126,8 @@ class Stream:
             count = source.recv_into(_BUFFER)
         except BlockingIOError:
             return
-        except OSError:
-            self.connection.broken(source)
+        except OSError as error:
+            self.connection.broken(source, error)
             return
         if not count:
             self._end_of_source()

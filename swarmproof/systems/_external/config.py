@@ -8,6 +8,7 @@ from typing import Literal, Self
 from pydantic import field_validator, model_validator
 
 from swarmproof.network.links import CLIENTS
+from swarmproof.redaction._urls import remember_url_tokens
 from swarmproof.stores.systems import _HTTP, _NOT_HTTP
 from swarmproof.systems._external.target import ExternalTarget
 from swarmproof.systems._external.url import parse_url
@@ -30,6 +31,7 @@ class ExternalTable(TargetTableBase):
     @classmethod
     def _is_url(cls, url: str) -> str:
         parse_url(url)
+        remember_url_tokens(url)
         return url
 
     @model_validator(mode="after")

@@ -5,6 +5,7 @@ from collections.abc import Mapping, Sequence
 from swarmproof.network._outside import Outside, Reachability
 from swarmproof.network.links import CLIENTS, LinkControl, LinkPlan, link_name
 from swarmproof.redaction import redact, remember
+from swarmproof.redaction._urls import remember_url_path
 from swarmproof.runtime.errors import TargetError
 from swarmproof.runtime.node import NodeSpec
 from swarmproof.runtime.ports import free_ports
@@ -29,7 +30,7 @@ class _LinkEnd(Member):
 
 
 class ExternalTarget(Target):
-    """`address` is that of its link, without the login. `port` is where the link listens; a free one by default."""
+    """`address` is its link's, without login and path. `port` is where the link listens; a free one by default."""
 
     kind = "external"
     _members = ()
@@ -41,9 +42,11 @@ class ExternalTarget(Target):
         self._end = _LinkEnd(name, context)
         self._port = port or free_ports(1)[0]
         self._outside = Outside(url.uses_tls, ca_file, url.http_host, url.parts.path.rstrip("/"))
-        public = url._replace(parts=url.parts._replace(netloc="", query="", fragment=""))
+        public = url._replace(parts=url.parts._replace(netloc="", path="", query="", fragment=""))
         self.address = public.through(LOOPBACK, self._port)
         remember({"url": url.parts.geturl()})
+        if url.is_http:  # elsewhere the path is the name of a database
+            remember_url_path(url.through(LOOPBACK, self._port))
 
     @property
     def _selectable(self) -> Sequence[Member]:
@@ -60,9 +63,15 @@ class ExternalTarget(Target):
         return [MemberRow(self.name, self.kind, self.address, None, "external")]
 
     def _ready_line(self) -> str:
-        return redact(f"{self.name} is external: {self.address} leads to {self._url.without_login}")
+        return redact(f"{self.name} is external: {self.address} leads to {self._url.origin}")
 
     def _reachability(self) -> Reachability:
         links = self._control._reachability(self.name)
         worst = max(links, key=lambda one: (one.has_last_failed, one.failed))
-        return worst._replace(attempts=sum(one.attempts for one in links), failed=sum(one.failed for one in links))
+        return worst._replace(
+            attempts=sum(one.attempts for one in links),
+            failed=sum(one.failed for one in links),
+            asked=sum(one.asked for one in links),
+            answered=sum(one.answered for one in links),
+            why_unanswered=next((one.why_unanswered for one in links if one.why_unanswered), ""),
+        )

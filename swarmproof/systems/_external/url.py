@@ -38,9 +38,9 @@ class ServiceUrl(NamedTuple):
         return host if self.port == _WEB[self.parts.scheme][0] else f"{host}:{self.port}"
 
     @property
-    def without_login(self) -> str:
-        """Also without the query, where some services take a key."""
-        return self.parts._replace(netloc=self.parts.netloc.rpartition("@")[2], query="", fragment="").geturl()
+    def origin(self) -> str:
+        """Without the login, path and query, each of which may hold a key."""
+        return self.parts._replace(netloc=self.parts.netloc.rpartition("@")[2], path="", query="", fragment="").geturl()
 
     def through(self, host: str, port: int) -> str:
         """The URL for clients of a link at this address. It keeps the login, the path and the query."""

@@ -30,6 +30,13 @@ _ABOUT_DATA: Final = (401, 403, 404, 409, 410, 412)
 _MAX_RETRY_AFTER_S: Final = 86_400
 #: More would make the pattern slow on long paths.
 _MAX_WILDCARDS: Final = 8
+#: A fault names so many of the methods and paths that it hit, each with so many segments.
+_MAX_ROUTES: Final = 6
+_MAX_SEGMENTS: Final = 6
+_MAX_METHOD_CHARS: Final = 16
+#: Any other segment may be an id or a secret.
+_PLAIN_SEGMENT: Final = re.compile(r"(?=.{0,24}$)(?:[A-Z]?[a-z]{2,}|[_.-])*+|v\d{1,2}")
+_SAFE_METHODS: Final = ("GET", "HEAD", "OPTIONS")
 _NAME: Final = re.compile(r"\s*((?:up|down|both):)?([\w-]*)", re.IGNORECASE)
 
 
@@ -138,6 +145,15 @@ _READERS: Final[Mapping[str, Callable[[str], object]]] = {
 }
 
 
+def route_of(method: str, path: str, prefix: str = "") -> str:
+    """Such as `POST /charges/*/refund`. It leaves out the `prefix` of the service's URL, which may be a secret."""
+    if prefix and f"{path}/".startswith(f"{prefix}/"):
+        path = path[len(prefix) :]
+    segments = path.removeprefix("/").split("/", _MAX_SEGMENTS)
+    shown = [one if _PLAIN_SEGMENT.fullmatch(one) else "*" for one in segments[:_MAX_SEGMENTS]]
+    return f"{method[:_MAX_METHOD_CHARS]} /{'/'.join(shown)}{'/...' * (len(segments) > _MAX_SEGMENTS)}"
+
+
 class HttpCounts(NamedTuple):
     """What one rule has done. Each request that it saw is in exactly one of the first four numbers."""
 
@@ -153,6 +169,9 @@ class HttpCounts(NamedTuple):
     unparsed: Mapping[str, int]
     #: The time since it last answered or replaced; None if it never has.
     idle_s: float | None
+    #: How often it acted on each of its first routes, and on any request whose method may change something.
+    routes: Mapping[str, int]
+    unsafe: int
 
     def describe(self, kind: str) -> str:
         """Such as `answered 12 requests and passed 30`."""
@@ -160,7 +179,13 @@ class HttpCounts(NamedTuple):
         noun = ("request", "requests") if kind == STATUS else ("reply", "replies")
         text = f"{'answered' if kind == STATUS else 'replaced'} {count} {noun[count != 1]} and passed {self.passed}"
         text += f", while another fault took {self.preempted}" if self.preempted else ""
+        text += f"; it hit {self._describe_routes()}" if count else ""
         return text + (f"; {self.describe_unparsed()}" if self.unparsed else "")
+
+    def _describe_routes(self) -> str:
+        named = [f"{route} ({count})" for route, count in Counter(self.routes).most_common()]
+        others = self.answered + self.replaced - sum(self.routes.values())
+        return ", ".join(named) + (f" and others ({others})" if others else "")
 
     def describe_unparsed(self) -> str:
         return " and ".join(f"{size} bytes of {what}" for what, size in self.unparsed.items()) + " passed unparsed"
@@ -174,6 +199,8 @@ class ActiveRule:
         self.is_active = True
         self.seen = self.acted = self.preempted = self.matched = self.selected = 0
         self.unparsed: Counter[str] = Counter()
+        self._routes: Counter[str] = Counter()
+        self._unsafe = 0
         self._acted_s: float | None = None
         self._rng = random.Random(seed)
         pattern = re.escape(rule.path.rstrip("/")).replace(r"\*", "[^/]+")
@@ -191,9 +218,12 @@ class ActiveRule:
         self.selected += 1
         return True
 
-    def note_action(self) -> None:
+    def note_action(self, route: str) -> None:
         """It has answered a request or replaced a reply."""
         self.acted += 1
+        self._unsafe += route.partition(" ")[0] not in _SAFE_METHODS
+        if route in self._routes or len(self._routes) < _MAX_ROUTES:
+            self._routes[route] += 1
         self._acted_s = time.monotonic()
 
     def counts(self) -> HttpCounts:
@@ -201,4 +231,6 @@ class ActiveRule:
         passed = self.seen - self.acted - self.preempted
         idle_s = None if self._acted_s is None else time.monotonic() - self._acted_s
         selection = self.preempted, self.matched, self.selected
-        return HttpCounts(answered, replaced, passed, *selection, dict(self.unparsed), idle_s)
+        return HttpCounts(
+            answered, replaced, passed, *selection, dict(self.unparsed), idle_s, dict(self._routes), self._unsafe
+        )
