@@ -100,11 +100,11 @@ def test_a_run_needs_an_answer_and_shows_no_path(
     (tmp_path / "locustfile.py").write_text(LOCUSTFILE)
     script = '# don\'t split\necho "$(printf %s {pay.url})" | tee url.txt'
     (tmp_path / "plan.toml").write_text(
-        'load = {locustfile = "locustfile.py", host = "{pay.url}", users = 2, run_time = "5s"}\n'
+        'load = {locustfile = "locustfile.py", host = "{pay.url}", users = 2, run_time = "8s"}\n'
         '[[target]]\nkind = "external"\nname = "pay"\nurl = "{env.HOOK}"\n'
         + (f'ca_file = "{files.ca}"\n' if scheme == "https" else "")
-        + f'[[fault]]\nkind = "link"\ntarget = "pay"\ntoxics = ["{toxic}=503"]\nat = "1s"\nfor = "1s"\n'
-        + f'[[fault]]\nkind = "command"\nat = "2.5s"\ncommand = {json.dumps(script)}\n'
+        + f'[[fault]]\nkind = "link"\ntarget = "pay"\ntoxics = ["{toxic}=503"]\nat = "2s"\nfor = "1s"\n'
+        + f'[[fault]]\nkind = "command"\nat = "0.5s"\ncommand = {json.dumps(script)}\n'
         + "check = 'grep -qxF {pay.url} url.txt'\n"
     )
     seen: list[str] = []
