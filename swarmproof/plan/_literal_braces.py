@@ -29,6 +29,13 @@ def is_script_variable(name: str, text: str) -> bool:
     return bool(re.search(rf"(?<![\w.?&-]){word} *=(?!=|['\"]?\{{{word}\.)|\b(?:as|for|import|lambda) +{word}\b", text))
 
 
+def is_mistaken_in_shell(name: str, field: str, text: str, fields: Mapping[str, Collection[str]]) -> bool:
+    """Whether `{name.field}` in a shell command was meant as a reference, although there is no such target."""
+    braces = re.escape(f"{{{name}.{field}}}")
+    is_value = re.search(rf"(?:=|//|@){braces}|{braces}[/:]", text)
+    return not is_script_variable(name, text) and bool(is_value or _why_doubtful(f"{name}.{field}", text, fields))
+
+
 def doubts(text: str, fields: Mapping[str, Collection[str]]) -> Iterator[tuple[str, str]]:
     """(braces, warning) for those in `text` that may be a mistake. `fields`: those of each target."""
     keys = dict.fromkeys(keys_in(text))

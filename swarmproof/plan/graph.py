@@ -3,7 +3,7 @@
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from graphlib import CycleError, TopologicalSorter
 
-from swarmproof.plan._literal_braces import choices, doubts, is_for_program, is_script_variable
+from swarmproof.plan._literal_braces import choices, doubts, is_for_program, is_mistaken_in_shell, is_script_variable
 from swarmproof.plan.errors import Place, PlacedError
 from swarmproof.targets.references import (
     _ADDRESS_FIELDS,
@@ -57,6 +57,12 @@ class Graph:
                 for braces, warning in doubts(text, self._fields) if is_for_program(table.kind, key, text) else ():
                     yield PlacedError(warning, ("target", number, key), braces)
 
+    def _doubts_in_fault(self, text: str, place: Place) -> Iterator[PlacedError]:
+        """Warnings about what looks like a reference to a missing target, and is passed on."""
+        for one in dict.fromkeys(references_in(text, self._fields)):
+            if one.target not in self._fields and not is_script_variable(one.target, text):
+                yield PlacedError(f"{one} is passed on as written: {self._why_unknown(*one)}", place, str(one))
+
     def references(self, text: str, place: Place, file: str = "") -> list[Reference]:
         """The references in a text from the plan, or from `file`. Raises PlacedError at `place` for a wrong one."""
 
@@ -71,7 +77,8 @@ class Graph:
         if place[0] == "target" and is_for_program([*self._tables.values()][int(place[1])].kind, place[2], text):
             found = [reference for reference in found if self._is_meant(*reference)]
         if place[0] == "fault":
-            found = [one for one in found if one.target in self._fields or not is_script_variable(one.target, text)]
+            known = self._fields
+            found = [one for one in found if one.target in known or is_mistaken_in_shell(*one, text, known)]
         for reference in found:
             if reason := self._why_unknown(*reference):
                 message = f"unknown reference {reference}: {reason} (write {{{reference}}} for the literal text)"

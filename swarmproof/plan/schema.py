@@ -354,8 +354,12 @@ def parse_plan(text: str, where: str, folder: Path | None = None) -> Plan:
     expansion = _Expansion(read_values(text, where, folder), text, where)
     remember(expansion.result)
     plan = check_plan(expansion.result, text, where, folder)
-    doubts = [doubt.located(text, where) for doubt in plan._services.graph._doubts()]
-    plan._warnings = tuple(dict.fromkeys([*expansion.warnings, *doubts]))
+    graph = plan._services.graph
+    doubts = list(graph._doubts())
+    for number, fault in enumerate(plan.fault):
+        for key, template in fault._templates():
+            doubts += graph._doubts_in_fault(template, ("fault", number, key))
+    plan._warnings = tuple(dict.fromkeys([*expansion.warnings, *(doubt.located(text, where) for doubt in doubts)]))
     return plan
 
 

@@ -8,6 +8,7 @@ import ast
 import contextlib
 import inspect
 import sys
+import tomllib
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -34,6 +35,7 @@ from swarmproof.running.run_facts import facts_at_start
 from swarmproof.search.capacity.goal import read_goal
 from swarmproof.targets.base import Context, Target
 from swarmproof.targets.tables import TABLES
+from tests.certificates import make_certificates
 
 pytestmark = pytest.mark.slow
 
@@ -112,6 +114,7 @@ OF_TARGET = {
     "init_within": 7,
     "leader": False,
     "leader_within": 7,
+    "url": "https://127.0.0.1:8",
 }
 #: By the name of the command's parameter.
 OPTIONS = {
@@ -271,16 +274,19 @@ def test_a_key_of_the_evidence_reaches_a_check(key):
 
 
 @pytest.mark.parametrize("kind", [kind for kind in TABLES if kind not in ("compose", "kubernetes")])
-def test_every_key_of_a_target_matters(kind):
-    for key in set(keys_of(TABLES[kind])) - {"kind"}:
+def test_every_key_of_a_target_matters(kind, tmp_path):
+    always = {"links"} if kind == "external" else set()
+    for key in set(keys_of(TABLES[kind])) - {"kind", *always}:
         table: dict[str, Any] = {"kind": kind}
         if kind == "command":
             table["command"] = "sleep {files}" if key == "files" else "sleep {port} {data}"
             table |= {"nodes": 3} if key.startswith(("init", "leader")) else {}
+        if kind == "external":
+            table["url"] = "https://127.0.0.1:7"
         if key == "files":
             table[key] = ["plan.toml"]
         last = {"kind": "envelope", "name": "last"}
-        changed = table | {key: OF_TARGET[key]}
+        changed = table | {key: str(make_certificates(tmp_path).ca) if key == "ca_file" else OF_TARGET[key]}
         is_limited = key in ("clock", "links", "nodes", "ports", "settings")  # by some kinds
         assert_matters({"target": [table, last]}, {"target": [changed, last]}, may_be_refused=is_limited)
 
@@ -312,7 +318,10 @@ def test_an_option_of_a_fault_reaches_its_own_kind_only(kind):
         with contextlib.suppress(ValueError):
             fault = FaultTable.model_validate(fault | {"target": target}) and fault | {"target": target}
     for option in CATALOGUE[kind].accepts:
-        spec = FaultTable.model_validate(fault | {option.name: option.example.strip("'")}).spec()
+        is_table = option.example.startswith("{")
+        value = tomllib.loads(f"table = {option.example}")["table"] if is_table else option.example.strip("'")
+        companion = {"migrate": "true", "command": "true"} if "migrate" in accepted else {}  # some options of a deploy need one
+        spec = FaultTable.model_validate(fault | companion | {option.name: value}).spec()
         assert option.name in dict(spec.options) or option.example == option.default
     for name in {option.name for other in CATALOGUE.values() for option in other.accepts} - accepted:
         with pytest.raises(ValueError, match=name):

@@ -108,7 +108,7 @@ def test_a_faults_shell_gets_literal_braces() -> None:
     checked = plan(f'[[fault]]\nkind = "command"\nat = 1\ncommand = {json.dumps(command)}')
     printed = subprocess.check_output(["sh", "-c", checked.fault[0].command], text=True)
     assert printed.split() == ["{{.Id}}", "{request.url}", "{data}", "{env.X}", "{env.PORT}"]
-    assert len(checked._warnings) == 2
+    assert len(checked._warnings) == 3
 
 
 @pytest.mark.parametrize(
