@@ -2,6 +2,7 @@
 
 import random
 import socket
+import struct
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
@@ -53,3 +54,42 @@ def test_a_connection_that_is_not_read_delays_no_other_and_loses_nothing():
         assert reader.read() == data
         near.close()
         assert one.recv(1) == b""
+
+
+def tcp_pair() -> tuple[socket.socket, socket.socket]:
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        return socket.create_connection(listener.getsockname(), 20), listener.accept()[0]
+
+
+@pytest.mark.parametrize("is_queued", [False, True])
+@pytest.mark.parametrize("end", ["close", "close, then lost pod", "reset", "reset during a write", "lost pod"])
+def test_only_an_orderly_end_arrives_as_one(end, is_queued):
+    near = Tunnel(lambda data: list(far.receive(data)))
+    far = Tunnel(lambda data: list(near.receive(data)))
+    (client, at_gateway), (server, in_pod) = tcp_pair(), tcp_pair()
+    to_client, to_server = near.add(2), far.add(2)
+    delivering = threading.Thread(target=to_client.carry, args=(at_gateway,), daemon=True)
+    threading.Thread(target=to_server.carry, args=(in_pod,), daemon=True).start()
+    with client, server, client.makefile("rb") as reader:
+        if not is_queued:
+            delivering.start()
+        if end == "reset during a write":
+            to_server.accept(Kind.DATA, bytes(8 * WINDOW_BYTES))
+            server.recv(1)
+        server.sendall(b"body")
+        if not is_queued:
+            assert reader.peek() == b"body"
+        if end.startswith("reset"):
+            server.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        if end != "lost pod":
+            server.close()
+            assert to_server.sent_all.wait(20)
+        if end.endswith("lost pod"):
+            near.close()
+        if is_queued:
+            delivering.start()
+        if end.startswith("close"):
+            assert reader.read() == b"body"
+        else:
+            with pytest.raises(ConnectionResetError):
+                reader.read()

@@ -11,6 +11,7 @@ from typing import Any, Final
 
 import gevent
 
+from swarmproof.fleet._final_reads._tls_resets import raising_tls_resets
 from swarmproof.fleet._recording.background_errors import background_errors
 from swarmproof.fleet._startup.launch import is_planned
 from swarmproof.records._read_protocol import APPLICATION, DONE, READY, ReadStatus, release_file, task_file
@@ -87,7 +88,8 @@ class FinalReadPhase:
         self.load_has_ended, self._status.stage = True, READY
         heartbeat = gevent.spawn(self._beat)
         try:
-            self._attempt(self._take_steps)
+            with raising_tls_resets():
+                self._attempt(self._take_steps)
         finally:
             heartbeat.kill()
             self._status.stage, self._status.pending = DONE, []

@@ -6,10 +6,13 @@ whose reader is slow cannot delay the heartbeats of the others.
 The supervisor sends this module to the pod, so it may import only the standard library.
 """
 
+import fcntl
 import queue
 import socket
 import struct
+import termios
 import threading
+import time
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from enum import IntEnum
@@ -23,6 +26,9 @@ PIECE_BYTES: Final = 64 * 1024
 WINDOW_BYTES: Final = 2 << 20
 #: Control messages are the largest frames. A longer one means that something else has written into the stream.
 MAX_FRAME_BYTES: Final = 4 << 20
+#: How long a reset waits for the data before it.
+_FLUSH_WITHIN_S: Final = 5.0
+_FLUSH_POLL_S: Final = 0.01
 
 _HEAD: Final = struct.Struct("!BII")
 _COUNT: Final = struct.Struct("!I")
@@ -34,7 +40,7 @@ class Kind(IntEnum):
     DATA = 2
     ACKNOWLEDGE = 3
     END = 4  # the sender has no more data for this connection
-    RESET = 5  # nor does it accept any
+    RESET = 5  # it has failed: the sender accepts no data, and its own is incomplete unless END came first
     HEARTBEAT = 6
     # From the supervisor.
     ARCHIVE = 7  # a piece of the files
@@ -87,7 +93,7 @@ class Tunnel:
         self._connections.pop(number, None)
 
     def close(self) -> None:
-        """End all connections, after the data that has arrived for them."""
+        """Reset all connections, after the data that has arrived for them."""
         for connection in list(self._connections.values()):
             connection.abandon()
 
@@ -97,10 +103,12 @@ class Connection:
 
     def __init__(self, tunnel: Tunnel, number: int) -> None:
         self._tunnel, self._number = tunnel, number
-        self._incoming: queue.SimpleQueue[bytes] = queue.SimpleQueue()  # bounded by the other end's window
+        #: Data, then b"" for an orderly end or None for a reset. The other end's window bounds it.
+        self._incoming: queue.SimpleQueue[bytes | None] = queue.SimpleQueue()
+        self._delivering = threading.Lock()
         self._window = threading.Condition()
         self._unacknowledged_bytes = 0
-        self._is_abandoned = False
+        self._is_abandoned = self._is_broken = False
         self._local: socket.socket | None = None
         #: Set when all that the local socket has sent is in the tunnel.
         self.sent_all = threading.Event()
@@ -119,7 +127,7 @@ class Connection:
         with self._window:
             self._is_abandoned = True
             self._window.notify()
-        self._incoming.put(b"")
+        self._incoming.put(None)
         if self._local is not None:
             with suppress(OSError):
                 self._local.shutdown(socket.SHUT_RD)  # wakes `_send`
@@ -130,10 +138,15 @@ class Connection:
         self._tunnel.remove(self._number)
 
     def carry(self, local: socket.socket) -> None:
-        """Copy between `local` and the tunnel until both directions have ended, and close `local`."""
+        """Copy between `local` and the tunnel until both directions have ended, and close `local`.
+
+        Its peer sees an orderly end only if the other side has sent one. Otherwise it gets a reset, even if this
+        process is killed: a response that ends with its connection would look complete.
+        """
         self._local = local
         with local:
             local.settimeout(None)
+            _reset_on_close(local, True)
             with suppress(OSError):
                 local.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             delivering = threading.Thread(target=self._deliver, args=(local,), daemon=True)
@@ -143,27 +156,61 @@ class Connection:
         self._tunnel.remove(self._number)
 
     def _send(self, local: socket.socket) -> None:
+        is_complete = False
         with suppress(OSError):
             while not self._is_abandoned and (data := local.recv(PIECE_BYTES)):
                 with self._window:
                     self._window.wait_for(lambda: self._unacknowledged_bytes < WINDOW_BYTES or self._is_abandoned)
                     self._unacknowledged_bytes += len(data)
                 self._tunnel.send(Kind.DATA, data, self._number)
-        self._tunnel.send(Kind.END, number=self._number)
+            is_complete = not self._is_abandoned and not self._has_write_failed(local)
+        self._tunnel.send(Kind.END if is_complete else Kind.RESET, number=self._number)
         self.sent_all.set()
+        if not is_complete:
+            self.abandon()
+
+    def _has_write_failed(self, local: socket.socket) -> bool:
+        """The kernel reports a reset only once. If a write gets it, reads see an orderly end."""
+        with suppress(OSError):
+            local.getpeername()
+            return False
+        with self._delivering:  # no write blocks on a socket that is disconnected
+            return self._is_broken
 
     def _deliver(self, local: socket.socket) -> None:
         delivered_bytes = 0
         while data := self._incoming.get():
-            try:
-                local.sendall(data)
-            except OSError:
+            with self._delivering:
+                try:
+                    local.sendall(data)
+                except OSError:
+                    self._is_broken = True
+            if self._is_broken:
+                self.sent_all.wait(_FLUSH_WITHIN_S)
                 self._tunnel.send(Kind.RESET, number=self._number)
                 self.abandon()
-                break
+                return
             delivered_bytes += len(data)
             if delivered_bytes >= WINDOW_BYTES // 4:
                 self._tunnel.send(Kind.ACKNOWLEDGE, _COUNT.pack(delivered_bytes), self._number)
                 delivered_bytes = 0
+        if data is None:
+            _flush(local)
+            return
+        _reset_on_close(local, False)
         with suppress(OSError):
             local.shutdown(socket.SHUT_WR)
+
+
+def _reset_on_close(local: socket.socket, is_on: bool) -> None:
+    with suppress(OSError):
+        local.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", is_on, 0))
+
+
+def _flush(local: socket.socket) -> None:
+    """Wait until the peer has what was written, such as a worker's last report, which a reset would discard."""
+    deadline = time.monotonic() + _FLUSH_WITHIN_S
+    with suppress(OSError):
+        while any(fcntl.ioctl(local, termios.TIOCOUTQ, bytes(4))) and time.monotonic() < deadline:
+            local.getpeername()  # raises once the peer is gone
+            time.sleep(_FLUSH_POLL_S)
