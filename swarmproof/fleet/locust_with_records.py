@@ -17,6 +17,7 @@ from pathlib import Path
 from swarmproof.fleet._startup import host_table
 from swarmproof.fleet._startup.inspection import inspect_and_exit
 from swarmproof.fleet._startup.jobs import (
+    COPY_VARIABLE,
     GATEWAY_VARIABLE,
     InspectJob,
     LoadJob,
@@ -101,6 +102,10 @@ def _prepare(job: PlannedJob) -> Settings:
 def _import_with_extension() -> None:
     import_locust_quickly("swarmproof.fleet.extension")
     host_table.install()
+    if root := os.environ.pop(COPY_VARIABLE, None):
+        from swarmproof.fleet._distributed.worker_files import ProjectCopy
+
+        ProjectCopy(root)
     redact_streams("stderr")  # a locustfile may fail to import, before the extension redacts anything
 
 

@@ -8,7 +8,7 @@ INVARIANTS: Final = "invariants"
 HELD: Final = "held"
 VIOLATED: Final = "violated"
 UNDECIDED: Final = "undecided"
-#: It read variables that only workers had changed. The message names them.
+#: It read variables or files that only workers had changed. The message names them.
 _BLIND: Final = "blind"
 
 #: The kinds of observation that the checks of invariants report.

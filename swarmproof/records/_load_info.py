@@ -170,6 +170,9 @@ class LoadInfo(JsonRecord):
     refused_by_this_machine: Mapping[str, int] = EMPTY
 
     # Requests and the locustfile.
+    #: The first of the paths that workers in pods looked for and had not been sent, and of those that they wrote.
+    unsent_files: Sequence[str] = ()
+    unfetched_files: Sequence[str] = ()
     errors: Sequence[RequestError] = ()
     user_errors: Sequence[UserError] = ()
     unanswered: Unanswered = Unanswered()

@@ -210,6 +210,22 @@ def test_lost_writes_are_found_and_repeat_uses_the_fleet(fleet, shop, tmp_path, 
     assert len(shop.log("/lossy")) // 5 - lost in (0, 1)  # the last reply may have come too late
 
 
+def test_files_that_are_not_sent_or_not_fetched_make_the_run_unknown(fleet, shop, tmp_path):
+    script = f"""import os, swarmproof{PLAIN}
+        if not os.path.exists("FLAG".lower()):
+            open("seen.txt", "a").close()
+
+swarmproof.invariant("unseen")(lambda: not os.path.exists("seen.txt"))
+"""
+    fleet.plan(tmp_path, script, shop.host, 'run_time = "3s"')
+    (tmp_path / "flag").touch()
+    done = swarmproof("run", "plan.toml", "--workers", "1", directory=tmp_path, timeout_s=200)
+    assert done.returncode == 2, done.stdout + done.stderr
+    info = stored(tmp_path, "run.json")
+    assert (info["load"]["unsent_files"], info["load"]["unfetched_files"]) == (["flag"], ["seen.txt"])
+    assert [one["outcome"] for one in info["invariants"]] == ["blind"]
+
+
 def test_a_lost_pod_is_a_lost_worker_with_its_reason(fleet, shop, tmp_path):
     hungry = f"import os\n{PLAIN}        if os.path.exists('/tmp/eat'):\n            self.meal = b'x' * (1 << 30)\n"
     fleet.plan(tmp_path, hungry, shop.host)

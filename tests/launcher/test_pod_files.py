@@ -104,3 +104,20 @@ def test_the_size_is_limited():
         large.truncate(files.MAX_BYTES)
     with pytest.raises(TargetError, match=r"large\.bin"):
         bundle()
+
+
+def test_folders_and_patterns_in_strings_are_sent_if_they_fit():
+    script = """
+FOLDER = "named"
+def task():
+    glob.glob("more/*.txt"), Path("cases").glob("*.url"), os.listdir("listed"), open(f"bodies/{n}.json")
+    Path("deep").rglob("*.a"), os.listdir("large"), post("/", {"word": "*/*"}), Path("."), Feed("feeds/*.csv")
+"""
+    wanted = {"more/a.txt", "cases/a.url", "listed/a", "bodies/1.json", "deep/er/b.a", "named/a", "locustfile.py"}
+    others = {"more/a.md", "cases/a.md", "listed/.env", "word/a", "feeds/a.csv", "large/a", "large/b"}
+    write(dict.fromkeys(wanted | others, "") | {"locustfile.py": script})
+    with Path("large/b").open("wb") as large:
+        large.truncate(files.MAX_BYTES)
+    packed = bundle()
+    assert names(packed) == wanted
+    assert set(packed.withheld) == {"listed/.env", "large"}

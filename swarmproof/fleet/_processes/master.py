@@ -23,6 +23,7 @@ from swarmproof.fleet._distributed.lost_requests import Unreported
 from swarmproof.fleet._distributed.lost_workers import LostWorkers
 from swarmproof.fleet._distributed.master_watch import this_process
 from swarmproof.fleet._distributed.record_transfer import HELLO, REPORT_KEY, RESEND, Receiver
+from swarmproof.fleet._distributed.worker_files import WORKER_FILES
 from swarmproof.fleet._final_reads import FinalReadPhase, begin_final_reads
 from swarmproof.fleet._load.abort_thresholds import Watch
 from swarmproof.fleet._load.rate_scope import rate_scope
@@ -92,6 +93,7 @@ class Commander(RunExtension):
         self._clocks = clock_offsets.attach(environment.runner, str)
         if self.is_master:
             environment.runner.register_message(HELLO, self._on_hello)
+            WORKER_FILES.listen(environment.runner)
         # What is made of it.
         self.limits: dict[str, str] = {}  # those of the command line or the start form, when the run began
         self.chosen_exit_code = 0  # by the locustfile: how it says that its own test has failed
@@ -404,7 +406,9 @@ class Commander(RunExtension):
             self._receiver.note_incomplete_files()
         if self.run is not None:
             self._note_end(self.run, is_last=is_last)
-            load = update_load_info(self.run, LoadInfo.from_json(evidence_of(self.recorded())))
+            load = update_load_info(
+                self.run, LoadInfo.from_json(evidence_of(self.recorded())) | WORKER_FILES.load_info()
+            )
             self._results.write(self.run, load.end_ns or self.end_ns, load.start_time or 0.0)
 
     def _note_end(self, run: RunDirectory, *, is_last: bool) -> None:

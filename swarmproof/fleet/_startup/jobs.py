@@ -16,6 +16,8 @@ LOCUST_PROGRAM: Final = "swarmproof.fleet.locust_with_records"
 JOB_VARIABLE: Final = "SWARMPROOF_LOCUST_JOB"
 #: Set for a worker that has a pod to itself.
 POD_VARIABLE: Final = "SWARMPROOF_WORKER_POD"
+#: Set for a worker that has only a copy of some of the project's files: the folder of that copy.
+COPY_VARIABLE: Final = "SWARMPROOF_PROJECT_COPY"
 #: Set for the local processes of a run whose workers are in pods: the arguments of `reach_through`, as JSON.
 GATEWAY_VARIABLE: Final = "SWARMPROOF_GATEWAY"
 

@@ -1,6 +1,6 @@
 """The generator check: the load was what was asked for, and what it measured was the server, not itself."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
@@ -29,6 +29,7 @@ MAX_THROTTLED_SHARE = 0.03
 _MAX_BACKLOG_S = 0.5
 
 _REASONS_NAMED = 3
+_PATHS_NAMED = 10
 
 
 def check(case: "Case") -> Check | None:
@@ -55,6 +56,15 @@ def check(case: "Case") -> Check | None:
         )
     found = [*_of_workers(load), *observations_of_load(case)]
     not_checked = []
+    if load.unsent_files:
+        troubles.append(
+            f"the workers looked for {_some(load.unsent_files)}, which this machine has and they were not sent; "
+            "name what they need in `files` of [load.kubernetes]"
+        )
+    if load.unfetched_files:
+        not_checked.append(
+            f"files that workers wrote in their pods, which are not fetched: {_some(load.unfetched_files)}"
+        )
     if surplus := _surplus(load):
         evidence["surplus_arrivals"] = surplus
         counts = (
@@ -75,6 +85,10 @@ def check(case: "Case") -> Check | None:
     observations = (*(Observation(GENERATOR_TROUBLE, "", text) for text in troubles), *found)
     result = Check(NAME, VALID, reason, evidence, examined=_examined(case), not_checked=tuple(not_checked))
     return Accounting(case).apply(replace(result, observations=observations))
+
+
+def _some(paths: Sequence[str]) -> str:
+    return ", ".join(paths[:_PATHS_NAMED]) + (" and more" if len(paths) > _PATHS_NAMED else "")
 
 
 def _of_tasks(case: "Case") -> Iterator[str]:

@@ -1,7 +1,8 @@
 """Chooses the files that workers in pods get, and packs them.
 
 They get the locustfiles, the user's modules that these import, the files that they read while they are imported or
-name in a string, and the plan's `files`. Feeds stay here, because the master hands out their rows.
+name in a string, the folders and patterns that they name, and the plan's `files`. Feeds stay here, because
+the master hands out their rows.
 """
 
 import ast
@@ -32,6 +33,7 @@ _KUBECONFIG: Final = (
     re.compile(rb'(?m)(^|")clusters"?:'),
     re.compile(rb'(?m)(^|")contexts"?:'),
 )
+_LISTING: Final = ("glob", "iglob", "rglob", "iterdir", "listdir", "scandir", "walk")
 _PRIVATE_KEY: Final = re.compile(rb"-----BEGIN [A-Z ]*PRIVATE KEY")
 _SECRET_NAME: Final = re.compile(r"(?i)secret|credential|\.(env|key|p12|pfx|jks|tfstate)$")
 
@@ -76,6 +78,7 @@ def make_bundle(
         choice.add_data(Path(opened))
     for word in words:
         choice.add_named(word, folder)
+    choice.add_named_groups()
     return choice.pack()
 
 
@@ -93,6 +96,8 @@ class _Choice:
         self._scanned: set[Path] = set()
         self._withheld: dict[Path, str] = {}
         self._variables: set[str] = set()
+        #: The folders and patterns that the modules name, each with a folder to which it may be relative.
+        self._groups: dict[tuple[Path, str], None] = {}
 
     def add_pattern(self, pattern: str) -> None:
         """A file that is named exactly is sent even if it looks like a secret, such as a client's key."""
@@ -125,6 +130,22 @@ class _Choice:
             self.add_module(module)
         for text in _strings_in(tree):
             self.add_named(text, file.parent)
+        self._groups |= dict.fromkeys((base, text) for text in _groups_in(tree) for base in (self._cwd, file.parent))
+
+    def add_named_groups(self) -> None:
+        """One that exceeds the limits is left out, since it may be for output. A worker reports if it misses it."""
+        for base, text in self._groups:
+            path = _absolute(base / text)
+            is_inside = any(map(path.is_relative_to, self._projects))
+            if not is_inside or any(one.is_relative_to(path) for one in self._projects):
+                continue
+            matches = [path] if os.path.isdir(path) else glob.glob(text, root_dir=base, recursive=True)
+            before = dict(self._files)
+            try:
+                for file in (file for match in matches for file in _files_in(_absolute(base / match))):
+                    self.add_data(file)
+            except TargetError:
+                self._files, self._withheld[path] = before, "too large"
 
     def add_named(self, text: str, beside: Path) -> None:
         for base in (self._cwd, beside):
@@ -255,6 +276,26 @@ def _strings_in(node: ast.AST) -> Iterator[str]:
         yield "/".join(parts)
     for child in ast.iter_child_nodes(node):
         yield from _strings_in(child)
+
+
+def _groups_in(node: ast.AST) -> Iterator[str]:
+    """The literals that may be folders or patterns. A plain word counts only if it is assigned or used as a path."""
+    name = _name_of(node.func) if isinstance(node, ast.Call) else ""
+    parts: list[str] = []
+    if isinstance(node, ast.Call) and name in _LISTING:
+        parts = _path_parts(node.func.value) if isinstance(node.func, ast.Attribute) else []
+        parts += [part for one in node.keywords if one.arg == "root_dir" for part in _path_parts(one.value)]
+        parts += ["**"] * (name == "rglob") + [part for one in node.args[:1] for part in _path_parts(one)]
+    elif isinstance(node, ast.Assign | ast.AnnAssign) and node.value:
+        parts = _path_parts(node.value)
+    elif not isinstance(node, ast.Constant) or "/" in str(node.value):
+        parts = _path_parts(node)
+    text = "/".join(parts)
+    if re.search(r"\w", text) and "\0" not in text:  # not "*/*"
+        yield text
+    elif name != "Feed":
+        for child in ast.iter_child_nodes(node):
+            yield from _groups_in(child)
 
 
 def _path_parts(node: ast.AST) -> list[str]:

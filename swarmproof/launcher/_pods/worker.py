@@ -7,7 +7,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from swarmproof.fleet._startup.jobs import LOCUST_PROGRAM, POD_VARIABLE
+from swarmproof.fleet._startup.jobs import COPY_VARIABLE, LOCUST_PROGRAM, POD_VARIABLE
+from swarmproof.launcher._pods.agent import FILES
 from swarmproof.launcher._pods.job import WorkerJob
 from swarmproof.launcher._pods.session import Session
 from swarmproof.redaction._logs import read_tail
@@ -47,7 +48,7 @@ class PodWorker:
         start = {
             "arguments": ["-P", "-m", LOCUST_PROGRAM, "--worker", "--master-host", LOOPBACK],
             "locustfiles": bundle.locustfiles,
-            "env": {**self._env, POD_VARIABLE: self.pod},
+            "env": {**self._env, POD_VARIABLE: self.pod, COPY_VARIABLE: FILES},
             "cwd": bundle.cwd,
             "path": bundle.import_path,
         }

@@ -11,6 +11,7 @@ from typing import Any, Final, NamedTuple, TypeVar, overload
 import gevent
 
 from swarmproof.fleet import extension  # noqa: F401  (attaches itself, so plain `locust` records and judges)
+from swarmproof.fleet._distributed.worker_files import WORKER_FILES
 from swarmproof.fleet._final_reads.phase import READERS, FinalReader, FinalReadPhase
 from swarmproof.locust_adapter.frames import is_rerun
 from swarmproof.records._invariants import _BLIND, HELD, UNDECIDED, VIOLATED
@@ -228,8 +229,9 @@ class InvariantFinalReader(FinalReader):
         for name, one in list(_DECLARED.items()):
             self.phase.say(f"checking the invariant {name!r}")
             before = _WORKER_STATE.take(name)
-            self._outcomes[name] = evaluate(one, self.phase.environment)
-            if hidden := _WORKER_STATE.only_in_workers(name, before):
+            with WORKER_FILES.watching(one.function) as files:
+                self._outcomes[name] = evaluate(one, self.phase.environment)
+            if hidden := [*_WORKER_STATE.only_in_workers(name, before), *files]:
                 self._outcomes[name] = _BLIND, redact(", ".join(hidden[:_MAX_NAMED]))
             self._record()
 

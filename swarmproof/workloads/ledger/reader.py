@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import gevent
 
+from swarmproof.fleet._distributed.worker_files import WORKER_FILES
 from swarmproof.records._entry_values import Values, selected
 from swarmproof.records.ledgers import as_text
 from swarmproof.redaction import redact
@@ -163,13 +164,15 @@ class Reader:
             return f"the reader did not finish within {limit_s:.0f} s" if time.monotonic() - began > limit_s else ""
 
         try:
-            with time_limit(why_overdue):
+            with WORKER_FILES.watching(self.ledger.read, self.ledger.lookup) as files, time_limit(why_overdue):
                 if is_new and self.ledger.login is not None and self._listener is None:
                     self.ledger.login(client)
                 client.error = client.last_response = None
                 client.trace = self.trace = Trace()
                 yield client
                 client.raise_caught_error()
+            if files:
+                raise BrokenReader(f"the reader runs in the master, but reads {files[0]}, which workers wrote in pods")
         except BaseException as error:
             self._client = None
             last = client.last_response

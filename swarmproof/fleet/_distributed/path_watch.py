@@ -1,0 +1,83 @@
+"""Reports the paths that the script's code uses, directly or through a library.
+
+It sees what Python audits, and `os.stat` and its relatives, which `exists` calls. It does not see what C code opens.
+"""
+
+import functools
+import os
+import sys
+import threading
+from collections.abc import Callable
+from types import FrameType
+from typing import Any, Final
+
+#: The kinds of use. READ includes looking for a path. The path of MATCH is a pattern.
+READ: Final = "read"
+WRITE: Final = "write"
+LIST: Final = "list"
+MATCH: Final = "match"
+
+_EVENTS: Final = frozenset(
+    {"open", "sqlite3.connect", "os.listdir", "os.scandir", "glob.glob/2", "pathlib.Path.glob", "pathlib.Path.rglob"}
+)
+#: They search the import path, which has the project.
+_IMPORTERS: Final = ("importlib", "_frozen_importlib", "pkg_resources")
+
+
+def watch_paths(is_script: Callable[[str], bool], on_use: Callable[[str, str], None]) -> None:
+    """From now on, call `on_use(kind, path)`. `is_script` is given the file of a function."""
+    state = threading.local()  # both callbacks may look at paths themselves
+
+    def report(kind: str, path: Any, caller: FrameType) -> None:
+        if getattr(state, "is_reporting", False) or _module_of(caller).startswith(_IMPORTERS):
+            return
+        state.is_reporting = True
+        try:
+            frame: FrameType | None = caller
+            while frame is not None and not is_script(frame.f_code.co_filename):
+                frame = frame.f_back
+            if frame is not None and isinstance(path, str | bytes | os.PathLike):
+                on_use(kind, os.fsdecode(path))
+        finally:
+            state.is_reporting = False
+
+    def on_event(event: str, arguments: tuple[Any, ...]) -> None:
+        if event in _EVENTS and (caller := sys._getframe().f_back):
+            for kind, path in _uses(event, arguments, caller):
+                report(kind, path, caller)
+
+    def watched(function: Any) -> Any:
+        @functools.wraps(function)
+        def call(path: Any, *arguments: Any, **options: Any) -> Any:
+            if options.get("dir_fd") is None and _module_of(caller := sys._getframe(1)) != "glob":
+                report(READ, path, caller)
+            return function(path, *arguments, **options)
+
+        for able in (os.supports_fd, os.supports_dir_fd, os.supports_follow_symlinks, os.supports_effective_ids):
+            if function in able:
+                able.add(call)
+        return call
+
+    sys.addaudithook(on_event)
+    os.stat, os.lstat, os.access = map(watched, (os.stat, os.lstat, os.access))
+
+
+def _module_of(frame: FrameType) -> str:
+    return str(frame.f_globals.get("__name__"))
+
+
+def _uses(event: str, arguments: tuple[Any, ...], caller: FrameType) -> list[tuple[str, Any]]:
+    path = arguments[0]
+    if event == "open":
+        flags = arguments[2]
+        reads = flags & os.O_ACCMODE != os.O_WRONLY and not flags & (os.O_TRUNC | os.O_EXCL)
+        return [(READ, path)] * reads + [(WRITE, path)] * (flags & os.O_ACCMODE != os.O_RDONLY)
+    if event == "sqlite3.connect":
+        return [(READ, path), (WRITE, path)]
+    if event == "glob.glob/2":
+        return [(MATCH, os.path.join(os.fsdecode(arguments[2] or ""), os.fsdecode(path)))]
+    if event.startswith("pathlib"):
+        return [(MATCH, os.path.join(path, "**" if event.endswith("rglob") else "", arguments[1]))]
+    # The result of a pattern does not depend on the other names in its folders.
+    is_for_pattern = caller.f_code.co_name == "_scandir" and caller.f_back and caller.f_back.f_code.co_name != "walk"
+    return [] if is_for_pattern or _module_of(caller) == "glob" else [(LIST, "." if path is None else path)]
