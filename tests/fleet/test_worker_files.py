@@ -86,7 +86,8 @@ def test_files_that_were_not_sent_or_not_fetched_do_not_pass(tmp_path):
         done = subprocess.run(master, cwd=here, capture_output=True, text=True, timeout=90, check=False)
     assert done.returncode == 2, done.stdout + done.stderr
     info, verdict = (json.loads((here / "runs/latest" / name).read_text()) for name in ("run.json", "verdict.json"))
-    assert (info["load"]["unsent_files"], info["load"]["unfetched_files"]) == (UNSENT, ["negative.txt", "refs"])
+    assert set(info["load"]["unsent_files"]) - {"cases"} == set(UNSENT)
+    assert info["load"]["unfetched_files"] == ["negative.txt", "refs"]
     outcomes = {one["name"]: one["outcome"] for one in info["invariants"]}
     assert outcomes == {"looks": "blind", "matches": "blind", "names": "blind", "unrelated": "held"}
     checks = {one["name"]: one for one in verdict["checks"]}

@@ -35,6 +35,8 @@ def watch_paths(is_script: Callable[[str], bool], on_use: Callable[[str, str], N
         try:
             frame: FrameType | None = caller
             while frame is not None and not is_script(frame.f_code.co_filename):
+                if _module_of(frame).startswith("swarmproof."):  # such as the records, which the master gets
+                    return
                 frame = frame.f_back
             if frame is not None and isinstance(path, str | bytes | os.PathLike):
                 on_use(kind, os.fsdecode(path))
