@@ -18,8 +18,14 @@ CONNECT_WITHIN_S: Final = 5.0
 ANSWER_WITHIN_S: Final = 15.0
 _MAX_DETAIL: Final = 600
 _CONNECTIONS: Final = 16
+_ESCAPED_BY_GO: Final = {ord(one): f"\\u{ord(one):04x}" for one in "<>&\u2028\u2029"}
 
 Query = Mapping[str, Any]
+
+
+def _encode(body: Any) -> bytes:
+    """JSON as the server writes it, because the `test` of a JSON patch compares strings with their escapes."""
+    return json.dumps(body, ensure_ascii=False).translate(_ESCAPED_BY_GO).encode(errors="backslashreplace")
 
 
 class Api:
@@ -94,7 +100,7 @@ class Api:
             response = self._pool.urlopen(
                 method,
                 self._url(path, query),
-                body=None if body is None else json.dumps(body).encode(),
+                body=None if body is None else _encode(body),
                 headers=headers,
                 timeout=urllib3.Timeout(connect=CONNECT_WITHIN_S, read=read_s),
                 retries=False,
