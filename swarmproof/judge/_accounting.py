@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import Final
 
-from swarmproof.judge._rules import DEFAULT_RULE, NOTED, RULES, Tolerance, parse_tolerance
+from swarmproof.judge._rules import DEFAULT_RULE, NOTED, RULES, Rule, Tolerance, parse_tolerance
 from swarmproof.judge.case import NS_PER_S, Case
 from swarmproof.judge.verdict import _SEVERITY, INVALID, UNKNOWN, Check, _Ruling
 from swarmproof.records._observations import Observation
@@ -19,6 +19,7 @@ _WORST_FIRST: Final = (INVALID, UNKNOWN, NOTED, EXPLAINED)
 #: A reason names so many observations; verdict.json has so many of each check.
 _NAMED: Final = 3
 _KEPT: Final = 100
+_NAME: Final = r"[\w.-]+"
 
 
 class Accounting:
@@ -35,10 +36,8 @@ class Accounting:
 
     def _windows_of(self, faults: Iterable[FaultPeriod]) -> list[tuple[float, float, str]]:
         windows: list[tuple[float, float, str]] = []
-        deadline_ns = self._case._recovery_bound_s * NS_PER_S
         for fault in sorted(faults, key=lambda fault: fault.requested_ns):
-            begin = fault.requested_ns // NS_PER_S * NS_PER_S  # many observations are only known by their second
-            end = float("inf") if fault.healed_ns is None else fault.healed_ns + deadline_ns
+            begin, end = self._window_of(fault)
             if windows and begin <= windows[-1][1]:
                 first, last, title = windows[-1]
                 windows[-1] = first, max(last, end), title
@@ -46,26 +45,49 @@ class Accounting:
                 windows.append((begin, end, fault.title))
         return windows
 
-    def _windows_for(self, observation: Observation, at_ns: int) -> list[tuple[float, float, str]]:
+    def _window_of(self, fault: FaultPeriod) -> tuple[float, float]:
+        begin = fault.requested_ns // NS_PER_S * NS_PER_S  # many observations are only known by their second
+        deadline_ns = self._case._recovery_bound_s * NS_PER_S
+        return begin, float("inf") if fault.healed_ns is None else fault.healed_ns + deadline_ns
+
+    def _possible_causes(self, observation: Observation, rule: Rule, at_ns: int) -> Sequence[FaultPeriod]:
         """A deploy does not explain the failure of a version that it has started. Another fault may."""
-        if observation.kind not in (RESTART, UNHEALTHY):
-            return self.windows
         case, subject = self._case, observation.subject
-        services = {subject, *(one.name for one in case.info.targets if subject in (m.name for m in one.members))}
+        if rule.causes:
+            return [FaultPeriod.of(one) for one in case.faults if one.took_effect and one.kind in rule.causes]
+        if observation.kind not in (RESTART, UNHEALTHY):
+            return case.fault_periods
+        services = self._services_of(subject)
         deploys = {one.id: one.deploy for one in case.faults if one.deploy and one.deploy.service in services}
-        names = {subject, *re.findall(r"[\w.-]+", observation.text)}  # only the text names a pod
+        names = {subject, *re.findall(_NAME, observation.text)}  # only the text names a pod
         if not any(deploy.leaves_new_running(names, at_ns) for deploy in deploys.values()):
-            return self.windows
-        return self._windows_of(FaultPeriod.of(one) for one in case.faults if one.took_effect and one.id not in deploys)
+            return case.fault_periods
+        return [FaultPeriod.of(one) for one in case.faults if one.took_effect and one.id not in deploys]
+
+    def _services_of(self, subject: str) -> set[str]:
+        targets = self._case.info.targets
+        return {subject, *(one.name for one in targets if subject in (member.name for member in one.members))}
+
+    def _likeliest(self, faults: Sequence[FaultPeriod], subject: str, at_ns: int) -> FaultPeriod:
+        """Of the faults whose window has that time: the latest that began before it, preferably on that service."""
+        members = (member.name for one in self._case.info.targets if one.name == subject for member in one.members)
+        names = {*self._services_of(subject), *members}
+
+        def rank(fault: FaultPeriod) -> tuple[bool, bool, int]:
+            has_begun = fault.requested_ns <= at_ns or at_ns % NS_PER_S == 0  # only its second is known
+            return has_begun, not names.isdisjoint(re.findall(_NAME, fault.title)[1:]), fault.requested_ns
+
+        return max((one for one in faults if (window := self._window_of(one))[0] <= at_ns <= window[1]), key=rank)
 
     def explanation(self, observation: Observation) -> str:
         """Return what explains an observation, such as "the fault kill db"; "" if nothing does."""
-        rule = RULES.get(observation.kind, DEFAULT_RULE)
-        if rule.by_fault and observation.from_ns is not None:
-            to_ns = observation.from_ns if observation.to_ns is None else observation.to_ns
-            for begin, end, title in self._windows_for(observation, observation.from_ns):
-                if begin <= observation.from_ns and to_ns <= end:
-                    return f"the fault {title}"
+        rule, from_ns = RULES.get(observation.kind, DEFAULT_RULE), observation.from_ns
+        if rule.by_fault and from_ns is not None:
+            to_ns = from_ns if observation.to_ns is None else observation.to_ns
+            faults = self._possible_causes(observation, rule, from_ns)
+            windows = self.windows if faults is self._case.fault_periods else self._windows_of(faults)
+            if any(begin <= from_ns <= end and to_ns <= end for begin, end, _ in windows):
+                return f"the fault {self._likeliest(faults, observation.subject, from_ns).title}"
         for tolerance in self.tolerances:
             if tolerance.name in rule.tolerances and tolerance.subject in (None, observation.subject):
                 return f"the tolerance {tolerance}"

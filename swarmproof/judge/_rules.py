@@ -53,6 +53,8 @@ class Rule(NamedTuple):
     tolerances: tuple[str, ...] = ()
     #: Whether the console lists it even when it is explained. The report lists all.
     is_always_listed: bool = False
+    #: With `by_fault`: the only kinds of fault that can cause it. Empty if any can.
+    causes: tuple[str, ...] = ()
 
 
 RULES: Final[dict[str, Rule]] = {
@@ -118,7 +120,19 @@ RULES: Final[dict[str, Rule]] = {
         "A child process was still stopped at the end", UNKNOWN, tolerances=("children",), is_always_listed=True
     ),
     services.CHANGED_WORKLOAD: Rule(
-        "Somebody else changed the pod template of a Kubernetes workload", UNKNOWN, True, is_always_listed=True
+        "Somebody else changed the pod template of a Kubernetes workload; of the faults, only a `command` explains it",
+        UNKNOWN,
+        True,
+        is_always_listed=True,
+        causes=("command",),
+    ),
+    services.REMOVED_POD: Rule(
+        "Somebody else deleted or evicted a pod, or scaled to 0; of the faults, only a `command` explains it",
+        UNKNOWN,
+        True,
+        ("restarts",),
+        is_always_listed=True,
+        causes=("command",),
     ),
     services.SCALED_WORKLOAD: Rule(
         "An autoscaler or somebody else changed its number of replicas", NOTED, is_always_listed=True

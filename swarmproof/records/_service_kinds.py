@@ -12,6 +12,8 @@ UNHEALTHY_AT_END: Final = "service unhealthy at the end"
 FAILED_HARNESS: Final = "failed harness part"
 #: Somebody else changed the pod template of a workload.
 CHANGED_WORKLOAD: Final = "changed workload"
+#: Somebody else deleted or evicted a pod, or scaled its workload to 0.
+REMOVED_POD: Final = "removed pod"
 SCALED_WORKLOAD: Final = "scaled workload"
 KUBERNETES_WARNING: Final = "Kubernetes warning"
 

@@ -20,6 +20,7 @@ from swarmproof.records._service_kinds import (
     KUBERNETES_WARNING,
     LEADER_CHANGE,
     OF_CHILDREN,
+    REMOVED_POD,
     RESTART,
     SCALED_WORKLOAD,
     UNHEALTHY,
@@ -32,7 +33,7 @@ from swarmproof.records._service_kinds import (
 NAME: Final = "services"
 
 #: These do not show that a service was down, so no deadline applies.
-_WITHOUT_DEADLINE: Final = frozenset({*OF_CHILDREN, CHANGED_WORKLOAD, SCALED_WORKLOAD, KUBERNETES_WARNING})
+_WITHOUT_DEADLINE: Final = frozenset({*OF_CHILDREN, CHANGED_WORKLOAD, REMOVED_POD, SCALED_WORKLOAD, KUBERNETES_WARNING})
 #: The kinds of `Case.observations` that this check accounts for.
 KINDS: Final = frozenset({RESTART, EXIT, UNHEALTHY, UNHEALTHY_AT_END, FAILED_HARNESS, *_WITHOUT_DEADLINE})
 

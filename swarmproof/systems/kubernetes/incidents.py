@@ -6,7 +6,14 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from swarmproof.records._observations import Observation
-from swarmproof.records._service_kinds import CHANGED_WORKLOAD, FAILED_HARNESS, RESTART, SCALED_WORKLOAD, UNHEALTHY
+from swarmproof.records._service_kinds import (
+    CHANGED_WORKLOAD,
+    FAILED_HARNESS,
+    REMOVED_POD,
+    RESTART,
+    SCALED_WORKLOAD,
+    UNHEALTHY,
+)
 from swarmproof.systems.kubernetes.pod import Exit, Pod
 
 #: For each workload.
@@ -41,7 +48,8 @@ class Incidents:
         self._add(RESTART, subject, f"{subject} {end} and was restarted ({where})", pod)
 
     def note_loss(self, subject: str, pod: Pod) -> None:
-        self._add(RESTART, subject, f"{subject} lost its pod {pod.name}, which {pod.why_lost()}", pod)
+        kind = REMOVED_POD if pod.is_terminating else RESTART
+        self._add(kind, subject, f"{subject} lost its pod {pod.name}, which {pod.why_lost()}", pod)
 
     def note_unready(self, subject: str, pod: Pod) -> None:
         self._add(UNHEALTHY, subject, f"{subject} was not ready (pod {pod.name})", pod)
@@ -49,7 +57,7 @@ class Incidents:
     def note_scaling(self, before: int, after: int) -> None:
         self._add(SCALED_WORKLOAD, self._name, f"{self._name} was scaled from {before} to {after} replicas")
         if not after:
-            self._add(UNHEALTHY, self._name, f"{self._name} was unavailable, having been scaled to 0")
+            self._add(REMOVED_POD, self._name, f"{self._name} was unavailable, having been scaled to 0")
 
     def note_new_template(self) -> None:
         self._add(CHANGED_WORKLOAD, self._name, f"the pod template of {self._name} was changed")
@@ -68,7 +76,7 @@ class Incidents:
             one
             for one in found
             if (one.to_ns or one.from_ns or 0) >= load_start_ns
-            if one.kind == RESTART or (one.from_ns or 0) <= load_end_ns
+            if one.kind in (RESTART, REMOVED_POD) or (one.from_ns or 0) <= load_end_ns
         ]
         if self._dropped_ns > load_start_ns:
             text = f"{self._name} had more than {_MAX_INCIDENTS} incidents, and the later ones were not recorded"
@@ -82,5 +90,5 @@ class Incidents:
             self._dropped_ns = time.monotonic_ns()
             return
         observation = Observation(kind, subject, text, time.monotonic_ns())
-        self._incidents.append(_Incident(observation, pod, is_open=kind in (RESTART, UNHEALTHY)))
+        self._incidents.append(_Incident(observation, pod, is_open=kind in (RESTART, REMOVED_POD, UNHEALTHY)))
         self._say(text)

@@ -46,6 +46,7 @@ class Workload:
         self._pods: dict[str, Pod] = {}
         self._lock = threading.RLock()
         self._rollouts = 0
+        self._expects_template = False
         self._unavailable_since_ns: int | None = None
 
     @property
@@ -63,12 +64,14 @@ class Workload:
 
     @contextmanager
     def rolling_out(self) -> Iterator[None]:
-        """Meanwhile a fault changes its template, so neither that nor the deletion of its pods is an incident."""
+        """Meanwhile a fault changes its template once, so neither that nor the deletion of its pods is an incident."""
         self._rollouts += 1
+        self._expects_template = True
         try:
             yield
         finally:
             self._rollouts -= 1
+            self._expects_template = False
 
     def close(self) -> None:
         """The run is over: end all waits, and report nothing more."""
@@ -147,8 +150,10 @@ class Workload:
                 before, after = old["spec"].get("replicas"), body["spec"].get("replicas")
                 if before != after:
                     self.incidents.note_scaling(before, after)
-                if old["spec"]["template"] != body["spec"]["template"] and not self._rollouts:
-                    self.incidents.note_new_template()
+                if old["spec"]["template"] != body["spec"]["template"]:
+                    if not self._expects_template:
+                        self.incidents.note_new_template()
+                    self._expects_template = False
             self._note_availability()
 
     def note_pod(self, body: Object, *, is_gone: bool) -> None:

@@ -4,7 +4,15 @@ import pytest
 
 from swarmproof.judge import judge
 from swarmproof.records._observations import Observation, append_observation
-from swarmproof.records._service_kinds import EXIT, FAILED_HARNESS, RESTART, UNHEALTHY, UNHEALTHY_AT_END
+from swarmproof.records._service_kinds import (
+    CHANGED_WORKLOAD,
+    EXIT,
+    FAILED_HARNESS,
+    REMOVED_POD,
+    RESTART,
+    UNHEALTHY,
+    UNHEALTHY_AT_END,
+)
 from swarmproof.records.faults import append_fault
 from swarmproof.records.latency import FAILED, OK
 from swarmproof.records.latency_recorder import LatencyRecorder
@@ -75,6 +83,35 @@ def test_a_killed_child_must_be_replaced_by_the_deadline(tmp_path, figures, tole
     kill.kind, kill.figures, kill.healed_ns = "kill-child", figures, START + 22 * S
     append_fault(run, kill)
     assert {one.verdict for one in judge(run).checks if one.name == "services"} | {"valid"} == {verdict, "valid"}
+
+
+def add_fault(run, number, kind, chosen, at_s):
+    record = fault(number, at_s, START)
+    record.kind, record.chosen, record.healed_ns = kind, chosen, record.requested_ns + S
+    append_fault(run, record)
+
+
+@pytest.mark.parametrize("kind", [CHANGED_WORKLOAD, REMOVED_POD])
+@pytest.mark.parametrize(
+    ("cause", "verdict"), [("rolling-restart", "unknown"), ("partition", "unknown"), ("command", "valid")]
+)
+def test_only_a_command_explains_what_somebody_else_did_to_a_workload(tmp_path, kind, cause, verdict):
+    run = a_run(tmp_path)
+    add_fault(run, 2, cause, "web", 5.0)
+    observe(run, kind, 7, 8, "web")
+    assert judge(run).check("services").verdict == verdict
+
+
+@pytest.mark.parametrize(
+    ("subject", "at_s", "cause"),
+    [("web2", 7, "pause web2"), ("web2", 9, "pause web2"), ("web", 9, "pause web2"), ("cache", 9, "kill queue")],
+)
+def test_the_latest_fault_on_its_service_explains_an_observation(tmp_path, subject, at_s, cause):
+    run = a_run(tmp_path, targets=[{"name": "web", "members": [{"name": "web2"}]}])
+    for number, one in enumerate([("pause", "web2", 6.0), ("kill", "queue", 8.0), ("term", "web2", 12.0)], 2):
+        add_fault(run, number, *one)
+    observe(run, UNHEALTHY, at_s, 13, subject)
+    assert [one.explained_by for one in judge(run).check("services").rulings] == [f"the fault {cause}"]
 
 
 def test_a_tolerance_for_a_service_covers_its_replicas(tmp_path):
