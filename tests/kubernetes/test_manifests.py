@@ -20,8 +20,10 @@ from swarmproof.redaction.known import forget
 from swarmproof.runtime.errors import TargetError
 from swarmproof.search.explore.candidates import candidates_of
 from swarmproof.systems.kubernetes import isolation, neighbours
+from swarmproof.systems.kubernetes.agent import needs
 from swarmproof.systems.kubernetes.manifests import tables_in
 from swarmproof.systems.kubernetes.usage import read_quantity
+from swarmproof.targets.base import _FaultUse
 from tests.kubernetes.target_manifests import named, service, workload, write_kubeconfig
 from tests.kubernetes.target_runs import write_plan
 
@@ -220,6 +222,13 @@ def test_faults_and_options_that_cannot_hold_are_refused(tmp_path: Path) -> None
     tried = {one.spec.what for one in candidates_of(plan, set(), all_faults=False) if not one.excluded}
     assert "term web1" in tried
     assert not tried & {"term all of web", "evict web1"}
+
+
+def test_agents_are_announced_only_for_the_pods_that_a_fault_selects(tmp_path: Path) -> None:
+    plan = plan_with(tmp_path, workload("db", 1, command=["serve"]))
+    pause = _FaultUse("pause", "pause web1", ["web"], "", {}, "web1", False)
+    (line,) = needs.describe(plan.target[0].definition, [pause])
+    assert line.endswith(" pods of web1")
 
 
 def test_a_syntax_error_does_not_quote_the_file(tmp_path: Path) -> None:
