@@ -161,6 +161,8 @@ class Session:
         if self._pods:
             self._pods.close()
         self._supervisor.stop_targets()
+        for problem in filter(None, (target._not_restored() for target in self._supervisor.targets)):
+            self._add_problem(problem)
 
     def tell_settings(self) -> None:
         """Print the settings from Locust's configuration files and variables that apply, or that the plan overrides."""

@@ -254,6 +254,10 @@ class Target(ABC):
         """For a target elsewhere: every numeric address that leads straight to it. None if they are not known."""
         return None
 
+    def _not_restored(self) -> str:
+        """After `stop`: what the run has changed in a system that outlives it, and could not undo."""
+        return ""
+
     def _why_missed_by(self, host: str | None) -> str | None:
         """Return why the plan's `host`, which has no reference, would miss it; "" if it may not, None if unknown.
 

@@ -3,12 +3,17 @@
 import json
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from swarmproof._kubernetes import Cluster
 from swarmproof.exit_codes import EXIT_HARNESS, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.records.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.runtime.errors import TargetError
+from swarmproof.systems.kubernetes import templates
+from swarmproof.systems.kubernetes.leftovers import Cleaner
 from tests.faults.deploy_runs import APP, UNTIL_HEALED, Run, assert_versions_match, parse_served
 from tests.kubernetes.cluster import CONTEXT, SLOWLY, apply, kubectl, objects, restricted_kubeconfig
 from tests.kubernetes.target_manifests import listed, named, service, workload
@@ -136,6 +141,62 @@ def test_a_pod_that_exits_after_it_was_ready_is_rolled_back_at_once(namespace, f
     assert all(words in record.error for words in ("was rolled back", "code 3")), run.output
     assert run.check("services")["verdict"] == "unknown", run.output
     assert parse_served((folder / "served").read_text())[-1].version == "1"
+
+
+COLLEAGUES_LABEL = ["--patch", json.dumps({"spec": {"template": {"metadata": {"labels": {"team": "pay"}}}}})]
+
+
+def test_a_change_by_somebody_else_is_not_explained_by_the_rollout_and_is_kept(namespace, folder):
+    install(namespace, replicas=1)
+    directory = RunDirectory(folder / "runs" / "latest")
+    with ThreadPoolExecutor() as pool:
+        running = pool.submit(Run, folder, plan(namespace, 'env = { VERSION = "3" }', "90s"))
+        wait_until(lambda: any(one.healed_ns for one in read_faults(directory)), "the rollout", **SLOWLY)
+        kubectl("patch", "deployment/web", *COLLEAGUES_LABEL, namespace=namespace)
+        theirs = spec_of(namespace)
+    run = running.result()
+    assert (run.code, run.check("services")["verdict"]) == (EXIT_HARNESS, "unknown"), run.output
+    assert spec_of(namespace) == theirs | {"revisionHistoryLimit": 10}
+    assert len(objects("replicasets", namespace)) == 2, "the original and theirs"
+
+
+@pytest.mark.parametrize("kind", ["Deployment", "StatefulSet"])
+def test_the_history_limit_is_restored_whatever_others_do(namespace, kind):
+    web = workload("web", 0, kind, command=["sh", "-c", "a && b <é >c"])
+    apply(web | {"spec": web["spec"] | {"revisionHistoryLimit": 7}}, namespace)
+    cluster, resource, before = Cluster(CONTEXT, None), f"{kind.lower()}s", spec_of(namespace, kind)
+    api = cluster.namespace(namespace)
+
+    def current():
+        def is_seen():
+            body = api.get(resource, "web")
+            return body["status"].get("observedGeneration") == body["metadata"]["generation"]
+
+        wait_until(is_seen, "the controller", **SLOWLY)
+        return api.get(resource, "web")
+
+    def deploy(run):
+        body = current()
+        new = templates.with_original(api, resource, body, templates.annotated(body["spec"]["template"], "v", run), run)
+        templates.replace_template(api, resource, body, new, run=run)
+        assert current()["spec"]["revisionHistoryLimit"] == 10_007
+
+    deploy("a")
+    kubectl("rollout", "undo", f"{resource}/web", namespace=namespace)
+    Cleaner(cluster, print, only="", force=True, dry_run=False).clean(namespace)
+    assert (spec_of(namespace, kind), traces(namespace)) == (before, [])
+
+    deploy("b")
+    kubectl("patch", f"{resource}/web", *COLLEAGUES_LABEL, namespace=namespace)
+    theirs = spec_of(namespace, kind) | {"revisionHistoryLimit": 7}
+    with pytest.raises(TargetError, match="somebody else"):
+        templates.undo_run(api, "b", [(resource, "web")])
+    assert spec_of(namespace, kind) == theirs
+
+    deploy("c")
+    templates.undo_run(api, "c", [(resource, "web")])
+    assert spec_of(namespace, kind) == theirs
+    assert "swarmproof/" not in json.dumps(current()["metadata"].get("labels"))
 
 
 @pytest.mark.parametrize("who", ["guard", "clean"])

@@ -32,6 +32,8 @@ class Changes:
         self._command = ""
         self._lock = threading.Lock()
         self._is_closed = False
+        #: What `undo` could not restore.
+        self.problem = ""
 
     @contextmanager
     def changing(self, workload: Workload) -> Iterator[None]:
@@ -61,7 +63,8 @@ class Changes:
             except TargetError as error:
                 registration.end(is_clean=False)
                 clean = f"swarmproof clean --context {self._cluster.context} --namespace {self._namespace.name}"
-                raise TargetError(f"{error}; `{clean}` removes what is left") from error
+                self.problem = f"{error}; `{clean}` removes what else is left"
+                raise TargetError(self.problem) from error
             finally:
                 self._when_killed("")
             registration.end()

@@ -117,11 +117,12 @@ class Cleaner:
             run_of(_labels(job)[labels.RUN]).leftovers.append(_deletion(namespace, "jobs", "Job", job))
         for resource in templates.REVISIONS:
             for body in self._list(namespace, resource, ""):
-                name, template = body["metadata"]["name"], body["spec"]["template"]
-                if (original := templates.Original.of(template)) and original.describes(template):
-                    undo = partial(templates.undo_run, namespace, original.run, [(resource, name)])
-                    title = f"its pod template from {resource}/{name}, in favour of the original"
-                    run_of(original.run).leftovers.append(_Leftover(title, undo))
+                name, marks = body["metadata"]["name"], templates.runs_to_undo(body)
+                for one in sorted(marks):
+                    undo = partial(templates.undo_run, namespace, one, [(resource, name)])
+                    run_of(one).leftovers.append(_Leftover(f"its changes to {resource}/{name}", undo))
+                if not marks and (left := templates.why_left(resource, body)):
+                    self._say(f"{namespace.name}: {left}")
         for run in runs.values():  # last, so that a failed cleanup can be repeated
             run.leftovers += [_deletion(namespace, "leases", "Lease", lease) for lease in run.leases]
         yield from runs.values()

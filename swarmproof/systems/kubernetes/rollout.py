@@ -48,6 +48,7 @@ class PodRollout(ByController):
         self._inside = version.expanded({**site.targets, stack.name: Fields(stack.references_in_cluster())})
         #: It marks the pods of the new version, and makes its template unlike every earlier one.
         self._stamp = datetime.now(UTC).isoformat()
+        self._run_to_undo = "" if stack.definition.is_fresh else stack.run
         self._old: Object = {}
         #: The workload after the last request, and whether that asked for the new version.
         self._asked: Object = {}
@@ -59,7 +60,7 @@ class PodRollout(ByController):
     def prepare(self) -> None:
         """The server checks the changes, including its admission policies."""
         body = self._read()
-        templates.replace_template(self._namespace, self._resource, body, self._new_template(body), dry_run=True)
+        self._replace(body, self._new_template(body), dry_run=True)
         for words in self._inside.migration if _has_job(self.version) else ():
             self._namespace.create("jobs", self._job(body, words), dry_run=True)
 
@@ -89,7 +90,7 @@ class PodRollout(ByController):
         with ExitStack() as expecting, stack.changes.changing(self._workload):
             expecting.enter_context(self._workload.rolling_out())
             self._pods |= {pod.uid: pod for pod in self._workload.pods}
-            self._asked = templates.replace_template(self._namespace, self._resource, body, template)
+            self._asked = self._replace(body, template)
             self._expecting, self._wants_new = expecting.pop_all(), is_new
         return f"the {self._workload.spec.kind} has a new pod template (generation {_generation(self._asked)})"
 
@@ -189,6 +190,10 @@ class PodRollout(ByController):
             raise TargetError(f"{self._workload.name} no longer exists")
         _check_strategy(body)
         return body
+
+    def _replace(self, body: Object, template: Object, *, dry_run: bool = False) -> Object:
+        run = self._run_to_undo
+        return templates.replace_template(self._namespace, self._resource, body, template, run=run, dry_run=dry_run)
 
     def _new_template(self, body: Object) -> Object:
         template = templates.annotated(self._changed(body["spec"]["template"]), _RESTARTED_AT, self._stamp)

@@ -154,6 +154,9 @@ class Stack(Target):
                 self._exists = False
                 self.guard.run_when_killed(self._cleanup, _IMPORT_ROOT, wanted=False)
 
+    def _not_restored(self) -> str:
+        return self.changes.problem
+
     def _create_namespace(self) -> None:
         self.guard.run_when_killed(self._cleanup, _IMPORT_ROOT)
         self._exists = True

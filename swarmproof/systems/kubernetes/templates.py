@@ -2,6 +2,7 @@
 
 A changed template has an annotation that names the original's ReplicaSet or ControllerRevision. So nothing is copied
 from the original, which may hold secrets, and the record comes and goes in the same request as the change.
+The original `revisionHistoryLimit` is in a label of the workload, because `kubectl rollout undo` replaces annotations.
 """
 
 import hashlib
@@ -19,6 +20,7 @@ from swarmproof._kubernetes import Cluster, Namespace, Object, labels
 from swarmproof.runtime.errors import TargetError
 
 ORIGINAL: Final = "swarmproof/original"
+_HISTORY: Final = "swarmproof/history-limit"
 #: The resource that keeps the earlier templates of each kind of workload.
 REVISIONS: Final = {"deployments": "replicasets", "statefulsets": "controllerrevisions"}
 #: Added to `revisionHistoryLimit` meanwhile, so that the controller keeps the original.
@@ -31,8 +33,7 @@ _AGAIN_S: Final = 0.5
 class Original(NamedTuple):
     run: str
     revision: str
-    history_limit: int
-    #: Of the pod spec that the run has set. With another one, somebody else has deployed since.
+    #: Of the template that the run has set. With another one, somebody else has deployed since.
     digest: str
 
     @classmethod
@@ -45,6 +46,37 @@ class Original(NamedTuple):
         return self.digest == _digest(template)
 
 
+class _History(NamedTuple):
+    """The run that has raised a workload's `revisionHistoryLimit`, or "", and the limit without that."""
+
+    run: str
+    limit: int
+
+    @classmethod
+    def of(cls, body: Object) -> "_History":
+        run, _, before = (body["metadata"].get("labels") or {}).get(_HISTORY, "").rpartition(".")
+        limit = body["spec"].get("revisionHistoryLimit", 10)
+        is_raised = before.isdecimal() and limit == int(before) + _MORE_HISTORY  # or somebody else has set it since
+        return cls(run, int(before) if is_raised else limit)
+
+
+def runs_to_undo(body: Object) -> set[str]:
+    """The runs for which `undo_run` has something to do to this workload."""
+    return {_History.of(body).run, _author_of(body["spec"]["template"])} - {""}
+
+
+def why_left(resource: str, body: Object, run: str = "") -> str:
+    """The message about a template that has both the changes of a run (of any, by default) and somebody else's."""
+    original = Original.of(template := body["spec"]["template"])
+    if original is None or original.describes(template) or run not in ("", original.run):
+        return ""
+    return (
+        f"somebody else has changed the pod template of {body['metadata']['name']} since the run {original.run} did, "
+        f"so it is left as it is, with the annotation {ORIGINAL} and any settings of the run; deploy it again without "
+        f"them (the earlier template is in {REVISIONS[resource]}/{original.revision}, if the history still has that)"
+    )
+
+
 def annotations_of(body: Object) -> dict[str, str]:
     return body.get("metadata", {}).get("annotations") or {}
 
@@ -54,19 +86,23 @@ def annotated(template: Object, name: str, value: str) -> Object:
 
 
 def replace_template(
-    namespace: Namespace, resource: str, body: Object, template: Object, *, dry_run: bool = False
+    namespace: Namespace, resource: str, body: Object, template: Object, *, run: str = "", dry_run: bool = False
 ) -> Object:
-    """Return the changed workload. It is an error if its template is no longer that of `body`."""
-    before, limit = body["spec"]["template"], body["spec"].get("revisionHistoryLimit", 10)
-    if original := Original.of(template):
-        limit = original.history_limit + _MORE_HISTORY
-    elif original := Original.of(before):
-        limit = original.history_limit
-    patch = [
-        {"op": "test", "path": "/spec/template", "value": before},
+    """Return the changed workload. It is an error if its template is no longer that of `body`.
+
+    With `run`, the workload keeps all its revisions until that run is undone.
+    """
+    patch: list[Object] = [
+        {"op": "test", "path": "/spec/template", "value": body["spec"]["template"]},
         {"op": "replace", "path": "/spec/template", "value": template},
-        {"op": "add", "path": "/spec/revisionHistoryLimit", "value": limit},
     ]
+    if run:
+        limit = _History.of(body).limit
+        patch += [] if body["metadata"].get("labels") else [{"op": "add", "path": "/metadata/labels", "value": {}}]
+        patch += [
+            {"op": "add", "path": f"/metadata/labels/{_HISTORY.replace('/', '~1')}", "value": f"{run}.{limit}"},
+            {"op": "add", "path": "/spec/revisionHistoryLimit", "value": limit + _MORE_HISTORY},
+        ]
     return namespace.patch(resource, body["metadata"]["name"], patch, how="json", dry_run=dry_run)
 
 
@@ -84,52 +120,60 @@ def with_original(namespace: Namespace, resource: str, body: Object, template: O
         same = [one for one in _revisions(namespace, resource, body) if _template_in(one) == current]
         if not same:
             raise TargetError(f"none of the {REVISIONS[resource]} of {name} has its template, to restore it from")
-        limit = known.history_limit if known else body["spec"].get("revisionHistoryLimit", 10)
-        known = Original(run, same[0]["metadata"]["name"], limit, "")
+        known = Original(run, same[0]["metadata"]["name"], "")
     stored = replace_template(namespace, resource, body, template, dry_run=True)["spec"]["template"]  # with defaults
     return annotated(template, ORIGINAL, json.dumps(known._replace(digest=_digest(stored))._asdict()))
 
 
 def restore(namespace: Namespace, resource: str, name: str, run: str) -> None:
-    """Ask for the template from before that run, if it has another.
+    """Ask for the history limit from before that run, and for the template unless somebody else has changed it.
 
-    Errors: TargetError. It is left as it is if somebody else has changed it since.
+    Errors: TargetError.
     """
-    body = namespace.get(resource, name)
-    original = Original.of(body["spec"]["template"]) if body else None
-    if body is None or original is None or original.run != run:
+    if (body := namespace.get(resource, name)) is None:
         return
-    if not original.describes(body["spec"]["template"]):
-        namespace.patch(resource, name, {"spec": {"revisionHistoryLimit": original.history_limit}}, how="merge")
-        raise TargetError(
-            f"somebody else has changed {name} since the run did, so it is left as it is, and may still have the "
-            f"run's settings; its template from before the run is in {REVISIONS[resource]}/{original.revision}"
-        )
-    found = [one for one in _revisions(namespace, resource, body) if one["metadata"]["name"] == original.revision]
-    if not found:
-        raise TargetError(f"cannot restore {name}: {REVISIONS[resource]}/{original.revision} is gone")
-    replace_template(namespace, resource, body, _template_in(found[0]))
+    gone = ""
+    if (original := Original.of(body["spec"]["template"])) and _author_of(body["spec"]["template"]) == run:
+        found = [one for one in _revisions(namespace, resource, body) if one["metadata"]["name"] == original.revision]
+        if found:
+            body = replace_template(namespace, resource, body, _template_in(found[0]))
+        else:
+            gone = original.revision
+    if (history := _History.of(body)).run == run:
+        namespace.patch(resource, name, {"spec": {"revisionHistoryLimit": history.limit}}, how="merge")
+    if gone:
+        raise TargetError(f"{name} keeps the run's pod template, because {REVISIONS[resource]}/{gone} is gone")
 
 
 def settle(namespace: Namespace, resource: str, name: str, run: str, within_s: float) -> None:
     """After `restore`: wait until no pod has a template of that run, and remove those from the revision history.
 
-    Otherwise `kubectl rollout undo` would deploy one of them. Errors: TargetError.
+    Otherwise `kubectl rollout undo` would deploy one of them. The label goes last, so that `clean` can take over.
+    Errors: TargetError, also if the template still has changes of the run.
     """
     deadline = time.monotonic() + within_s
     while body := namespace.get(resource, name):
-        status, pods = body["status"], [one for one in namespace.list("pods") if _is_of(one, run, name)]
+        left, status = why_left(resource, body, run), body["status"]
+        revisions = _revisions(namespace, resource, body)
+        ours = {one["metadata"]["name"] for one in revisions if _author_of(_template_in(one)) == run}
+        # Somebody else's pods inherit the annotation with the template.
+        pods = [one for one in namespace.list("pods") if _is_of(one, run, name)]
+        pods = [one for one in pods if not left or _revision_of(one, name) in ours]
         is_seen = status.get("observedGeneration") == body["metadata"]["generation"]
-        is_rolled = status.get("readyReplicas", 0) >= body["spec"]["replicas"]
-        if is_seen and is_rolled and not pods:
-            for revision in _revisions(namespace, resource, body):
-                if (original := Original.of(_template_in(revision))) and original.run == run:
-                    namespace.delete(REVISIONS[resource], revision["metadata"]["name"])
-            return
+        if is_seen and not pods:
+            for revision in ours:
+                namespace.delete(REVISIONS[resource], revision)
+            if _History.of(body).run == run:
+                namespace.patch(resource, name, {"metadata": {"labels": {_HISTORY: None}}}, how="merge")
+            if left:
+                raise TargetError(left)
+            if status.get("readyReplicas", 0) >= body["spec"]["replicas"]:
+                return
         if is_seen and resource == "statefulsets":
             remove_unready(namespace, pods)
         if time.monotonic() > deadline:
-            raise TargetError(f"{name} has its original template again, but was not ready within {within_s:g} s")
+            what = "still has pods of the run" if pods else "was not ready"
+            raise TargetError("; ".join(filter(None, [left, f"{name} {what} {within_s:g} s after it was restored"])))
         time.sleep(_AGAIN_S)
 
 
@@ -189,8 +233,21 @@ def _is_of(pod: Object, run: str, workload: str) -> bool:
     return original is not None and original.run == run and original.revision.rpartition("-")[0] == workload
 
 
+def _revision_of(pod: Object, workload: str) -> str:
+    marks = pod["metadata"].get("labels") or {}
+    return str(marks.get("controller-revision-hash") or f"{workload}-{marks.get('pod-template-hash')}")
+
+
+def _author_of(template: Object) -> str:
+    """The run that has set exactly this template; "" if none has."""
+    original = Original.of(template)
+    return original.run if original and original.describes(template) else ""
+
+
 def _digest(template: Object) -> str:
-    return hashlib.sha256(json.dumps(template["spec"], sort_keys=True).encode()).hexdigest()[:16]
+    notes = {name: value for name, value in annotations_of(template).items() if name != ORIGINAL}
+    whole = template | {"metadata": template["metadata"] | {"annotations": notes}}
+    return hashlib.sha256(json.dumps(whole, sort_keys=True).encode()).hexdigest()[:16]
 
 
 def _main(context: str, kubeconfig: str, name: str, run: str, lease: str, workloads: str) -> None:  # noqa: PLR0917
