@@ -320,7 +320,7 @@ def test_an_option_of_a_fault_reaches_its_own_kind_only(kind):
     for option in CATALOGUE[kind].accepts:
         is_table = option.example.startswith("{")
         value = tomllib.loads(f"table = {option.example}")["table"] if is_table else option.example.strip("'")
-        companion = {"migrate": "true", "command": "true"} if "migrate" in accepted else {}  # some options of a deploy need one
+        companion = {"migrate": "true", "command": "true"} if "migrate" in accepted else {}  # as deploys require
         spec = FaultTable.model_validate(fault | companion | {option.name: value}).spec()
         assert option.name in dict(spec.options) or option.example == option.default
     for name in {option.name for other in CATALOGUE.values() for option in other.accepts} - accepted:
