@@ -62,7 +62,7 @@ def make_images() -> None:
     images.make_image("postgres:15", [root], ["LC_ALL=C"], User="999", Entrypoint=["/entrypoint"], StopSignal="SIGINT")
 
 
-def run_rollout(plan: str, folder: Path) -> Rollout:
+def run_rollout(plan: str, folder: Path, run_time: str | None = None) -> Rollout:
     copy = shutil.copytree(SHOP, folder / "shop", ignore=shutil.ignore_patterns("runs", ".*"))
     path, tables = copy / f"plans/kubernetes/{plan}.toml", folder / "tables.json"
     database = "postgresql://postgres:example-only@{db:5432}/postgres"
@@ -72,7 +72,9 @@ def run_rollout(plan: str, folder: Path) -> Rollout:
     }
     more = [WITNESS.format(name=name, command=json.dumps(command)) for name, command in witnesses.items()]
     path.write_text("".join([path.read_text(), *more]))
-    result = run_plan(path, out=folder / "runs", env={"CONTEXT": CONTEXT, "PATH": os.environ["PATH"]}, timeout=280)
+    result = run_plan(
+        path, run_time=run_time, out=folder / "runs", env={"CONTEXT": CONTEXT, "PATH": os.environ["PATH"]}, timeout=280
+    )
     (folder / "console.txt").write_text(result.output)
     access = "".join(log.read_text() for log in result.directory.glob("nodes/app*/log"))
     polls = re.findall(r"^poll (\w+)", (result.directory / "nodes/poll/log").read_text(), re.MULTILINE)

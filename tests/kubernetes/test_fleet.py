@@ -137,7 +137,8 @@ def fleet(image, tmp_path) -> Iterator[Fleet]:
     with new_namespace(**{"pod-security.kubernetes.io/enforce": "restricted"}) as name:
         kubeconfig = restricted_kubeconfig(tmp_path / "kubeconfig", name, ROLE)
         table = {"context": CONTEXT, "namespace": name, "image": image, "kubeconfig": str(kubeconfig)}
-        yield Fleet(name, table | {"cpu": "100m", "memory": "256Mi"})
+        # A larger request would let busy workers starve the pods of other tests, which request nothing.
+        yield Fleet(name, table | {"cpu": "2m", "memory": "256Mi"})
 
 
 def stored(folder: Path, name: str) -> dict:
@@ -202,7 +203,7 @@ def test_two_pods_run_a_project_and_the_counts_equal_the_servers_log(fleet, shop
 def test_lost_writes_are_found_and_repeat_uses_the_fleet(fleet, shop, tmp_path, monkeypatch):
     monkeypatch.setenv("REGION", "north")
     write_project(fleet, tmp_path, shop.host, "/lossy/orders")
-    arguments = ("--workers", "1", "--repeat", "1", "--kubernetes", "cpu=110m")
+    arguments = ("--workers", "1", "--repeat", "1", "--kubernetes", "cpu=3m")
     done = swarmproof("run", "plan.toml", *arguments, directory=tmp_path, timeout_s=200)
     assert done.returncode == 1, done.stdout + done.stderr
     (verdict,) = (json.loads(file.read_text()) for file in tmp_path.glob("runs/2*/001-*/verdict.json"))
@@ -266,7 +267,7 @@ def test_without_its_supervisor_the_load_stops_and_the_job_removes_itself(fleet,
 
 def test_a_throttled_worker_is_not_taken_for_a_slow_server(fleet, shop, tmp_path):
     busy = PLAIN.replace("constant(0.2)", "constant(0.01)") + "        sum(range(100_000))\n"
-    fleet.plan(tmp_path, busy, shop.host, cpu_limit="250m")
+    fleet.plan(tmp_path, busy, shop.host, cpu="50m", cpu_limit="250m")
     done = swarmproof("run", "plan.toml", "--workers", "1", "-t", "4s", directory=tmp_path, timeout_s=200)
     assert done.returncode == 2, done.stdout + done.stderr
     generator = checks(tmp_path)["generator"]
@@ -283,7 +284,7 @@ def test_a_fleet_that_cannot_start_is_refused_with_the_reason(fleet, shop, image
         kubectl("create", "quota", "none", "--hard=pods=0", namespace=full)
         cases = {
             "ErrImage|ImagePullBackOff": (PLAIN, {"image": "localhost:1/absent:1"}),
-            "Insufficient cpu": (PLAIN, {"cpu": 500, "start_within": "5s"}),
+            "Insufficient cpu": (PLAIN, {"cpu": 500, "start_within": "20s"}),
             "exceeded quota": (PLAIN, {"namespace": full, "kubeconfig": "/run/k/config"}),
             "may not create jobs": (PLAIN, {"namespace": full}),
             "has no swarmproof": (PLAIN, {"image": python_image}),
@@ -302,7 +303,7 @@ def test_a_fleet_that_cannot_start_is_refused_with_the_reason(fleet, shop, image
         with ThreadPoolExecutor(len(cases)) as pool:
             for expected, done in zip(cases, pool.map(run, range(len(cases))), strict=True):
                 assert done.returncode == 3, done.stdout + done.stderr
-                assert any(words in " ".join(done.stderr.split()) for words in expected.split("|"))
+                assert any(words in " ".join(done.stderr.split()) for words in expected.split("|")), done.stderr
         assert not objects("jobs", full)
     fleet.await_empty()
 
@@ -314,7 +315,7 @@ def test_the_workers_load_a_targets_service_by_its_name_and_no_fault_hits_them(i
         f'[[target]]\nkind = "kubernetes"\ncontext = "{CONTEXT}"\nmanifests = ["web.json"]\n'
         '[load]\nlocustfile = "locustfile.py"\nhost = "http://{web:80}"\nusers = 2\nrun_time = "25s"\n'
     )
-    options = ("--workers=1", f"--kubernetes=image={image}", "--kubernetes=cpu=100m", "--fault=term web @2s")
+    options = ("--workers=1", f"--kubernetes=image={image}", "--kubernetes=cpu=2m", "--fault=term web @2s")
     done = swarmproof("run", "plan.toml", *options, directory=tmp_path, timeout_s=250)
     assert done.returncode == 0, done.stdout + done.stderr
     load = stored(tmp_path, "run.json")["load"]

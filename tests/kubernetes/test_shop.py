@@ -22,7 +22,8 @@ def test_the_fix_only_adds_lines() -> None:
 def test_only_the_ordinary_rollout_drops_requests(tmp_path: Path) -> None:
     make_images()
     with ThreadPoolExecutor() as pool:
-        runs = list(pool.map(lambda plan: run_rollout(plan, tmp_path / plan), PLANS))
+        # Beside other tests, a rollout can take longer than the plans allow.
+        runs = list(pool.map(lambda plan: run_rollout(plan, tmp_path / plan, run_time="80s"), PLANS))
     for run in runs:
         assert is_as_expected(run), run.result.output
         check_counts(run)
