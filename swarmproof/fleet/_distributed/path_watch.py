@@ -27,6 +27,7 @@ _IMPORTERS: Final = ("importlib", "_frozen_importlib", "pkg_resources")
 def watch_paths(is_script: Callable[[str], bool], on_use: Callable[[str, str], None]) -> None:
     """From now on, call `on_use(kind, path)`. `is_script` is given the file of a function."""
     state = threading.local()  # both callbacks may look at paths themselves
+    is_finalizing = sys.is_finalizing  # the hooks outlive this module's globals
 
     def report(kind: str, path: Any, caller: FrameType) -> None:
         if getattr(state, "is_reporting", False) or _module_of(caller).startswith(_IMPORTERS):
@@ -44,14 +45,15 @@ def watch_paths(is_script: Callable[[str], bool], on_use: Callable[[str, str], N
             state.is_reporting = False
 
     def on_event(event: str, arguments: tuple[Any, ...]) -> None:
-        if event in _EVENTS and (caller := sys._getframe().f_back):
+        if not is_finalizing() and event in _EVENTS and (caller := sys._getframe().f_back):
             for kind, path in _uses(event, arguments, caller):
                 report(kind, path, caller)
 
     def watched(function: Any) -> Any:
         @functools.wraps(function)
         def call(path: Any, *arguments: Any, **options: Any) -> Any:
-            if options.get("dir_fd") is None and _module_of(caller := sys._getframe(1)) != "glob":
+            is_watched = not is_finalizing() and options.get("dir_fd") is None
+            if is_watched and _module_of(caller := sys._getframe(1)) != "glob":
                 report(READ, path, caller)
             return function(path, *arguments, **options)
 
