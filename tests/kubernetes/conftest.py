@@ -27,5 +27,6 @@ def python_image() -> str:
 
 
 @pytest.fixture(scope="session")
-def swarmproof_image() -> str:
+def image() -> str:
+    """For workers."""
     return images.swarmproof()

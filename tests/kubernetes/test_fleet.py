@@ -119,12 +119,6 @@ def manifests(image: str) -> dict:
 
 
 @pytest.fixture(scope="module")
-def image() -> str:
-    """A tag for each checkout, because the workers' source must equal the master's."""
-    return images.swarmproof(f"local/worker:{hashlib.sha256(bytes(images.REPOSITORY)).hexdigest()[:8]}")
-
-
-@pytest.fixture(scope="module")
 def shop(python_image) -> Iterator[Shop]:
     with new_namespace() as name:
         apply(manifests(python_image), name)
