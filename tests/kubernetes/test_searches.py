@@ -48,7 +48,7 @@ def test_explore_finds_the_orders_that_die_with_their_pod(image: str, python_ima
 def test_capacity_loads_an_existing_namespace(image: str, python_image: str, namespace: str, tmp_path: Path) -> None:
     apply(manifests(python_image), namespace)
     write_plan(tmp_path, PLAIN, f'namespace = "{namespace}"', image)
-    result = command(tmp_path, "capacity", "plan.toml", "--threshold=p99 < 2s", "--max-users=2", "--hold=2s")
+    result = command(tmp_path, "capacity", "plan.toml", "--threshold=p99 < 2s", "--max-users=2")
     assert (result["exit_code"], result["at_least"], result["capacity_users"]) == (0, True, 2), result
     assert 0 < result["capacity_per_s"] <= 2 / 0.2 + 1
     callers = {json.loads(line)["from"] for line in kubectl("logs", "deployment/web", namespace=namespace).splitlines()}
