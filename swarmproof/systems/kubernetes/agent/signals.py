@@ -4,7 +4,7 @@ import math
 import time
 from collections.abc import Sequence
 from signal import Signals
-from typing import Final, NamedTuple, cast
+from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
 from swarmproof.faults._recipes import ALL_DOWN, Hold, Recipe
 from swarmproof.faults.fault import Fault, Injection, NoEffect
@@ -13,8 +13,10 @@ from swarmproof.runtime.errors import TargetError
 from swarmproof.systems.kubernetes.agent.processes import PodProcesses, running_containers
 from swarmproof.systems.kubernetes.member import PodMember
 from swarmproof.systems.kubernetes.pod import Pod
-from swarmproof.systems.kubernetes.target import WorkloadTarget
 from swarmproof.targets.base import Member
+
+if TYPE_CHECKING:
+    from swarmproof.systems.kubernetes.target import WorkloadTarget
 
 #: The kubelet restarts a container at once the first time. Then it waits this long, and twice as long each time.
 _FIRST_BACK_OFF_S, _MAX_BACK_OFF_S = 10.0, 300.0
@@ -148,7 +150,7 @@ def _members(injection: Injection) -> Sequence[PodMember]:
 
 def _processes(injection: Injection, member: PodMember) -> PodProcesses:
     target = next(one for one in injection.targets if member in one.members)
-    return cast(WorkloadTarget, target).stack.agents.processes[member.name]
+    return cast("WorkloadTarget", target).stack.agents.processes[member.name]
 
 
 def _running_pod(member: PodMember) -> Pod:
