@@ -26,6 +26,7 @@ FOREIGN |= {"--no-services", "--no-ui", "--analytics-off", "--python", "--grpc"}
 #: Files that a run, a reader or a machine makes.
 MADE_ELSEWHERE = re.compile(
     r"runs/|test-reports/|operations/|latency/|violations/|nodes/|data/|lines/|h:p|\.venv|path/|text/|host|/metrics"
+    r"|swarmproof/history-limit"  # a label in Kubernetes
 )
 ROOMS = "servers|users|swarmproof|locustfiles|tests|benchmarks|scripts|docs|deploy"
 SHELL_TEXT = "\n".join(shown.command for shown in all_commands())

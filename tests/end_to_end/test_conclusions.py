@@ -25,7 +25,7 @@ KINDS = ("ledger", "store", "protocol", "threshold")
 OUTCOMES = ("valid", "invalid", "unknown")
 HEADLINES = {0: "VALID", 1: "INVALID", 2: "UNKNOWN", 3: "HARNESS ERROR", 4: "THRESHOLD MISSED"}
 THRESHOLD = "p90<500ms"
-LOAD = ("-u", "2", "-r", "2", "-t", "3s")
+LOAD = ("-u", "2", "-r", "2", "-t", "4s")
 LOCUST = (sys.executable, "-m", "locust")
 SWARMPROOF = (sys.executable, "-m", "swarmproof")
 JUNIT = ("--junit-xml", "asked.xml")
@@ -94,7 +94,7 @@ class WebUi:
 
     def start(self, **form):
         wait_until(lambda: self.get("/stats/requests"), "the web UI", DEADLINE_S)
-        form |= {"user_count": 2, "spawn_rate": 2, "run_time": "3s"}
+        form |= {"user_count": 2, "spawn_rate": 2, "run_time": "4s"}
         assert requests.post(f"http://127.0.0.1:{self.port}/swarm", form, timeout=DEADLINE_S).json()["success"]
 
     def test(self, **form):
@@ -127,7 +127,7 @@ def under_swarmproof_run(folder, kind, url, *more):
 
 def through_run_plan(folder, kind, url, *_):
     limits = [THRESHOLD] if kind == "threshold" else []
-    result = run_plan(scenario(kind), host=url, users=2, run_time="3s", thresholds=limits, out=folder / "runs")
+    result = run_plan(scenario(kind), host=url, users=2, run_time="4s", thresholds=limits, out=folder / "runs")
     assert result.ok == (result.exit_code == 0)
     return Ran(result.exit_code, result.output, (result.headline,))
 

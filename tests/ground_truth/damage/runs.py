@@ -19,7 +19,7 @@ from tests.processes import ROOT, wait_until
 
 #: Users that record no history, and users with a ledger, a ledger with values, or a resource.
 REQUESTS, LEDGER, VALUES, RESOURCE = "requests", "ledger", "values", "resource"
-KINDS = (*entries.TARGET_KINDS, entries.COMPOSE)
+KINDS = (*entries.TARGET_KINDS, entries.COMPOSE, entries.KUBERNETES, "external")
 SIMULATED = (*entries.WORKLOADS, REQUESTS)
 
 _SCENARIO = """

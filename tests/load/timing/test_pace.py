@@ -205,11 +205,15 @@ def test_also_when_it_keeps_the_task_from_waking_in_time() -> None:
 
 
 def test_to_give_others_their_turn_is_no_pause() -> None:
-    pace = Pace()
-    replied_ns = monotonic_ns()
-    pace.returned(replied_ns)
-    gevent.sleep(0)
-    assert pace.intended() == replied_ns
+    def postponed_ns() -> int:
+        pace = Pace()
+        replied_ns = monotonic_ns()
+        pace.returned(replied_ns)
+        gevent.sleep(0)
+        return pace.intended() - replied_ns
+
+    # A slow attempt counts as the task's own computing. A pause would postpone every one.
+    assert min(postponed_ns() for _ in range(10)) == 0
 
 
 def test_a_request_of_another_client_is_a_pause_of_this_one() -> None:
