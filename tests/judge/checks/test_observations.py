@@ -50,7 +50,9 @@ def test_a_fault_explains_only_what_lies_between_it_and_its_deadline(tmp_path, k
     append_fault(run, fault(1, 2.0, NOW))
     append_observation(run, Observation(kind, "x", "it happened", NOW + int(from_s * S), NOW + int(to_s * S)))
     (found,) = [one for one in judge(run).to_json()["observations"] if one["subject"] == "x"]
-    assert found["effect"] == ("explained" if is_within and RULES[kind].by_fault else RULES[kind].effect)
+    rule = RULES[kind]
+    could_cause_it = rule.by_fault and (not rule.causes or "kill" in rule.causes)
+    assert found["effect"] == ("explained" if is_within and could_cause_it else rule.effect)
 
 
 @pytest.mark.parametrize("kind", RULES)
