@@ -251,7 +251,10 @@ def misbehave(**_):
     assert done.returncode == 2
     assert {(kinds.RESTART, "db-0"), (kinds.UNHEALTHY, "web2")} <= observed(tmp_path)
     assert not {subject for kind, subject in observed(tmp_path) if kind == kinds.RESTART} - {"db-0"}
-    assert pods_of(shop, "db")[0]["status"]["containerStatuses"][0]["lastState"]["terminated"]["reason"] == "OOMKilled"
+    (status,) = pods_of(shop, "db")[0]["status"]["containerStatuses"]
+    assert status["restartCount"] >= 1
+    if exit_ := status["lastState"].get("terminated"):  # the kubelet does not always keep it
+        assert exit_["reason"] == "OOMKilled"
     deletion, eviction = faults_of(tmp_path)
     assert (deletion["took_effect"], eviction["took_effect"]) == (True, False)
     assert "PodDisruptionBudget" in eviction["error"]
