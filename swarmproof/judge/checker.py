@@ -135,9 +135,9 @@ class Checker:
         """Return the verdict on a history file, for `swarmproof check`."""
         initial = None if history.initial is None or history.initial in NIL else self.initial(history.initial)
         asked = Asked(claim_for(self.name, history.claims), initial=initial, timed=history.format.timed)
-        asked = replace(asked, lost_workers=history.lost, _is_foreign=history.format is not OWN)
-        asked = replace(asked, _is_stated=bool(history.claims))
-        checks, count = self.check_file(history.events, asked, history.omissions, is_own_format=history.format is OWN)
+        is_own = history.format is OWN
+        asked = replace(asked, lost_workers=history.lost, _is_foreign=not is_own, _is_stated=bool(history.claims))
+        checks, count = self.check_file(history.events, asked, history.omissions, is_own_format=is_own)
         lost = () if self.handles_gaps else history.lost
         verdict = conclude({self.name: [unproven(check, lost) for check in checks]}, history.claims)
         verdict.operations = count

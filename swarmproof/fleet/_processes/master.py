@@ -32,6 +32,8 @@ from swarmproof.fleet._monitoring.metrics import MetricsServer
 from swarmproof.fleet._monitoring.metrics import serve as serve_metrics
 from swarmproof.fleet._monitoring.progress import progress_line
 from swarmproof.fleet._processes.base import RunExtension
+from swarmproof.fleet._processes.load_end import LoadEnd
+from swarmproof.fleet._processes.statistics_reset import StatisticsReset
 from swarmproof.fleet._recording.background_errors import background_errors
 from swarmproof.fleet._recording.generator_health import Health
 from swarmproof.fleet._recording.histograms import Results
@@ -46,8 +48,6 @@ from swarmproof.locust_adapter.listeners import prepend_listener
 from swarmproof.own_options import own_name, own_option
 from swarmproof.records._file_list import RECORDS_JSON, write_file_list
 from swarmproof.records._load_info import LoadInfo, RequestError, UsedUpFeed
-from swarmproof.records._load_kinds import EARLY_END, SLOW_STOP, STATISTICS_RESET
-from swarmproof.records._observations import Observation, append_observation
 from swarmproof.records._run_info import RunInfo, read_run_info, update_load_info, update_run_info
 from swarmproof.records.clock import clock_name, read_clock
 from swarmproof.records.latency import Delta, LatencyStore
@@ -60,10 +60,6 @@ from swarmproof.stores.address import without_passwords
 
 logger = logging.getLogger("swarmproof.fleet")
 
-# A load that stops this close to its run time is complete.
-_EARLY_BY_S = 0.5
-#: Closing even thousands of connections takes less.
-_SLOW_STOP_S = 10.0
 # Lets the threads run that the script's listeners of `quitting` have woken.
 _WAKE_UP_S = 0.005
 
@@ -79,17 +75,13 @@ class Commander(RunExtension):
         #: When the load began and ended (monotonic); 0 while it has not.
         self.start_ns = self.end_ns = 0
         self.timer = RunTimer(environment, self._on_users_start, self._on_setup_timeout)
-        self._setup_timed_out = False
-        self._stopping_ns = 0
-        self._stopped_by_script = False
+        self._ending = LoadEnd(environment)
         self._quitter: Any = None  # the greenlet that shuts Locust down
         self._starter: Any = None  # the greenlet that starts a test in the web UI, until that test stops
         self._stopper: Any = None  # the greenlet that is stopping it
         #: Whether the last test in the web UI has not got as far as its run directory.
         self.is_pending = False
-        #: When Locust's statistics were last reset in this test (monotonic); 0 if never.
-        self.reset_ns = 0
-        self._is_reset_noted = False
+        self._reset = StatisticsReset()
         self._clock = read_clock()
         self._home = RunHome(environment.parsed_options)
         # What has been reported so far, by all processes.
@@ -102,7 +94,6 @@ class Commander(RunExtension):
         self._receiver: Receiver | None = None
         self._unreported = Unreported()
         self._outstanding = Outstanding()
-        self._unreachable = ""
         self._clocks = clock_offsets.attach(environment.runner, str)
         if self.is_master:
             environment.runner.register_message(HELLO, self._on_hello)
@@ -112,10 +103,9 @@ class Commander(RunExtension):
         self.limits: dict[str, str] = {}  # those of the command line or the start form, when the run began
         self.chosen_exit_code = 0  # by the locustfile: how it says that its own test has failed
         self._workers_exit_code = 0  # the same in a worker
-        self._watch, self._aborted = Watch({}), ""
+        self._watch = Watch({})
         self._progress: ProgressWriter | None = None
         self._results = Results()
-        self.stopped_by_hand = False  # by the Stop button of the web UI
         self._judging: Any = None  # the greenlet that reads back and judges the last test
         self._final_reads: FinalReadPhase | None = None
         self._verdicts = Verdicts(environment)
@@ -129,6 +119,20 @@ class Commander(RunExtension):
     @property
     def lost_workers(self) -> set[str]:
         return self._workers.lost
+
+    @property
+    def stopped_by_hand(self) -> bool:
+        """Whether the Stop button of the web UI ended the last test."""
+        return self._ending.is_by_hand
+
+    @stopped_by_hand.setter
+    def stopped_by_hand(self, value: bool) -> None:
+        self._ending.is_by_hand = value
+
+    @property
+    def reset_ns(self) -> int:
+        """When Locust's statistics were last reset in this test (monotonic); 0 if never."""
+        return self._reset.at_ns
 
     @property
     def is_starting(self) -> bool:
@@ -165,13 +169,12 @@ class Commander(RunExtension):
             self.start_ns = self.end_ns = 0
             self._workers.start()
             self._verdicts.expect()
-        self.reset_ns, self._is_reset_noted = 0, False
+        self._reset = StatisticsReset()
         super()._before_test_start()
 
     def _begin(self) -> bool:
         self._final_reads = None
-        self._outstanding, self._unreachable, self.stopped_by_hand = Outstanding(), "", False
-        self._stopping_ns, self._stopped_by_script, self._setup_timed_out = 0, False, False
+        self._outstanding, self._ending = Outstanding(), LoadEnd(self.environment)
         self._results.forget()
         options = self.environment.parsed_options
         options.run_is_recorded = needs_records(self.environment)  # workers get it with the other options
@@ -203,7 +206,7 @@ class Commander(RunExtension):
         self.limits = thresholds.given(options)
         thresholds.note(self.run, self.limits)
         tolerances.store(self.run, options)
-        self._watch, self._aborted = Watch(read_run_info(self.run).to_json()), ""
+        self._watch = Watch(read_run_info(self.run).to_json())
         role = "master" if self.is_master else "standalone"
         described = describe_load(self.environment, role, self.start_ns, self._clock, self.offered.rate)
         described |= LoadInfo(rate_counts=scope.counts, unscheduled_classes=scope.unscheduled).without_empty().to_json()
@@ -233,7 +236,7 @@ class Commander(RunExtension):
             self._end_warm_up(self.run, start_ns)
 
     def _on_setup_timeout(self) -> None:
-        self._setup_timed_out = True
+        self._ending.has_setup_timed_out = True
         if self.environment.web_ui is None or self.environment.parsed_options.autostart:
             self.environment.process_exit_code = EXIT_HARNESS
 
@@ -257,7 +260,7 @@ class Commander(RunExtension):
             self.offered.add(recorder.offered.take())
             yield
         self._write_metrics()
-        if self._progress and (self.timer.has_started or self._stopping_ns):  # its first line starts the faults
+        if self._progress and (self.timer.has_started or self._ending.stopping_ns):  # its first line starts the faults
             line = yield from progress_line(
                 self.environment.runner,
                 self.store,
@@ -274,13 +277,13 @@ class Commander(RunExtension):
         self.store.add(delta)
 
     def _abort_if_missed(self) -> None:
-        if self._aborted or self._is_warming_up:
+        if self._ending.aborted or self._is_warming_up:
             return
         store = self.store.measured()
         begin_ns = store.start_ns or self.start_ns
         missed = self._watch.missed(store, time.monotonic_ns(), begin_ns, has_workers=self.is_master)
         if missed:
-            self._aborted = missed
+            self._ending.aborted = missed
             logger.error("aborting the run because %s", missed)
             self._end_early()
 
@@ -293,12 +296,12 @@ class Commander(RunExtension):
         if msg.data.get("is_remote") is False:
             self._workers.has_files_here(msg.node_id)
         self._outstanding.heard(msg.node_id, is_last=False)
-        if (ports := msg.data.get("unreachable_ports")) and not self._unreachable:
-            self._unreachable = (
+        if (ports := msg.data.get("unreachable_ports")) and not self._ending.unreachable:
+            self._ending.unreachable = (
                 f"worker {msg.node_id} is on another machine and cannot reach the targets on loopback "
                 f"(port {', '.join(map(str, ports))}); {loopback_targets.ADVICE}"
             )
-            logger.error("%s", self._unreachable)
+            logger.error("%s", self._ending.unreachable)
             if is_planned(self.environment.parsed_options):
                 self._end_early()
 
@@ -323,11 +326,11 @@ class Commander(RunExtension):
 
     def _on_spawned(self, **_: Any) -> None:
         super()._on_spawned()
-        if self.run is None or self._stopping_ns:
+        if self.run is None or self._ending.stopping_ns:
             return
         if self._is_warming_up:
             self.environment.parsed_options.run_warming_up = False
-            self.reset_ns = time.monotonic_ns()
+            self._reset.note(ends_warm_up=True)
             self._end_warm_up(self.run, self.reset_ns)
         elif self.environment.reset_stats:  # Locust resets after every change of the users
             self._on_reset_stats()
@@ -337,30 +340,16 @@ class Commander(RunExtension):
         update_load_info(run, LoadInfo(warm_up_end_ns=at_ns))
 
     def _on_reset_stats(self, **_: Any) -> None:
-        """Only Locust's statistics are reset. Ours keep the requests that the verdict covers."""
-        self.reset_ns, self._is_reset_noted = time.monotonic_ns(), True
+        self._reset.note()
         self._unreported.reset()
 
     # -- a test ends -------------------------------------------------------------------------------------------
 
     def _on_test_stopping(self, **_: Any) -> None:
         self._starter, self._stopper = None, gevent.getcurrent() if self.environment.web_ui else None
-        if self._is_reset_noted and self.run and not self._stopping_ns:
-            text = (
-                f"Locust's statistics were reset after {max(0, self.reset_ns - self.start_ns) / 1e9:.1f} s: "
-                "its tables, CSV files and failure messages omit the earlier requests, which this result includes"
-            )
-            append_observation(self.run, Observation(STATISTICS_RESET, "", text))
-        self._stopping_ns = time.monotonic_ns()
-        run_time_s = getattr(self.environment.parsed_options, "run_time", None) or 0
-        is_early = (self._stopping_ns - self.start_ns) / 1e9 < run_time_s - _EARLY_BY_S and not self._setup_timed_out
-        # After a signal, Locust announces that it quits before it stops the test.
-        has_other_cause = self._quitter is not None or self._aborted or self._unreachable or self.stopped_by_hand
-        is_early = is_early and gevent.getcurrent() is not self.environment.runner.shape_greenlet  # its regular end
-        self._stopped_by_script = is_early and not has_other_cause
-        if is_early and self._quitter is not None and self.run and not is_planned(self.environment.parsed_options):
-            text = f"a signal ended the run after {(self._stopping_ns - self.start_ns) / 1e9:.1f} s of {run_time_s:g} s"
-            append_observation(self.run, Observation(EARLY_END, "", text))
+        if self.run and not self._ending.stopping_ns:
+            self._reset.observe(self.run, self.start_ns)
+        self._ending.note_stopping(self.run, self.start_ns, is_quitting=self._quitter is not None)
         super()._on_test_stopping()
 
     def _on_test_stop(self, **_: Any) -> None:
@@ -372,8 +361,7 @@ class Commander(RunExtension):
     def _end(self) -> None:
         if self._clocks:
             self._clocks.stop()
-        self.end_ns = self.store.end_ns = self._stopping_ns or time.monotonic_ns()
-        self._note_slow_stop(self.end_ns)
+        self.end_ns = self.store.end_ns = self._ending.note_stopped(self.run)
         if self.environment.web_ui:
             if self._quitter is None:
                 self._workers.lost |= self._outstanding.wait()
@@ -382,13 +370,6 @@ class Commander(RunExtension):
                 self._judging = gevent.spawn(self._judge_and_print)
         elif self.run is not None:  # `quit` comes next, and a master's workers have not been told to stop yet
             self._note_end(self.run, is_last=False)
-
-    def _note_slow_stop(self, end_ns: int) -> None:
-        """Locust waits for each user's `on_stop` without a limit, and that may wait for a server that hangs."""
-        took_s = (time.monotonic_ns() - end_ns) / 1e9
-        if self.run is not None and took_s > (self.environment.stop_timeout or 0) + _SLOW_STOP_S:
-            text = f"stopping the users took {took_s:.0f} s after the load; check what on_stop or test_stop waits for"
-            append_observation(self.run, Observation(SLOW_STOP, "", text))
 
     def html_sections(self, theme: str) -> str:
         """For Locust's HTML report."""
@@ -503,7 +484,7 @@ class Commander(RunExtension):
         load |= workers | LoadInfo(
             end_ns=self.end_ns or time.monotonic_ns(),
             end_time=load.end_time or time.time(),
-            aborted=self._aborted,
+            aborted=self._ending.aborted,
             used_up_feeds=[UsedUpFeed.from_json(one) for one in feeds],
             errors=[RequestError.from_json(one) for one in errors_of(environment.runner)],
         )
@@ -519,8 +500,8 @@ class Commander(RunExtension):
         if is_last and lost and self.offered.rate and hasattr(environment, "open_load_due"):
             load |= LoadInfo(lost_arrivals_about=self.offered.lost_about(environment.open_load_due()))
         load |= LoadInfo(
-            ended_by_script=bool(self._stopped_by_script and not lost),
-            unreachable=self._unreachable,
+            ended_by_script=self._ending.is_by_script and not lost,
+            unreachable=self._ending.unreachable,
             chosen_exit_code=self.chosen_exit_code if is_last else None,
         ).without_empty()
-        update_run_info(run, RunInfo(load=load, interrupted=bool(self.stopped_by_hand)).without_empty())
+        update_run_info(run, RunInfo(load=load, interrupted=self._ending.is_by_hand).without_empty())
