@@ -35,6 +35,7 @@ def fails():
 def state():
     return {holds}
 """
+IMPORTED = "from os import _exit as leave\n"
 extended = pytest.mark.extended
 
 
@@ -66,6 +67,7 @@ def at_every_end(action):
     [
         pytest.param(at_every_end("sys.exit(0)"), False, 1, False, id="exit"),
         pytest.param(at_every_end("os._exit(0)"), False, 1, True, id="os-exit-worker", marks=extended),
+        pytest.param(IMPORTED + at_every_end("leave(0)"), False, 1, False, id="imported", marks=extended),
         pytest.param(at_every_end("sys.exit(0)"), True, 0, False, id="healthy", marks=extended),
         pytest.param(listener("quit", "sys.exit(7)"), True, 7, False, id="own-code", marks=extended),
         pytest.param(listener("quitting", "sys.exit(256)"), False, 1, False, id="256", marks=extended),

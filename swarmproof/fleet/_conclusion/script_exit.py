@@ -9,6 +9,7 @@ import logging
 import os
 import sys
 from collections.abc import Callable
+from types import ModuleType
 from typing import Any, Final, NoReturn
 
 import gevent
@@ -31,6 +32,14 @@ def exit_status(code: object) -> int:
     return 0 if code is None else 1
 
 
+def _replace_os_exit(replacement: Callable[[int], NoReturn]) -> None:
+    """Replace `os._exit`, and the names that modules have already imported it under."""
+    for module in list(sys.modules.values()):
+        if type(module) is ModuleType and module.__name__ not in (__name__, "posix"):
+            names = vars(module)
+            names.update({name: replacement for name, value in list(names.items()) if value is _exit_now})
+
+
 class ScriptExit:
     """The exit that the script has asked for in this process."""
 
@@ -50,7 +59,7 @@ class ScriptExit:
         self._environment, self._pid, self._needs_verdict = environment, os.getpid(), needs_verdict
         after_listeners(environment.events.test_stop, self._after_test_stop)
         after_listeners(environment.events.quit, self._after_quit)
-        os._exit = self._on_os_exit
+        _replace_os_exit(self._on_os_exit)
 
     def begin(self) -> None:
         """A recorded test has begun."""
