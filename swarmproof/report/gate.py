@@ -18,7 +18,13 @@ from typing import Any, Final
 
 from swarmproof.exit_codes import EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.judge._rules import FAILED_REQUESTS, NOTED
-from swarmproof.judge.checks._limit_names import find_metric, why_ambiguous, why_hangs_may_fail, why_unusable
+from swarmproof.judge.checks._limit_names import (
+    find_metric,
+    why_ambiguous,
+    why_hangs_may_fail,
+    why_merged,
+    why_unusable,
+)
 from swarmproof.judge.checks.limits import (
     PERCENTILES,
     RECOVERY,
@@ -139,7 +145,7 @@ def judge_changes(changes: Sequence[Change], base: Contents, run: Contents) -> l
     limited = {change.operation for change in changes if change.metric == "fail_ratio" and change.above}
     outcomes = []
     for change in changes:
-        found, why = _judge(change, base, run), _why_unproven(run)
+        found, why = _judge(change, base, run), _why_unproven(run) or why_merged(change.operation)
         if found.outcome == KEPT and not why:
             why = _why_flattered(change, base, run, is_limited=bool(limited & {None, change.operation}))
         if why and found.outcome != FAILED:

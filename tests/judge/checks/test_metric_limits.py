@@ -189,3 +189,11 @@ def test_slow_failures_do_not_make_a_group_look_faster() -> None:
     worse = add(add(run(), "g", [1] * 50, (TIME, GROUP, COMPLETE)), "g", [9] * 50, (TIME, GROUP, FAILED))
     (pair,), _ = compared_metrics(base, worse)
     assert (pair.figures[0].a, pair.figures[0].b) == (2, 5)
+
+
+def test_no_limit_passes_on_a_name_that_redaction_may_have_merged() -> None:
+    base, worse = (contents(add(run(), "key ***", [value] * 50)) for value in (40, 80))
+    change = gate.read_change("mean{key ***} > +10%")
+    assert [gate.judge_changes([change], base, one)[0].outcome for one in (base, worse)] == [gate.UNKNOWN, gate.FAILED]
+    with pytest.raises(PlanError):
+        _limits([], ["p99{key ***} < 1s"])
