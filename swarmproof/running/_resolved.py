@@ -20,7 +20,7 @@ from swarmproof.plan.networks import NetworkChoice, choose_network
 from swarmproof.plan.schema import Plan
 from swarmproof.plan.warnings import warnings
 from swarmproof.runtime.errors import TargetError
-from swarmproof.runtime.ports import free_ports, is_free
+from swarmproof.runtime.ports import _claim, free_ports
 from swarmproof.targets.tables import TargetTable
 
 DEFAULT_WEB_PORT: Final = 8089
@@ -86,7 +86,7 @@ class ResolvedPlan:
     @cached_property
     def web_port(self) -> int:
         """The port of the web UI: the requested one, else Locust's default if it is free, else any free port."""
-        return self.launch.web_port or (DEFAULT_WEB_PORT if is_free(DEFAULT_WEB_PORT) else free_ports(1)[0])
+        return self.launch.web_port or (DEFAULT_WEB_PORT if _claim(DEFAULT_WEB_PORT) else free_ports(1)[0])
 
     @cached_property
     def locustfiles(self) -> Sequence[Path]:

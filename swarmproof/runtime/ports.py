@@ -4,6 +4,7 @@ A client that keeps connecting to a dead node whose port lies in the ephemeral r
 own, and is then connected to itself, or holds the port when the node comes back. So target ports are taken below it.
 """
 
+import errno
 import random
 import socket
 import threading
@@ -19,6 +20,7 @@ LOWEST = 15000  # above the well-known development ports
 ATTEMPTS = 2000
 
 _given: set[int] = set()
+_claims: dict[int, socket.socket] = {}
 _lock = threading.Lock()
 
 
@@ -28,6 +30,25 @@ def is_free(port: int, host: str = "127.0.0.1") -> bool:
         socket.create_server((host, port), family=socket.AF_INET6 if ":" in host else socket.AF_INET).close()
     except OSError:
         return False
+    return True
+
+
+def _claim(port: int) -> bool:
+    """Return whether this process may use a well-known port, which no other swarmproof then gets until it exits.
+
+    Seconds pass before a server listens on the port, so two runs that start together would both find it free.
+    """
+    if not is_free(port):
+        return False
+    with _lock:
+        if port not in _claims:
+            claim = socket.socket(socket.AF_UNIX)
+            try:
+                claim.bind(f"\0swarmproof-port-{port}")
+            except OSError as error:
+                claim.close()
+                return error.errno != errno.EADDRINUSE  # only Linux has abstract names
+            _claims[port] = claim
     return True
 
 

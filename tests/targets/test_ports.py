@@ -1,6 +1,8 @@
 """Free ports stay clear of the ports that the kernel gives to clients."""
 
 import socket
+import subprocess
+import sys
 
 from swarmproof.runtime import ports
 from swarmproof.runtime.ports import free_ports, is_free
@@ -39,3 +41,13 @@ def test_a_kernel_with_an_unusual_range_chooses_by_itself(monkeypatch: object, t
     range_file.write_text("1024 65535\n")
     monkeypatch.setattr(ports, "EPHEMERAL_RANGE", range_file)  # type: ignore[attr-defined]
     assert len(set(free_ports(5))) == 5
+
+
+def test_a_claimed_port_is_refused_to_other_processes_before_anything_listens() -> None:
+    (port,) = free_ports(1)
+    ask = [sys.executable, "-c", f"from swarmproof.runtime.ports import _claim; print(_claim({port}))"]
+    assert subprocess.check_output(ask, text=True) == "True\n"
+    assert ports._claim(port)  # the claim has ended with that process
+    assert ports._claim(port)
+    assert is_free(port)
+    assert subprocess.check_output(ask, text=True) == "False\n"
