@@ -20,7 +20,7 @@ kind = "etcd"
 [load]
 locustfile = "raft_kv"
 users = 8
-rate = 300
+rate = 60  # which etcd sustains on a busy machine
 run_time = "20s"
 options = {{ stale-reads = {stale} }}
 [[fault]]

@@ -16,10 +16,10 @@ MISSING_TEXT = "missing reply: nothing came within the timeout"
 QUOTA = 10
 
 
-def run(server: EnvelopeServer, directory: Path, *options: str, until: tuple[int, int]) -> LocustRun:
-    """Until so many violations and failures."""
+def run(server: EnvelopeServer, directory: Path, *options: str, until: tuple[int, int], requests: int = 0) -> LocustRun:
+    """Until so many violations, failures and successful requests."""
     command = ("--engine", "--host", f"tcp://127.0.0.1:{server.port}", *SHORT_TIMEOUT, *options)
-    return run_locust("envelope", directory, *command, seconds=30, until=until)
+    return run_locust("envelope", directory, *command, seconds=30, until=until, requests=requests)
 
 
 @pytest.mark.extended
@@ -59,7 +59,7 @@ def test_every_misdeed_of_an_envelope_server_is_counted_under_its_name(
 def test_broken_streams_are_told_apart_and_the_users_reconnect(tmp_path: Path) -> None:
     kinds = (envelope_server.CLOSE_MID_FRAME, envelope_server.OVERSIZE, envelope_server.STUTTER)
     with EnvelopeServer(kinds, quota=QUOTA) as server:
-        result = run(server, tmp_path, until=(2 * QUOTA, 3 * QUOTA))
+        result = run(server, tmp_path, until=(2 * QUOTA, 3 * QUOTA), requests=1001)
     assert server.is_done
     assert result.violations == {violations.SHAPE: 2 * QUOTA}
     assert result.errors == {

@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 
+from swarmproof.exit_codes import EXIT_HARNESS
 from swarmproof.judge import judge
 from swarmproof.records.latency import LatencyStore
 from swarmproof.records.progress import ProgressReader
@@ -176,7 +177,7 @@ def test_the_share_of_a_worker_that_died_is_taken_over_by_the_others(tmp_path: P
         wait_until(lambda: "shared by 2 workers now (1 before)" in master.log(), "the new worker to have a share", 60)
         assert rate_from_now_on() == pytest.approx(RATE_PER_S, rel=0.2), "together no more and no less"
         os.kill(master.pid, signal.SIGTERM)
-        assert master.wait(60) in (0, 1), master.log()
+        assert master.wait(60) == EXIT_HARNESS, master.log()
     assert lines[-1]["dropped"] == 0
     load = load_of(run)
     # Half of the rate, from its last report (every 3 s) until it was missed (after some 3 s) and shared anew (1 s).
