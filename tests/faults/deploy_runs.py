@@ -37,7 +37,8 @@ import itertools, os
 import requests
 from locust import HttpUser, constant, task
 
-URLS = itertools.cycle(os.environ["URLS"].split(","))
+# With one cycle for both methods, every POST could go to the same instance.
+URLS = {method: itertools.cycle(os.environ["URLS"].split(",")) for method in ("GET", "POST")}
 
 class Buyer(HttpUser):
     wait_time = constant(0.05)
@@ -45,7 +46,7 @@ class Buyer(HttpUser):
     def send(self, method, path):
         for _ in range(4):
             try:
-                status = requests.request(method, next(URLS) + path, timeout=2).status_code
+                status = requests.request(method, next(URLS[method]) + path, timeout=2).status_code
                 break
             except requests.RequestException:
                 status = 599
