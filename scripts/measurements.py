@@ -34,7 +34,7 @@ def run(command: str) -> str:
     print(f"$ {command}", file=sys.stderr, flush=True)
     words = [sys.executable if word == "python" else word for word in command.split()]
     done = subprocess.run(words, cwd=ROOT, stdout=subprocess.PIPE, text=True, check=False)
-    if done.returncode not in (0, 1):  # 1: a bar was missed, which the table says
+    if done.returncode not in (0, 1):  # 1: a goal was missed
         sys.exit(f"it ended with exit code {done.returncode}; the page stays as it is")
     if not done.stdout.strip():  # an uncaught exception also exits with 1
         sys.exit("it printed nothing; the page stays as it is")
@@ -55,7 +55,14 @@ def measured(page: str, words: Sequence[str], run: Callable[[str], str], machine
 def results(output: str) -> str:
     """The Markdown tables of an output, apart from each other; or all of it as a block."""
     tables = re.findall(r"(?:^\|.*\n?)+", output, re.MULTILINE)
-    return "\n\n".join(table.rstrip("\n") for table in tables) or f"```text\n{output.strip()}\n```"
+    return "\n\n".join(map(_without_goals, tables)) or f"```text\n{output.strip()}\n```"
+
+
+def _without_goals(table: str) -> str:
+    """Drop the column with a benchmark's own goals, which mean nothing to users."""
+    rows = [line.split("|") for line in table.splitlines()]
+    goals = {number for number, title in enumerate(rows[0]) if title.strip() == "bar"}
+    return "\n".join("|".join(cell for number, cell in enumerate(row) if number not in goals) for row in rows)
 
 
 if __name__ == "__main__":

@@ -45,6 +45,10 @@ def test_what_has_no_table_is_shown_as_it_was_printed() -> None:
     assert results("direct 5/s\nproxied 4/s\n") == "```text\ndirect 5/s\nproxied 4/s\n```"
 
 
+def test_goals_are_left_out() -> None:
+    assert results("| a | bar | b |\n|---|---|---|\n| 1 | 2 ok | 3 |\n") == "| a | b |\n|---|---|\n| 1 | 3 |"
+
+
 def test_a_page_without_a_section_of_that_name_stays() -> None:
     page = PAGE.read_text(encoding="utf-8")
     assert measured(page, ["no such section"], lambda _: "", "a machine") == page
