@@ -1,13 +1,15 @@
 """Run every job in .ci/ on a clone of HEAD, and print one table.
 
 Results are kept in build/release-check/ for each state of the source, so the same command continues where it ended and
-repeats only the jobs that failed. Only the standard library is imported: each job makes its own environment.
+repeats only what failed; tests/resume.py does that within a job. Only the standard library is imported: each job makes
+its own environment.
 """
 
 import argparse
 import fcntl
 import hashlib
 import json
+import os
 import shutil
 import signal
 import subprocess
@@ -32,6 +34,8 @@ JOBS: Final = (
 READ_THE_MANUAL: Final = ("run", "extended")
 #: How long an interrupted job may take to remove its servers and containers.
 STOP_TIMEOUT_S: Final = 60
+#: The variable that names the file in which a job notes the tests that have passed.
+PASSED_TESTS: Final = "PASSED_TESTS"
 
 
 class Attempt(TypedDict):
@@ -46,6 +50,11 @@ def _git(folder: Path, *arguments: str | Path) -> str:
     return subprocess.run(["git", *arguments], cwd=folder, check=True, capture_output=True, text=True).stdout.strip()
 
 
+def is_manual(path: str) -> bool:
+    """Return whether this file of the repository is documentation."""
+    return path.endswith(".md") or path.startswith("docs/")
+
+
 class Job:
     """One script of .ci/ and its attempts on the source of one commit."""
 
@@ -53,7 +62,7 @@ class Job:
         self.name, self._root, self._commit = name, root, commit
         files = _git(root, "ls-tree", "-r", commit).splitlines()
         if name not in READ_THE_MANUAL:
-            files = [line for line in files if not line.endswith(".md") and "\tdocs/" not in line]
+            files = [line for line in files if not is_manual(line.partition("\t")[2])]
         digest = hashlib.sha256("\n".join(files).encode()).hexdigest()[:12]
         self._folder = root / "build/release-check" / f"{name}-{digest}"
 
@@ -90,10 +99,13 @@ class Job:
         _git(clone, "checkout", "--quiet", "--detach", self._commit)
         if (self._root.parent / "shared").is_dir() and not shared.is_symlink():
             shared.symlink_to(self._root.parent / "shared")  # the compatibility cases and public histories
+        env = os.environ | {PASSED_TESTS: str(self._folder.with_name(f"{self.name}.passed"))}
         began = time.monotonic()
         with log.open("w") as output:
             command = [clone / ".ci" / self.name]
-            process = subprocess.Popen(command, cwd=clone, stdin=subprocess.DEVNULL, stdout=output, stderr=output)
+            process = subprocess.Popen(
+                command, cwd=clone, env=env, stdin=subprocess.DEVNULL, stdout=output, stderr=output
+            )
             try:
                 process.wait()
             except KeyboardInterrupt:  # the terminal has sent it to the job as well

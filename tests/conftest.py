@@ -24,7 +24,7 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 from swarmproof.redaction.known import forget
-from tests import jobs, performance
+from tests import jobs, performance, resume
 
 settings.register_profile("repeatable", deadline=None, derandomize=True, suppress_health_check=[HealthCheck.too_slow])
 settings.load_profile("repeatable")
@@ -90,6 +90,7 @@ def pytest_configure(config: pytest.Config) -> None:
     # A shell starts background jobs with SIGINT ignored, and the processes under test would inherit that.
     signal.signal(signal.SIGINT, signal.default_int_handler)
     performance.begin(config)
+    resume.begin(config)
 
 
 @pytest.hookimpl(wrapper=True)
@@ -107,6 +108,7 @@ def pytest_pycollect_makeitem() -> Generator[None, Any, Any]:
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     jobs.select(config, items)
+    resume.select(config, items)
     if hasattr(config, "workerinput"):
         items.sort(key=lambda item: [not item.nodeid.startswith(f"tests/{prefix}") for prefix in LONGEST_FIRST])
 

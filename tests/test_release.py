@@ -1,14 +1,16 @@
 """Every test has a job, every job is scheduled, and `make release-check` passes only if all of them did."""
 
+import os
 import re
 import subprocess
+import sys
 import tomllib
 from pathlib import Path
 
 import pytest
 
 from scripts import release_check
-from tests import jobs
+from tests import jobs, resume
 from tests.components import yaml_data
 from tests.processes import ROOT
 
@@ -57,6 +59,76 @@ def test_a_change_outdates_the_jobs_that_depend_on_it(root: Path, changed: str, 
     check(root)
     commit(root, changed, "new")
     assert check(root) == (0, again)
+
+
+CONFTEST = """
+from tests import resume
+
+def pytest_addoption(parser): parser.addoption("--job")
+def pytest_configure(config): resume.begin(config)
+def pytest_collection_modifyitems(config, items): resume.select(config, items)
+"""
+MODULE = """
+import pathlib, pytest
+
+@pytest.fixture
+def outside():
+    yield pathlib.Path("..")
+    assert not pathlib.Path("../{0}-teardown").exists()
+
+def test_it(outside):
+    with (outside / "calls").open("a") as calls: calls.write("{0} ")
+    assert not (outside / "{0}").exists()
+"""
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("workers", ["0", "1"])
+def test_a_job_repeats_only_the_tests_that_have_not_passed(root: Path, workers: str) -> None:
+    commit(root, "conftest.py", CONFTEST)
+    for name in "abc":
+        commit(root, f"cases/test_{name}.py", MODULE.format(name))
+    env = os.environ | {release_check.PASSED_TESTS: str(root.parent / "passed"), "PYTHONPATH": str(ROOT)}
+
+    def run(*failing: str) -> tuple[int, list[str]]:
+        (calls := root.parent / "calls").write_text("")
+        for name in failing:
+            (root.parent / name).touch()
+        command = [sys.executable, "-m", "pytest", "-p", "no:locust", "--job", "main", "-n", workers]
+        code = subprocess.run(command, cwd=root, env=env, check=False).returncode
+        for name in failing:
+            (root.parent / name).unlink()
+        return code, calls.read_text().split()
+
+    assert run("a", "b-teardown") == (1, ["a", "b", "c"])
+    assert run() == (0, ["a", "b"])
+    assert run() == (0, [])
+
+
+@pytest.mark.parametrize(
+    ("changed", "outdated"),
+    [
+        ("a.py", "abcd"),
+        ("tests/helper.py", "abcd"),
+        ("tests/test_a.py", "abc"),
+        ("tests/test_c.py", "c"),
+        ("A.md", "d"),
+    ],
+)
+def test_a_change_outdates_the_tests_that_depend_on_it(root: Path, changed: str, outdated: str) -> None:
+    modules = {
+        "a": "",
+        "b": "from tests.test_a import PLAN",
+        "c": "from tests import (\n    test_b,\n)",
+        "d": "import tests.pages",
+    }
+    commit(root, "tests/pages.py", "open('README.md')")
+    for name, text in modules.items():
+        commit(root, f"tests/test_{name}.py", text)
+    before = resume.Sources(root)
+    commit(root, changed, "new")
+    keys = ({name: one.key_of(f"tests/test_{name}.py") for name in modules} for one in (before, resume.Sources(root)))
+    assert {name for name, _ in next(keys).items() - next(keys).items()} == set(outdated)
 
 
 def test_uncommitted_changes_are_refused(root: Path) -> None:
