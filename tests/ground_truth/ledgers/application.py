@@ -6,18 +6,20 @@ A line that starts with "{" is a write without HTTP.
 
 import contextlib
 import json
+import math
 import os
 import signal
 import socket
 import sqlite3
 import sys
 import threading
+import time
 from collections import Counter, defaultdict
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
-from tests.ground_truth.ledgers.cases import CASES, ERROR_PAGE, HANG, PAGE, RESET, REUSE_IDS, UNSENT, WIPE
+from tests.ground_truth.ledgers.cases import CASES, ERROR_PAGE, HANG, PAGE, RESET, REUSE_IDS, UNSENT, WIPE, WITHIN_S
 
 Reply = tuple[int | str, Any]
 
@@ -34,7 +36,7 @@ class Application:
         self._sql("PRAGMA journal_mode = WAL")
         self._sql("CREATE TABLE rows (name, id, ref, PRIMARY KEY (name, id))")
         self._ids, self._attempts, self._receipts, self._final_reads = (Counter[str]() for _ in range(4))
-        self._pending: dict[str, list[str]] = defaultdict(list)
+        self._pending: dict[str, list[tuple[float, str]]] = defaultdict(list)
         self._cache: dict[str, Any] = {}
         self._closed = socket.socket()  # bound but not listening, so connections are refused
         self._closed.bind(("127.0.0.1", 0))
@@ -71,7 +73,7 @@ class Application:
     def _store(self, name: str, ref: str, copies: int, disturb: bool) -> None:
         if disturb and CASES[name].late:
             copies -= 1
-            self._pending[name].append(ref)
+            self._pending[name].append((time.monotonic() + WITHIN_S - 0.5, ref))
             self._note("row", name=name, ref=ref, change=1)  # due whether or not the reader waits for it
         for _ in range(copies):
             self._insert(name, ref)
@@ -81,16 +83,21 @@ class Application:
         self._ids[name] += 1
         self._sql("INSERT INTO rows VALUES (?, ?, ?)", (name, self._ids[name], ref))
 
+    def _finish_jobs(self, name: str, due_by_s: float) -> None:
+        pending = self._pending[name]
+        while pending and pending[0][0] <= due_by_s:
+            self._insert(name, pending.pop(0)[1])
+
     def _rows(self, name: str) -> list[dict[str, Any]]:
         found = self._sql("SELECT id, ref FROM rows WHERE name = ? ORDER BY id", (name,))
         return [{"id": number, "ref": ref} for number, ref in found]
 
     def _read(self, name: str, token: str | None, view: str = "all", key: str = "") -> Reply:
+        self._finish_jobs(name, time.monotonic())  # on a slow machine, the first final read comes after their deadline
         rows, reader = self._rows(name), CASES[name].reader
         if (self._folder / "ending").exists():
             self._final_reads[name] += 1
-            for ref in self._pending.pop(name, []):
-                self._insert(name, ref)
+            self._finish_jobs(name, math.inf)
         if reader == "login" and token != "letmein":
             return 401, {}
         if reader == "flaky" and self._final_reads[name] == 1:

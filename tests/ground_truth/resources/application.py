@@ -94,9 +94,13 @@ class Request:
                 self.rows[key] = row
             return self.unavailable()
         UPDATING.add((self.place, key))
-        LOCK.release()
-        time.sleep(WINDOW_S)
-        LOCK.acquire()
+        errors = ERRORS[self.name]
+        # On a busy machine, the other request of a pair arrives later than one window.
+        for _ in range(10 if self.has("locked") and not self.has("sloppy") else 1):
+            if ERRORS[self.name] == errors:
+                LOCK.release()
+                time.sleep(WINDOW_S)
+                LOCK.acquire()
         UPDATING.discard((self.place, key))
         return self.update(key, self.rows[key]) if key in self.rows else (404, {})
 
