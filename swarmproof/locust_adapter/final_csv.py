@@ -4,12 +4,22 @@ from typing import Any
 
 from locust.stats import StatsCSVFileWriter
 
-_close_files = StatsCSVFileWriter.close_files
+_close_files, _stats_writer = StatsCSVFileWriter.close_files, StatsCSVFileWriter.stats_writer
 
 
 def complete_csv_files() -> None:
     """Call it before Locust shuts down. Idempotent."""
     StatsCSVFileWriter.close_files = _rewrite_and_close  # type: ignore[method-assign]
+    StatsCSVFileWriter.stats_writer = _write_until_closed  # type: ignore[method-assign,assignment]
+
+
+def _write_until_closed(self: Any) -> None:
+    """Locust leaves this greenlet running when it closes the files, and then waits for its --processes."""
+    try:
+        _stats_writer(self)
+    except ValueError:
+        if not self.requests_csv_filehandle.closed:
+            raise
 
 
 def _rewrite_and_close(self: Any) -> None:

@@ -282,12 +282,11 @@ def test_csv_files_are_complete_and_escaped(environment: Any, restore: Restore, 
     request(environment, "=1+1", ValueError())
     periodic = gevent.spawn(writer.stats_writer)
     gevent.sleep(0)  # it writes once before its first pause
-    periodic.kill()
-    assert periodic.exception is None
     request(environment, "=1+1", ValueError())
     environment.runner.log_exception("local", "=2+2", "")
     writer.close_files()
     writer.close_files()
+    periodic.get(timeout=30)
 
     def first_row(name: str) -> dict[str, str]:
         return next(csv.DictReader(io.StringIO((tmp_path / f"run_{name}.csv").read_text())))
