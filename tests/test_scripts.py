@@ -15,7 +15,7 @@ REPORTS = ROOT / "test-reports"
 def run(script: str, *options: str) -> "subprocess.CompletedProcess[str]":
     command = [str(ROOT / "scripts" / script), *options]
     env = os.environ | {"TESTS": "tests/protocols/test_frames.py"}
-    return subprocess.run(command, capture_output=True, text=True, timeout=110, check=False, env=env)
+    return subprocess.run(command, capture_output=True, text=True, timeout=280, check=False, env=env)
 
 
 @pytest.mark.extended

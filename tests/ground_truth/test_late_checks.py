@@ -19,7 +19,7 @@ FAILED, UNFINISHED = ("failed assert", "invalid"), ("unfinished check", "unknown
         ("failing", (), {FAILED: 2}, 1),
         ("healthy", (), {}, 0),
         ("unfinished", (), {UNFINISHED: 3}, 2),
-        pytest.param("reading", (), {FAILED: 1}, 1, marks=extended),
+        pytest.param("reading", (), {}, 1, marks=extended),  # it counts against the invariant that is running
         pytest.param("quitting", (), {}, 0, marks=extended),
         pytest.param("failing", WORKER, {FAILED: 2}, 1, marks=extended),
         pytest.param("healthy", WORKER, {}, 0, marks=extended),

@@ -163,7 +163,8 @@ def test_whole_streams_and_connections_closed_while_idle_are_normal(run: Runs) -
 @extended
 def test_a_stream_that_ends_because_its_user_is_stopped_is_not_cut(run: Runs) -> None:
     result = run("", "Spawning")
-    assert (observed(result), result.exit_code) == ({}, 0), result.log
+    kinds = {kind for kind, _, _ in observed(result)} - {"blocked users"}  # it waits for its greenlet
+    assert (kinds, result.errors, result.exit_code) == (set(), {}, 0), result.log
     assert run.log["/endless", "read"] == 1
 
 

@@ -13,6 +13,7 @@ import pytest
 from swarmproof import run_plan
 from swarmproof.records.latency import LatencyStore
 from swarmproof.records.run_directory import RunDirectory
+from tests.verdicts import code_of_run
 
 pytestmark = pytest.mark.slow
 extended = pytest.mark.extended
@@ -34,6 +35,10 @@ class Outcome(NamedTuple):
 
     def logged(self, what: str) -> list[dict[str, Any]]:
         return [entry for entry in self.log if entry["what"] == what]
+
+    @property
+    def exit_code(self) -> int:
+        return code_of_run(self.result.exit_code, Path(self.result.directory))
 
     @property
     def counts(self) -> tuple[int, int, int]:
@@ -73,7 +78,7 @@ def limits(figure: str, limit: str) -> dict[str, str]:
 def test_counts_and_times_are_those_of_the_server(tmp_path: Path, client: str, script: str, workers: int) -> None:
     load = {"workers": workers} if workers else {}
     found = run(tmp_path, client, script, "events=6&first=0.3&gap=0.1", 3, thresholds=limits("p50", "2s"), load=load)
-    assert (found.result.exit_code, found.observed) == (0, set()), found.result.output
+    assert (found.exit_code, found.observed) == (0, set()), found.result.output
     ok, *others = found.counts
     assert others == [0, 0]
     assert len(found.logged("end")) - USERS <= ok <= len(found.logged("head"))
@@ -104,7 +109,7 @@ def test_counts_and_times_are_those_of_the_server(tmp_path: Path, client: str, s
 )
 def test_healthy_streams_pass(tmp_path: Path, client: str, script: str, query: str) -> None:
     found = run(tmp_path, client, script, query, 8, thresholds={"recovery": "< 1s", "p99": "< 1s"})
-    assert (found.result.exit_code, found.observed) == (0, set()), found.result.output
+    assert (found.exit_code, found.observed) == (0, set()), found.result.output
     assert found.counts[1:] == (0, 0)
     assert max(USERS, len(found.logged("head")) - USERS) <= found.counts[0] <= len(found.logged("head"))
 
@@ -125,7 +130,7 @@ def test_a_pause_inside_streams_is_an_outage(tmp_path: Path, client: str, script
     fault = {"kind": "pause", "target": "app", "at": 1.5, "for": 3}
     load = {"workers": workers} if workers else {}
     found = run(tmp_path, client, script, ENDLESS, 6, fault=[fault], thresholds={"recovery": "< 2s"}, load=load)
-    assert (found.result.exit_code, found.counts) == (4, (USERS, 0, 0)), found.result.output
+    assert (found.exit_code, found.counts) == (4, (USERS, 0, 0)), found.result.output
     assert found.limits["recovery"]["measured"] == pytest.approx(3, abs=0.7)
 
 
@@ -136,7 +141,7 @@ def test_a_pause_inside_streams_is_an_outage(tmp_path: Path, client: str, script
 def test_a_stream_that_stalls_for_good_does_not_pass(tmp_path: Path, client: str, query: str) -> None:
     found = run(tmp_path, client, "events", query, 5)
     assert found.logged("stall") or found.logged("trickle")
-    assert (found.result.exit_code, found.observed) == (2, {"open outage"}), found.result.output
+    assert (found.exit_code, found.observed) == (2, {"open outage"}), found.result.output
 
 
 @pytest.mark.parametrize("client", CLIENTS)
@@ -145,7 +150,7 @@ def test_heartbeats_do_not_hide_a_dead_feed(tmp_path: Path, client: str, script:
     gap = f"p95{{event gap {NAME}}}"
     found = run(tmp_path, client, script, f"events=30&gap=0.03&then={then}", 5, thresholds={gap: "< 500ms"})
     assert len(found.logged(then)) == USERS
-    assert (found.result.exit_code, found.observed) == (2, {"open outage"}), found.result.output
+    assert (found.exit_code, found.observed) == (2, {"open outage"}), found.result.output
     assert (found.limits[gap]["measured"] < 0.5, found.limits[gap]["holds"]) == (True, None)
 
 
@@ -164,7 +169,7 @@ def test_requests_that_get_no_head_leave_limits_undecided(tmp_path: Path, client
 def test_a_restart_fails_the_streams_that_it_cuts(tmp_path: Path, client: str, script: str, kind: str) -> None:
     fault = {"kind": kind, "target": "app", "at": 2} | ({"restart_after": 1} if kind == "kill" else {})
     found = run(tmp_path, client, script, ENDLESS, 7, fault=[fault], thresholds={"recovery": "< 5s"})
-    assert found.result.exit_code == 0, found.result.output
+    assert found.exit_code == 0, found.result.output
     pids = [entry["pid"] for entry in found.logged("head")]
     assert found.store.evidence.observed["response cut short", NAME][1].total() == pids.count(pids[0]) == USERS
     assert found.counts[0] == pids.count(pids[-1]) == USERS
@@ -175,7 +180,7 @@ def test_a_restart_fails_the_streams_that_it_cuts(tmp_path: Path, client: str, s
 def test_a_restart_that_drains_cuts_nothing(tmp_path: Path, client: str) -> None:
     fault = {"kind": "rolling-restart", "target": "app", "at": 2}
     found = run(tmp_path, client, "events", "events=30&gap=0.05", 7, fault=[fault], stop="drain")
-    assert found.result.exit_code == 0, found.result.output
+    assert found.exit_code == 0, found.result.output
     assert "response cut short" not in found.observed
     assert len(found.logged("end")) <= found.counts[0] <= len(found.logged("head"))
 
@@ -192,5 +197,5 @@ def test_cut_streams_fail_and_leave_limits_undecided(tmp_path: Path, client: str
 @pytest.mark.parametrize("client", CLIENTS)
 def test_an_endless_body_without_stream_is_named(tmp_path: Path, client: str) -> None:
     found = run(tmp_path, client, "whole", ENDLESS, 4)
-    assert found.result.exit_code == 2
+    assert found.exit_code == 2
     assert found.store.evidence.observed["unfinished body", NAME][1].total() == len(found.logged("head")) == USERS

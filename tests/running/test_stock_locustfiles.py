@@ -315,7 +315,7 @@ def test_an_option_that_a_file_lacks_is_named(message: str, says: str | None) ->
     ("text", "options", "says"),
     [
         ("", ("-t", "1s"), "error: no host for Page: set one with --host, in [load] or in the class"),
-        ("    host = 'http://127.0.0.1:1'  # no shape\n", (), "the locustfile has no load shape"),
+        ("    host = 'http://127.0.0.1:1'  # no shape\n", (), "such as -t 60s"),
     ],
 )
 def test_what_is_missing_is_named(tmp_path: Path, text: str, options: tuple[str, ...], says: str) -> None:

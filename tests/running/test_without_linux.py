@@ -3,11 +3,16 @@
 import os
 import subprocess
 import sys
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
+from swarmproof.plan.schema import plan_files
+from tests.leftovers import Command
 from tests.processes import ROOT
+from tests.recovery import LONG, end_after_recovery
+from tests.verdicts import assert_exit
 
 pytestmark = pytest.mark.extended
 
@@ -19,15 +24,15 @@ FAULTS = (
 )
 
 
-def test_a_leader_is_killed_and_judged_without_epoll_waitid_proc_and_fdatasync(tmp_path: Path) -> None:
-    environment = {**os.environ, "PYTHONPATH": os.pathsep.join((str(LESS), str(ROOT)))}
+def test_a_leader_is_killed_and_judged_without_epoll_waitid_proc_and_fdatasync(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("PYTHONPATH", os.pathsep.join((str(LESS), str(ROOT))))
     probe = "import os, select; print(hasattr(os, 'fdatasync'), hasattr(select, 'epoll'))"
-    shown = subprocess.run([sys.executable, "-c", probe], env=environment, capture_output=True, text=True, check=True)
-    assert shown.stdout.split() == ["False", "False"]
-    command = [sys.executable, "-m", "swarmproof.cli", "run", "raft-failover", "-t", "6s", "-u", "4"]
-    command += [word for fault in FAULTS for word in ("--fault", fault)]
-    done = subprocess.run(
-        command, cwd=tmp_path, env=environment, capture_output=True, text=True, timeout=120, check=False
-    )
-    assert done.returncode == 0, done.stdout + done.stderr
+    assert subprocess.check_output([sys.executable, "-c", probe], text=True).split() == ["False", "False"]
+    (tmp_path / "mine.toml").write_text(plan_files()["raft-failover"].read_text().partition("[[fault]]")[0])
+    faults = [word for fault in FAULTS for word in ("--fault", fault)]
+    with closing(Command("run", "mine.toml", "-t", LONG, "-u", "4", *faults, directory=tmp_path)) as command:
+        done = end_after_recovery(command, tmp_path, faults=len(FAULTS))
+    assert_exit(done, tmp_path, 0)
     assert "3 of 3 faults took effect" in done.stdout

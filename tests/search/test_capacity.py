@@ -69,7 +69,8 @@ def test_rejected_requests_are_no_capacity_and_an_existing_server_is_drained(tmp
     write_locustfile(tmp_path)
     result = on_running_server(tmp_path, 200, "shed")
     assert_found(result, 200)
-    assert all(later["purpose"] == "drain" for step, later in pairwise(result["steps"]) if step["fail_ratio"])
+    overloads = [later for step, later in pairwise(result["steps"]) if step["fail_ratio"] >= 0.01]
+    assert {later["purpose"] for later in overloads} == {"drain"}
     assert result["at_least"] or result["first_broken"] == "fail_ratio < 1%"
 
 

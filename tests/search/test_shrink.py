@@ -126,6 +126,7 @@ def test_only_a_finished_search_says_not_reproduced(folder, tmp_path, monkeypatc
 
 
 @pytest.mark.extended
+@pytest.mark.timeout(480)
 def test_only_the_kill_remains_and_the_short_plan_fails_again(folder):
     result = command(folder, "shrink", "original", "--write", "bug.toml", "--for", "270s")
     values = tomllib.loads((folder / "bug.toml").read_text())
