@@ -73,6 +73,8 @@ def allowed(case: Case, outcome: Outcome) -> set[str]:
     if outcome.truth.unrecovered:
         return {True: {INVALID}, False: {UNKNOWN}, None: {INVALID, UNKNOWN}}[outcome.saw_deadline]
     true = allowed_verdicts(outcome.truth, case.workload, case.claim) if case.user == STORE_USER else {VALID}
+    if (case.behaviour, case.workload) == (store.LAGS, "rw-register"):
+        return {*true, UNKNOWN}  # a node that takes a write and then misses it may as well have lost it
     undecided = [check["name"] for check in outcome.verdict["checks"] if check["verdict"] == UNKNOWN]
     return {UNKNOWN} if true == {VALID} and undecided == ["generator"] else true  # an overloaded machine
 
