@@ -10,7 +10,7 @@ _close_files, _stats_writer = StatsCSVFileWriter.close_files, StatsCSVFileWriter
 def complete_csv_files() -> None:
     """Call it before Locust shuts down. Idempotent."""
     StatsCSVFileWriter.close_files = _rewrite_and_close  # type: ignore[method-assign]
-    StatsCSVFileWriter.stats_writer = _write_until_closed  # type: ignore[method-assign,assignment]
+    StatsCSVFileWriter.stats_writer = _write_until_closed  # type: ignore[method-assign]
 
 
 def _write_until_closed(self: Any) -> None:
