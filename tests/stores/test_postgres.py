@@ -211,6 +211,16 @@ def test_a_table_with_other_columns_is_refused_and_left_alone(connect: Connect, 
     assert owner.connection.execute(f"select * from {TABLE}").fetchall() == [(1, "yes")]
 
 
+def test_the_table_is_created_durably_and_the_setting_stays(connect: Connect, server: PostgresMember) -> None:
+    server.ask("create database lazy")
+    store = connect(database="lazy", user="postgres")
+    store.connection.execute("set synchronous_commit = off")
+    before = store._value("select pg_current_wal_insert_lsn()::text")
+    store.prepare()
+    assert store._value("select pg_current_wal_flush_lsn() > %s::pg_lsn", before)
+    assert store._value("select current_setting('synchronous_commit')") == "off"
+
+
 def test_many_clients_may_make_the_table_at_the_same_moment(connect: Connect, server: PostgresMember) -> None:
     server.ask("create database ours")
     stores = [connect(database="ours", user="postgres") for _ in range(8)]

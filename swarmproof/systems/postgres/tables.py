@@ -43,7 +43,7 @@ class PostgresTables(PostgresTransactions):
             return
         comment = f"; comment on table {TABLE} is '{OUR_COMMENT}'" if self.run_mark else ""
         try:
-            self.connection.execute(f"create table {TABLE} (key text primary key, value text not null){comment}")
+            self._create(f"create table {TABLE} (key text primary key, value text not null){comment}")
         except Exception:
             if not self._has_table():  # else another client has created it at the same moment
                 raise

@@ -16,6 +16,10 @@ from swarmproof.stores.store import NotDone
 _LOST_TO_ANOTHER: Final = ("40001", "40P01")
 _HELD: Final = "select balance from {} where name = %s"
 _SET: Final = "update {} set balance = %s where name = %s"
+#: For this transaction only. A stricter setting, which also waits for replicas, is kept.
+_COMMIT_DURABLY: Final = (
+    "select set_config('synchronous_commit', 'local', true) where current_setting('synchronous_commit') = 'off'"
+)
 
 #: Levels at which all statements of a transaction see the same.
 _ONE_MOMENT: Final = ("repeatable read", "serializable")
@@ -108,13 +112,17 @@ class PostgresTransactions(SqlStore):
     def _open_accounts(self) -> None:
         from psycopg.errors import DuplicateObject, DuplicateTable, UniqueViolation
 
-        try:  # one message is one transaction, so nobody sees the table without them
-            self.connection.execute(
+        try:
+            self._create(
                 f"create table {self._accounts} (name text primary key, balance bigint not null); "
                 f"insert into {self._accounts} values {ROWS}"
             )
         except (DuplicateObject, DuplicateTable, UniqueViolation):  # another client has made it at the same moment
             pass
+
+    def _create(self, statements: str) -> None:
+        """Create a table in one durable transaction. If a power failure took the table, no loss could be counted."""
+        self.connection.execute(f"{_COMMIT_DURABLY}; {statements}")
 
     def _in_transaction(self, work: Callable[[], T]) -> T:
         """Errors: NotDone, NotCommitted; those of `_write` for a COMMIT that nobody can be sure of."""
