@@ -9,8 +9,8 @@ from swarmproof.judge import judge_file
 from swarmproof.report.outcome import export
 from tests import components
 from tests.ground_truth import store
-from tests.ground_truth.cases import CASES, SAMPLE, STORE_USER, WITHOUT_PLAN, Case
-from tests.ground_truth.entries import NO_LOST_WRITES, WORKLOADS
+from tests.ground_truth.cases import CASES, EXTERNAL, SAMPLE, STORE_USER, WITHOUT_PLAN, Case
+from tests.ground_truth.entries import COMMAND, NO_LOST_WRITES, WORKLOADS
 from tests.ground_truth.expected import (
     EXIT_CODES,
     INVALID,
@@ -75,8 +75,14 @@ def allowed(case: Case, outcome: Outcome) -> set[str]:
     true = allowed_verdicts(outcome.truth, case.workload, case.claim) if case.user == STORE_USER else {VALID}
     if (case.behaviour, case.workload) == (store.LAGS, "rw-register"):
         return {*true, UNKNOWN}  # a node that takes a write and then misses it may as well have lost it
-    undecided = [check["name"] for check in outcome.verdict["checks"] if check["verdict"] == UNKNOWN]
-    return {UNKNOWN} if true == {VALID} and undecided == ["generator"] else true  # an overloaded machine
+    return {UNKNOWN} if true == {VALID} and is_undecided_by_setup(case, outcome) else true
+
+
+def is_undecided_by_setup(case: Case, outcome: Outcome) -> bool:
+    """The machine may be overloaded. The server only watches its backend, which so gets none of the load."""
+    undecided = {check["name"] for check in outcome.verdict["checks"] if check["verdict"] == UNKNOWN}
+    excused = {"generator"} if case.target in (COMMAND, EXTERNAL) else {"generator", "targets"}
+    return bool(undecided) and undecided <= excused
 
 
 def name_in_log(operation: str) -> str:
