@@ -33,14 +33,15 @@ def report_runs(
         printer.write(json.dumps(trend_of([read_contents(run) for run in runs]).to_json(), indent=2) + "\n")
         return
     if len(runs) == 1 and html is None:
+        contents = read_contents(runs[0])
         try:
-            write_reports(runs[0])
+            write_reports(runs[0], contents)
         except OSError as error:
             raise RunDirectoryError(
                 f"cannot write the report into {runs[0].path}: {error.strerror}; copy the run to a writable directory"
             ) from error
         finally:
-            print_report(runs[0], printer.out)
+            print_report(runs[0], printer.out, contents)
         return
     trend = trend_of([read_contents(run) for run in runs])
     for line in trend_lines(trend):

@@ -18,7 +18,7 @@ from swarmproof.records.run_directory import (
     RunDirectory,
     RunDirectoryError,
 )
-from swarmproof.report.contents import BROKEN, read_contents
+from swarmproof.report.contents import BROKEN, Contents, read_contents
 from swarmproof.report.json_values import mapping, objects
 from swarmproof.report.lines import _race_lines, because_lines, check_lines, closing_lines, explanation_lines
 from swarmproof.report.printer import Printer
@@ -36,11 +36,11 @@ def written_or_why(run: RunDirectory, write: Callable[[], object], what: str) ->
     return []
 
 
-def write_reports(run: RunDirectory) -> None:
+def write_reports(run: RunDirectory, contents: Contents | None = None) -> None:
     """Write report.html and junit.xml from the files in the run directory. Errors: OSError."""
     from swarmproof.report import write_html, write_junit
 
-    contents = read_contents(run)
+    contents = contents or read_contents(run)
     write_junit(run, contents)
     write_html(run, contents)
 
