@@ -225,7 +225,7 @@ class Session:
             interrupted=self._interrupted,
             limits=[*_limits(self._schedule, self._supervisor.targets), *self._supervisor._service_watch.not_checked()],
             final_reads={name: FinalRead.from_json(one) for name, one in self._reads.items()},
-            unexpected_deaths=[*deaths, *self._lost_disks],
+            unexpected_deaths=[*deaths, *(one for one in self._lost_disks if one not in deaths)],
             actions=[Action(at_ns=at_ns, what=sentence) for at_ns, sentence in self._supervisor.actions],
             harness_problems=self._problems,
             locust_settings=LocustSettings.from_json(self._fleet.settings()),
