@@ -46,6 +46,7 @@ CASES = [
         ("one-way", LOSES),
         ("kill", LOSES),
     ]
+    if (target, fault) != (COMMAND, "pair")  # only containers and pods take a node of the same target as `from`
 ]
 
 
