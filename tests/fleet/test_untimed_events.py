@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from swarmproof.fleet._monitoring.metrics import RunCollector
-from swarmproof.fleet._processes import master
+from swarmproof.fleet._processes.load_end import LoadEnd
 from swarmproof.judge import judge
 from swarmproof.locust_adapter.in_flight import record_request
 from swarmproof.records.latency import FAILED, OK, LatencyLog
@@ -101,8 +101,7 @@ def test_a_run_of_sends_alone_is_unknown(tmp_path: Path) -> None:
 @pytest.mark.parametrize(("took_s", "stop_timeout", "is_noted"), [(40, 0, True), (1, 0, False), (40, 60, False)])
 def test_a_slow_stop_is_noted(tmp_path: Path, took_s: int, stop_timeout: int, is_noted: bool) -> None:
     run = run_of(tmp_path, each_second("WS call", 5), {})
-    process = SimpleNamespace(run=run, environment=SimpleNamespace(stop_timeout=stop_timeout))
-    master.Commander._note_slow_stop(process, time.monotonic_ns() - took_s * S)
+    LoadEnd(SimpleNamespace(stop_timeout=stop_timeout), time.monotonic_ns() - took_s * S).note_stopped(run)
     assert ("slow stop" in {one["kind"] for one in judge(run).to_json()["observations"]}) == is_noted
 
 
