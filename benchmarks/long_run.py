@@ -21,12 +21,21 @@ from swarmproof.records.latency import LatencyLog
 from swarmproof.records.progress import ProgressWriter
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory
 
-BUDGET_CPU_S, BUDGET_MB = 60, 500
+#: The report's CPU time is limited as a multiple of decoding the files, since seconds depend on the machine.
+BUDGET_RATIO, BUDGET_MB = 25, 500
 NAMES = [f"GET /page/{letter}" for letter in "abcdefghij"]
 START_S, FAULT_EVERY_S, FAULT_S = 1_000, 600, 5
 NS = 1_000_000_000
 
 _OPEN = "import sys; from swarmproof.records.run_directory import RunDirectory; run = RunDirectory.open(sys.argv[1]); "
+DECODE = """
+import json, pathlib, sys, msgpack
+run = pathlib.Path(sys.argv[1])
+for path in run.glob("latency/*.msgpack"):
+    sum(1 for _ in msgpack.Unpacker(path.open("rb"), strict_map_key=False))
+for line in (run / "progress.jsonl").open("rb"):
+    json.loads(line)
+"""
 STEPS = {
     "hlog": ["-c", _OPEN + "from swarmproof.fleet._recording.histograms import Results; Results().write(run, 0, 0.0)"],
     "outages": ["-c", _OPEN + "from swarmproof.outages.costs import write_outages; write_outages(run)"],
@@ -88,11 +97,15 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as folder:
         seconds = round(options.hours * 3600)
         failed = generate(Path(folder), seconds, options.rate, options.workers, with_faults=not options.no_faults)
+        print("| step | CPU s | x decoding | peak MB |\n|---|---|---|---|")
         for step in options.steps:
+            before_s, _ = measure(["-c", DECODE, folder])
             cpu_s, peak_mb = measure([*STEPS[step], folder])
-            print(f"{step:8}{cpu_s:6.1f} s of CPU {peak_mb:6.0f} MB", flush=True)
-            if step == "report" and (cpu_s > BUDGET_CPU_S or peak_mb > BUDGET_MB):
-                sys.exit(f"the report may take {BUDGET_CPU_S} s and {BUDGET_MB} MB")
+            after_s, _ = measure(["-c", DECODE, folder])
+            ratio = cpu_s / ((before_s + after_s) / 2)
+            print(f"| {step} | {cpu_s:.0f} | {ratio:.0f} | {peak_mb:.0f} |", flush=True)
+            if step == "report" and (ratio > BUDGET_RATIO or peak_mb > BUDGET_MB):
+                sys.exit(f"the report may take {BUDGET_RATIO} times as long as decoding the files, and {BUDGET_MB} MB")
             if step == "check" and failed:
                 checks = json.loads(Path(folder, VERDICT_JSON).read_text())["checks"]
                 rows = next(check for check in checks if check["name"] == "liveness")["evidence"]["requests"]
