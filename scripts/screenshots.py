@@ -92,7 +92,7 @@ def tell(page: Page, address: str) -> None:
     wait_for_load(address, 8)
     strike(page, "Kill", "is gone")
     wait_for_load(address, 20)
-    strike(page, "Partition", "carry nothing")
+    strike(page, "Partition", "links are cut")
     wait_for_load(address, 30)
     page.get_by_role("status").evaluate("node => node.textContent = ''")
     picture(page, "live-light")
