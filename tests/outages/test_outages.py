@@ -4,6 +4,7 @@ import csv
 from pathlib import Path
 from typing import Any
 
+from swarmproof.judge import judge
 from swarmproof.outages._history import UserHistory
 from swarmproof.outages.costs import _Costs, summary_of, write_outages
 from swarmproof.records import latency
@@ -198,3 +199,4 @@ def test_a_longer_second_outage_does_not_postpone_the_first_write(tmp_path: Path
     figures = write_outages(run)
     assert figures["first_ack_s"]["max"] == 1.001
     assert figures["recovery_s"]["max"] >= 6
+    assert [(one.kind, one.count) for one in judge(run).check("liveness").rulings] == [("outage", 2)]

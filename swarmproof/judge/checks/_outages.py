@@ -47,7 +47,8 @@ def of_impacts(impacts: Sequence[Impact], bound_s: float) -> Iterator[Observatio
                 # It recovered in time, so only rounding puts the end beyond the deadline.
                 end_s = min(end_s, impact.healed_s + bound_s - 1e-3)
                 begin_s = min(max(begin_s, impact.begin_s + 1e-3), end_s)
-                yield Observation(OUTAGE, name, f"{name} had an outage", _ns(begin_s), _ns(end_s))
+                count = max(len(outage.downtime), 1)
+                yield Observation(OUTAGE, name, f"{name} had an outage", _ns(begin_s), _ns(end_s), count)
 
 
 def of_others(subject: str, verdict: str, text: str, *, has_resumed: bool = False) -> Observation:
