@@ -111,7 +111,7 @@ class _Ruling:
     #: In seconds from the start of the load.
     from_s: float | None = None
     to_s: float | None = None
-    #: Whether the console shows it.
+    #: Whether the console shows it. The report collapses the others.
     is_listed: bool = True
 
     @property

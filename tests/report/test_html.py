@@ -101,6 +101,17 @@ def test_the_counterexample_is_told_drawn_and_listed(invalid: RunDirectory) -> N
     assert 'class="zone forward blamed"' in of_the_key
 
 
+def test_only_explained_observations_are_collapsed(valid: RunDirectory) -> None:
+    contents = read_contents(valid)
+    first = contents.result.observations[0]
+    explained = {**first, "sentence": "first-event", "is_listed": False}
+    noted = {**first, "sentence": "second-event", "is_listed": True, "explained_by": "", "effect": "noted"}
+    contents.verdict["observations"] = [explained, noted]
+    section = render_html(contents).split('<section id="observations">')[1].split("</section>")[0]
+    shown, collapsed = section.split("<details>")
+    assert (re.findall(r"\w+-event", shown), re.findall(r"\w+-event", collapsed)) == (["second-event"], ["first-event"])
+
+
 def test_a_server_cannot_write_into_the_page(tmp_path: Path) -> None:
     run = made.broken_replies_run(tmp_path, detail="<script>alert(1)</script><img src=x onerror=alert(2)>")
     run.update_json("run.json", {"name": "</title><script>alert(3)</script>", "seed": "</script>"})
