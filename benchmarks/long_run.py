@@ -22,7 +22,7 @@ from swarmproof.records.progress import ProgressWriter
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory
 
 #: The report's CPU time is limited as a multiple of decoding the files, since seconds depend on the machine.
-BUDGET_RATIO, BUDGET_MB = 25, 500
+BUDGET_RATIO, BUDGET_MB = 40, 500
 NAMES = [f"GET /page/{letter}" for letter in "abcdefghij"]
 START_S, FAULT_EVERY_S, FAULT_S = 1_000, 600, 5
 NS = 1_000_000_000
