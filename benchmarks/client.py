@@ -20,6 +20,7 @@ import sys  # noqa: E402
 import tempfile  # noqa: E402
 import time  # noqa: E402
 from collections import deque  # noqa: E402
+from collections.abc import Iterator  # noqa: E402
 from types import SimpleNamespace  # noqa: E402
 from typing import Any  # noqa: E402
 
@@ -207,11 +208,13 @@ def measure(arguments: argparse.Namespace) -> dict[str, Any]:
     gevent.sleep(arguments.seconds)
     cpu, count, spent = cpu_s() - cpu, load.count - count, time.monotonic() - started
     user_s = resource.getrusage(resource.RUSAGE_SELF).ru_utime - user_s
+    if not count:
+        raise SystemExit("no request was counted")
     result = {
-        "cpu_us": cpu / max(1, count) * 1e6,
+        "cpu_us": cpu / count * 1e6,
         "rate": count / spent,
         "busy": cpu / spent,
-        "user_us": user_s / max(1, count) * 1e6,
+        "user_us": user_s / count * 1e6,
         "failures": getattr(load, "failures", 0),
         "lag_ms": lag.stop(),
         "turn_ms": engine.longest_turn_ns / 1e6,
@@ -233,10 +236,15 @@ def record_nothing() -> None:
             self.intended = self.call = nothing
             self.appends = (nothing.append, nothing.append, self.returned.append, self.counts.append)
 
-        def flush(self) -> None:
-            number = sum(self.counts) or len(self.returned)
+        def parts(self) -> Iterator[None]:
+            self.record_few(0)
+            yield
+
+        def record_few(self, most: int) -> int:
+            number = self.waiting()
             del self.counts[:], self.returned[:]
             self._environment.stats.entries[self.name, self.request_type].num_requests += number
+            return number
 
     batches.Tally = Uncounted  # type: ignore[misc, assignment]
 
