@@ -98,11 +98,12 @@ def main() -> None:
         seconds = round(options.hours * 3600)
         failed = generate(Path(folder), seconds, options.rate, options.workers, with_faults=not options.no_faults)
         print("| step | CPU s | x decoding | peak MB |\n|---|---|---|---|")
+        before_s, _ = measure(["-c", DECODE, folder])
         for step in options.steps:
-            before_s, _ = measure(["-c", DECODE, folder])
             cpu_s, peak_mb = measure([*STEPS[step], folder])
             after_s, _ = measure(["-c", DECODE, folder])
             ratio = cpu_s / ((before_s + after_s) / 2)
+            before_s = after_s
             print(f"| {step} | {cpu_s:.0f} | {ratio:.0f} | {peak_mb:.0f} |", flush=True)
             if step == "report" and (ratio > BUDGET_RATIO or peak_mb > BUDGET_MB):
                 sys.exit(f"the report may take {BUDGET_RATIO} times as long as decoding the files, and {BUDGET_MB} MB")
