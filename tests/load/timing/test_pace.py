@@ -50,9 +50,15 @@ def thought_ns(pace: Pace, seconds: float) -> int:
     return recorder.think_ns - before_ns
 
 
-def test_thinking_begins_with_the_reply(monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.fixture
+def no_work(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A slow statement of the test, or a preemption, would count as a task's computing."""
+    monkeypatch.setattr("swarmproof.load.timing.pace.MIN_WORK_NS", 60_000 * MS)
+
+
+@pytest.mark.usefixtures("no_work")
+def test_thinking_begins_with_the_reply() -> None:
     """Not when Locust comes to it: that would be added to every cycle of every user."""
-    monkeypatch.setattr("swarmproof.load.timing.pace.MIN_WORK_NS", 60_000 * MS)  # a preemption would count as work
     pace = Pace()
     replied_ns = monotonic_ns() - 30 * MS
     pace.returned(replied_ns)
@@ -65,6 +71,7 @@ def test_thinking_begins_with_the_reply(monkeypatch: pytest.MonkeyPatch) -> None
     assert pace.intended() == replied_ns + 1 * MS
 
 
+@pytest.mark.usefixtures("no_work")
 @pytest.mark.parametrize("blocked_s", [0, 0.3])
 def test_a_long_think_time_absorbs_at_most_two_milliseconds_of_delay(blocked_s: float) -> None:
     pace = Pace()
