@@ -13,12 +13,12 @@ from swarmproof.judge.transactions.version_orders import Taken, taken_of
 from swarmproof.judge.transactions.versions import NONE, Versions
 
 
-def has_unordered_appends(history: Transactions, versions: Versions) -> bool:
-    """Whether two committed transactions appended to one list without any read that shows them."""
+def most_unordered_appends(history: Transactions, versions: Versions) -> int:
+    """Return the highest number of committed transactions that appended to one list without a read that shows them."""
     appends = history.appends
     rows = (versions.place == NONE) & versions.committed[appends.transaction]
     keys = np.unique(appends.key[rows] * len(history) + appends.transaction[rows]) // max(len(history), 1)
-    return bool((keys[1:] == keys[:-1]).any())
+    return int(np.bincount(keys).max(initial=0))
 
 
 def as_registers(history: Transactions, versions: Versions) -> list[Taken]:

@@ -11,12 +11,12 @@ import numpy as np
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.transactions import levels
 from swarmproof.judge.transactions._contention import contended
-from swarmproof.judge.transactions._unread_appends import as_registers, has_unordered_appends
+from swarmproof.judge.transactions._unread_appends import as_registers, most_unordered_appends
 from swarmproof.judge.transactions.anomalies import NO_ORDER, Anomaly
 from swarmproof.judge.transactions.columns import STATUS_OK, Transactions, without_gc
 from swarmproof.judge.transactions.cycles import cycles
 from swarmproof.judge.transactions.direct import direct_anomalies
-from swarmproof.judge.transactions.edges import edges_of
+from swarmproof.judge.transactions.edges import _NEIGHBOURS, edges_of
 from swarmproof.judge.transactions.explain import anomaly_of, shown, step_of_appends
 from swarmproof.judge.transactions.order_search import Answer, decide, in_probable_order, smallest_proof
 from swarmproof.judge.transactions.register_edges import edges_of_registers, step_of_registers
@@ -74,10 +74,21 @@ def judge_transactions(history: Transactions, *, timed: bool = True) -> Isolatio
     if history.incompatible:  # such lists make no edges, so a cycle of writes may have gone unnoticed
         found.unsettled = {levels.READ_UNCOMMITTED} - found.refuted
         found.why_unsettled = f"the reads of {history.keys[history.incompatible[0].key]} have no common order"
-    elif levels.SNAPSHOT not in found.refuted and has_unordered_appends(history, versions):
+    elif _needs_search(found, most_unordered_appends(history, versions)):
         with without_gc():
             _try_orders(as_registers(history, versions), history.keys, found)
     return found
+
+
+def _needs_search(found: Isolation, unordered: int) -> bool:
+    """Return whether the order of the unread appends can refute a level. The search needs four times the memory.
+
+    If no edge was left out, the cycles decide the serializable levels: any order along the edges is a serial one.
+    """
+    if unordered < 2 or levels.SNAPSHOT in found.refuted:
+        return False
+    strongest = levels.strongest(found.refuted, timed=found.timed)
+    return unordered > _NEIGHBOURS or not _SNAPSHOT_LEVELS.isdisjoint(strongest)
 
 
 @without_gc()
@@ -116,6 +127,8 @@ def _overlapping(history: Transactions | Registers) -> int:
 
 #: Transactions that the sentence of a proof names.
 _MOST_NAMED: Final = 20
+
+_SNAPSHOT_LEVELS: Final = frozenset({levels.SNAPSHOT, levels.SESSION_SNAPSHOT, levels.STRONG_SNAPSHOT})
 
 #: From weak to strong: what is refuted settles all that is stronger, what holds all that is weaker.
 _DECIDED: Final = (

@@ -191,6 +191,13 @@ def test_thousands_of_unread_appends_take_no_time() -> None:
     assert judge_appends(events).anomalies == []
 
 
+@pytest.mark.parametrize("between", [1, 15, 30, 31, 32, 33, 60])
+def test_a_lost_update_is_found_among_any_number_of_unread_appends(between: int) -> None:
+    blind = [txn(f"x+{number}") for number in range(2, 2 + 2 * between)]
+    events = [txn("x[] x+0"), *blind[:between], txn("x[] x+1"), *blind[between:]]
+    assert {levels.SNAPSHOT, levels.SERIALIZABLE} <= judge_appends(events).refuted
+
+
 def test_the_weakest_level_that_is_refuted_is_named_beside_the_claimed_one() -> None:
     aborted = [txn("x+1", status="fail"), txn("x[1]")]
     assert check(judge_appends(aborted)).reason.startswith("not serializable, nor read committed: aborted read (G1a)")
