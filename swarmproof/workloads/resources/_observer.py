@@ -255,8 +255,9 @@ class Observer:
     def _skip_referrers(self, path: str) -> None:
         """Deleting a folder may delete the notes that name it."""
         collection, _, last = key_of(path).rpartition("/")
+        kind = "/".join(collection.lower().split("/")[-2:])  # a repo in /repos/OWNER/1, no folder in /folders/2/notes/1
         for noun, keys in self._references.get(last, {}).items():
-            if noun and (noun in collection.lower() or "paren" in noun):
+            if noun and (noun in kind or "paren" in noun):
                 for key in keys:
                     self._skip(key, notes.OBJECT, f"DELETE {_shape(path)} removed what they refer to", removes=True)
 

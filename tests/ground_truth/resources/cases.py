@@ -72,6 +72,8 @@ CASES = {
     "upsert": Case("upsert", "unknown", "upsert"),
     "unique": Case("own_names"),
     "nested": Case("delete_parent", says="DELETE /nested/*"),
+    "referrers": Case("delete_referred", says="3 objects of referrers: DELETE /folders/"),
+    "namesakes": Case("delete_namesake"),
     "etag-refusals": Case("outdated_etag"),
     "cached": Case("read_cached"),
     "busy": Case("create", "unknown", "429"),

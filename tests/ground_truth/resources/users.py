@@ -137,6 +137,15 @@ class Script:
         if self.number == ROUNDS - 1:
             self.client.delete(parent)
 
+    def delete_referred(self):
+        self.create(folder_id=(folder := f"{self.name}{self.user.kind}{self.number}"))
+        if not self.number:
+            self.client.delete(f"/folders/{folder}")
+
+    def delete_namesake(self):
+        self.create(folder_id=self.name)
+        self.client.delete(f"/folders/{self.name}/notes/{self.name}")
+
     def outdated_etag(self):
         path = self.create()
         for _ in range(2):
