@@ -14,10 +14,8 @@ from locust.runners import STATE_RUNNING, STATE_SPAWNING, MasterRunner
 from swarmproof.exit_codes import EXIT_HARNESS
 from swarmproof.fleet._conclusion import thresholds, tolerances
 from swarmproof.fleet._conclusion.claims import needs_records
-from swarmproof.fleet._conclusion.locust_exit import fail_on_wrong_replies
-from swarmproof.fleet._conclusion.script_exit import exit_status, script_exit
+from swarmproof.fleet._conclusion.script_exit import script_exit
 from swarmproof.fleet._conclusion.summary import print_summary, stream_of
-from swarmproof.fleet._conclusion.verdict import Verdicts
 from swarmproof.fleet._distributed import clock_offsets, loopback_targets
 from swarmproof.fleet._distributed.last_reports import Outstanding, wait_for_last_reports
 from swarmproof.fleet._distributed.lost_requests import Unreported
@@ -25,13 +23,13 @@ from swarmproof.fleet._distributed.lost_workers import LostWorkers
 from swarmproof.fleet._distributed.master_watch import this_process
 from swarmproof.fleet._distributed.record_transfer import HELLO, REPORT_KEY, RESEND, USERS_START, Receiver
 from swarmproof.fleet._distributed.worker_files import WORKER_FILES
-from swarmproof.fleet._final_reads import FinalReadPhase, begin_final_reads
 from swarmproof.fleet._load.abort_thresholds import Watch
 from swarmproof.fleet._load.rate_scope import rate_scope
 from swarmproof.fleet._monitoring.metrics import MetricsServer
 from swarmproof.fleet._monitoring.metrics import serve as serve_metrics
 from swarmproof.fleet._monitoring.progress import progress_line
 from swarmproof.fleet._processes.base import RunExtension
+from swarmproof.fleet._processes.conclusion import Conclusion
 from swarmproof.fleet._processes.load_end import LoadEnd
 from swarmproof.fleet._processes.statistics_reset import StatisticsReset
 from swarmproof.fleet._recording.background_errors import background_errors
@@ -46,7 +44,6 @@ from swarmproof.locust_adapter._run_time import RunTimer
 from swarmproof.locust_adapter.final_csv import complete_csv_files
 from swarmproof.locust_adapter.listeners import prepend_listener
 from swarmproof.own_options import own_name, own_option
-from swarmproof.records._file_list import RECORDS_JSON, write_file_list
 from swarmproof.records._load_info import LoadInfo, RequestError, UsedUpFeed
 from swarmproof.records._run_info import RunInfo, read_run_info, update_load_info, update_run_info
 from swarmproof.records.clock import clock_name, read_clock
@@ -102,13 +99,10 @@ class Commander(RunExtension):
         # What is made of it.
         self.limits: dict[str, str] = {}  # those of the command line or the start form, when the run began
         self.chosen_exit_code = 0  # by the locustfile: how it says that its own test has failed
-        self._workers_exit_code = 0  # the same in a worker
         self._watch = Watch({})
         self._progress: ProgressWriter | None = None
         self._results = Results()
-        self._judging: Any = None  # the greenlet that reads back and judges the last test
-        self._final_reads: FinalReadPhase | None = None
-        self._verdicts = Verdicts(environment)
+        self._conclusion = Conclusion(environment)
         self._metrics: MetricsServer | None = serve_metrics(self)
 
     @property
@@ -142,7 +136,7 @@ class Commander(RunExtension):
     @property
     def is_judging(self) -> bool:
         """Whether the last test is between the end of its load and its verdict."""
-        return bool(self._stopper) or (self._judging is not None and not self._judging.ready())
+        return bool(self._stopper) or self._conclusion.is_running
 
     def listen(self) -> None:
         super().listen()
@@ -159,35 +153,33 @@ class Commander(RunExtension):
         """Put the previous test away before the script's listeners run: this one may be stopped in them."""
         if self.environment.web_ui:
             self._starter = gevent.getcurrent()
-            if self._judging is not None:  # new writes must not meet the final reads of the previous test
-                self._judging.join()
+            self._conclusion.wait()  # new writes must not meet the final reads of the previous test
             if self._progress:
                 self._progress.close()
-            self.run = self._recorded_run = self._receiver = self._progress = self._judging = None
+            self.run = self._recorded_run = self._receiver = self._progress = None
             self.is_pending, self.is_recording, self.problem = True, False, ""
             self.store, self.health, self.offered = LatencyStore(), Health(), Offered()
             self.start_ns = self.end_ns = 0
             self._workers.start()
-            self._verdicts.expect()
+            self._conclusion.expect()
         self._reset = StatisticsReset()
         super()._before_test_start()
 
     def _begin(self) -> bool:
-        self._final_reads = None
         self._outstanding, self._ending = Outstanding(), LoadEnd(self.environment)
         self._results.forget()
         options = self.environment.parsed_options
         options.run_is_recorded = needs_records(self.environment)  # workers get it with the other options
         try:
             self.run = self._home.next(options) if options.run_is_recorded else None
-            self._verdicts.begin(self.run)
+            self._conclusion.begin(self.run)
         except (RunDirectoryError, OSError) as error:
             self._cannot_begin(str(error))
             return False
         self.problem, self.is_pending = "", False
         if self.run is None:
             return False
-        self._final_reads = begin_final_reads(self.environment, self.run)
+        self._conclusion.prepare_final_reads(self.run)
         # Workers get these with the other options.
         setattr(options, own_name(options, "run_dir"), str(self.run.path.absolute()))
         options.run_token = mark(self.run)
@@ -320,7 +312,8 @@ class Commander(RunExtension):
             self.health.add(client_id, report["health"])
             self.offered.add(report["offered"])
             self._little.add(client_id, report["little"])
-            self._workers_exit_code = self._workers_exit_code or int(report.get("exit_code", 0))
+            conclusion = self._conclusion
+            conclusion.workers_exit_code = conclusion.workers_exit_code or int(report.get("exit_code", 0))
         except (ValueError, KeyError, TypeError, OSError) as error:
             logger.error("invalid report from worker %s: %s", client_id, error)
 
@@ -366,8 +359,8 @@ class Commander(RunExtension):
             if self._quitter is None:
                 self._workers.lost |= self._outstanding.wait()
             self._finish(is_last=False)
-            if self._quitter is None:
-                self._judging = gevent.spawn(self._judge_and_print)
+            if self._quitter is None and self.run is not None:
+                self._conclusion.conclude_in_background(self.run, self.store)
         elif self.run is not None:  # `quit` comes next, and a master's workers have not been told to stop yet
             self._note_end(self.run, is_last=False)
 
@@ -388,53 +381,25 @@ class Commander(RunExtension):
 
     def _conclude(self, **_: Any) -> None:
         """Conclude the last test and set the exit code. It is the last listener of `quitting`, after the script's."""
-        environment = self.environment
+        environment, conclusion = self.environment, self._conclusion
         if self.is_recording and environment.runner.state in (STATE_SPAWNING, STATE_RUNNING):
             environment.runner.quit()  # after a signal, Locust would choose the exit code before it stops the test
-        script_exit.apply()
-        if environment.process_exit_code and isinstance(environment.process_exit_code, int):
-            environment.process_exit_code = exit_status(environment.process_exit_code)
-        if self._workers_exit_code and (self._verdicts.is_due or is_planned(environment.parsed_options)):
-            environment.process_exit_code = environment.process_exit_code or self._workers_exit_code
-        self.chosen_exit_code = environment.process_exit_code or 0
+        self.chosen_exit_code = conclusion.apply_script_exit_code()
         try:
             if self.is_recording and not environment.web_ui:
                 gevent.sleep(_WAKE_UP_S)
                 background_errors.count_all()
                 self._pending_checks.report()
-            if self._judging is not None:
-                self._judging.join()
-            elif self.is_recording and (self._final_reads or self._verdicts.is_due):
+            if not conclusion.wait() and self.is_recording and conclusion.is_needed:
+                assert self.run is not None
                 self._finish(is_last=True)
-                self._judge()
-            if self.run is not None and not self._verdicts.is_due and not is_planned(environment.parsed_options):
-                fail_on_wrong_replies(environment, self.run, self.recorded())
+                conclusion.conclude(self.run, self.store)
+            if self.run is not None:
+                conclusion.fail_without_verdict(self.run, self.recorded)
         except KeyboardInterrupt:
             pass  # it ends the final reads or the check, and the missing verdict counts as unknown
         finally:
-            self._verdicts.set_exit_code(self.run)
-
-    def _judge(self) -> None:
-        """Do the final reads of the test that has ended, and conclude it unless a supervisor does."""
-        assert self.run is not None
-        if self._final_reads:
-            self._final_reads.read()
-        if self._verdicts.is_due:
-            self._verdicts.conclude(self.run, self.store)
-        self._list_records()
-
-    def _list_records(self) -> None:
-        """List the record files of a test that gets no verdict. For any other, its conclusion does that."""
-        run, is_concluded = self.run, self._verdicts.is_due or is_planned(self.environment.parsed_options)
-        if run is not None and not is_concluded and not run.file(RECORDS_JSON).exists():
-            try:
-                write_file_list(run)
-            except OSError as error:
-                logger.error("cannot write %s into %s: %s", RECORDS_JSON, run.path, error.strerror or error)
-
-    def _judge_and_print(self) -> None:
-        self._judge()
-        self._verdicts.print_report()
+            conclusion.verdicts.set_exit_code(self.run)
 
     def _on_quit(self, **_: Any) -> None:
         if self._metrics:
@@ -446,7 +411,8 @@ class Commander(RunExtension):
         if self._progress:
             self._progress.close()
             self._progress = None
-        self._list_records()
+        if self.run is not None:
+            self._conclusion.list_records(self.run)
         if advice := self.health.advice():
             logger.warning("%s", advice)
         if advice := self.offered.advice():
@@ -454,8 +420,8 @@ class Commander(RunExtension):
         total = self.environment.stats.total
         if total.num_requests == total.num_failures > 0 and (hosts := loopback_targets.hosts_of(self.environment)):
             logger.warning("every request to %s failed; is that the right host?", without_passwords(" ".join(hosts)))
-        if self._verdicts.is_due:
-            self._verdicts.print_report()
+        if self._conclusion.verdicts.is_due:
+            self._conclusion.verdicts.print_report()
         elif self.run and not self.supervised:
             print_summary(self.run, self.recorded().measured(), stream_of(self.environment.parsed_options))
 
