@@ -90,7 +90,9 @@ def test_what_is_sent_between_the_cut_and_the_kill_stays_lost(records):
     assert fault["took_effect"]
     assert not fault["error"]
     assert fault["figures"]["packets_dropped"] > 0
-    sent, received = (read(records / f"nodes/{name}/log") for name in ("primary", "replica"))
+    logs = ((records / f"nodes/{name}/log").read_text().splitlines() for name in ("primary", "replica"))
+    # At the end, the primary prints a traceback if the replica stops first.
+    sent, received = ([int(line) for line in lines if line.isdigit()] for lines in logs)
     lost = [at for at in sent if at < received[-1] and at not in received]
     assert received[0] < lost[0] < lost[-1] < fault["healed_ns"] < received[-1]
     assert lost[-1] - lost[0] > 0.7e9

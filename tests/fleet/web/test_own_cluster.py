@@ -1,12 +1,14 @@
 """The live page of a command with `nodes`."""
 
 import re
+import tomllib
 from contextlib import closing
 from pathlib import Path
 
 import pytest
 from playwright.sync_api import expect
 
+from swarmproof.plan.toml import dump_toml
 from tests.browser import WITHIN_MS, chromium, keep
 from tests.fleet.web.test_page import answers
 from tests.leftovers import Command
@@ -17,7 +19,10 @@ from tests.targets.test_command_cluster import LOCUSTFILE, plan
 @pytest.mark.extended
 def test_the_button_kills_the_leader(tmp_path: Path) -> None:
     (tmp_path / "lines.py").write_text(LOCUSTFILE)
-    (tmp_path / "web.toml").write_text(plan(leader="log:leads").partition('"fault"')[0].replace('"5s"', '"120s"'))
+    tables = tomllib.loads(plan(leader="log:leads"))
+    del tables["fault"]  # it would compete with the button
+    tables["load"]["run_time"] = "120s"
+    (tmp_path / "web.toml").write_text(dump_toml(tables))
     with (
         chromium(tmp_path / "profile") as browser,
         closing(Command("run", "web.toml", "--web", directory=tmp_path)) as run,
