@@ -139,6 +139,7 @@ TRIALS: Mapping[tuple[str, str], Trial] = {
         options={"workload": "queue"},
         then_options={"quorum_queues": True},
         seconds=60,
+        rate="",  # as for Patroni: two nodes can take longer to restart than a request may wait
     ),
 }
 REQUIRES: Mapping[str, Callable[[], object]] = {

@@ -54,7 +54,7 @@ class LedgerRun(Harness):
             (folder / "read-only").touch()
             (folder / "armed").touch()
 
-    def outcome(self) -> Outcome:
+    def outcome(self, *, must_recover: bool = False) -> Outcome:
         # A shell's background jobs ignore SIGINT, and Locust would inherit that.
         self.callback(signal.signal, signal.SIGINT, signal.signal(signal.SIGINT, signal.default_int_handler))
         if self._way in WITH_PLAN:
@@ -70,8 +70,11 @@ class LedgerRun(Harness):
             self._wait(lambda: any(one.get("effect_ns") for one in json_lines(self._run / "faults.jsonl")), "the fault")
         else:
             self._wait(lambda: len(self._reached("idle")) == USERS, "the last write")
+        # These are the length of the load, not waits.
         if self._way == ENDS_READ_ONLY:
-            time.sleep(RECOVERY_WITHIN_S + 2)  # the length of the load, not a wait
+            time.sleep(RECOVERY_WITHIN_S + 2)
+        elif must_recover:
+            time.sleep(4)  # a recovery shows only in whole seconds without a planted failure
         (self._folder / "ending").touch()
         if self._way in (WEB, LOCUST_WEB):
             assert self._press("stop")

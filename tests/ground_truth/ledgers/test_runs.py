@@ -3,7 +3,6 @@
 import json
 import subprocess
 import sys
-import time
 from pathlib import Path
 from typing import Any
 
@@ -37,24 +36,13 @@ EXTENDED = [
 ]
 
 
-class RunUntilRecovered(LedgerRun):
-    """Continues the load after the planted failures. A recovery shows only in whole seconds without any."""
-
-    def _reached(self, stage: str) -> dict[str, int]:
-        reached = super()._reached(stage)
-        if stage == "idle" and len(reached) == live.USERS:
-            time.sleep(4)  # the length of the load, not a wait
-        return reached
-
-
 @pytest.mark.parametrize(
     ("way", "selection"), [*SAMPLE, *(pytest.param(*run, marks=pytest.mark.extended) for run in EXTENDED)]
 )
 def test_ledgers_agree_with_the_log(tmp_path: Path, way: str, selection: str) -> None:
     names, overall = SELECTIONS[selection]
-    must_recover = overall == VALID and way in live.WITH_PLAN
-    with (RunUntilRecovered if must_recover else LedgerRun)(way, names, tmp_path) as run:
-        outcome = run.outcome()
+    with LedgerRun(way, names, tmp_path) as run:
+        outcome = run.outcome(must_recover=overall == VALID and way in live.WITH_PLAN)
     verdict = outcome.verdict
     wrong = [line for name in chosen(names) for line in differences(outcome, name)]
     for name, (expected, _) in INVARIANTS.items():
