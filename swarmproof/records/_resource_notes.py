@@ -5,7 +5,7 @@ Each is a `resource` event whose value is a dict, and whose "note" is one of:
     plan      {"races": [...], "has_list": bool}, written before the load, so that a missing result is noticed
     proof     the fields of `ResourceProof` that the checks rely on
     skip      {"path", "what", "why", "fields", "removes"}: something that cannot be checked; it lasts as long as its
-              request. "removes" says that the request is expected to remove the object
+              request. "removes" says that the request is expected to remove the object, unless the event fails
     race      {"race", "pairs", "tried", "violations", "errors", "example", "why_not", "problem", "lost"}
     left      {"paths": [...]}: swarmproof's own objects that it could not delete
     cleaned   {"paths": [...]}: all that remains after the clean-up of a mixed load; it supersedes "left"
@@ -34,11 +34,14 @@ HIDDEN: Final = "hidden"
 #: An object, if it ends up otherwise than expected: a request below its path may be an action, or make a child.
 BELOW: Final = "below"
 CHILDREN: Final = "children"
+#: An object that refers to what the request removes.
+REFERRER: Final = "referrer"
 ANY: Final = "any"
 #: Nothing is at stake but coverage; and the resource's declaration is wrong.
 NOTHING: Final = "nothing"
 DOUBT: Final = "doubt"
 SHARED: Final = "several users edited them at once, which only the races judge; give each object one writer"
+QUERY: Final = "a DELETE had a query, which may change its meaning"
 
 FIELD_RACE: Final = "fields"
 DELETE_RACE: Final = "delete"

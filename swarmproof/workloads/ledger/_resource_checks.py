@@ -127,8 +127,11 @@ def _qualified(name: str, ledger: LedgerHistory, facts: ResourceFacts, covered: 
     elif check.verdict == VALID and facts.suspects:
         count, reason = plural(len(facts.suspects), "object"), min(facts.suspects.values())
         why = f"{count} lost or changed, perhaps by the script: {reason}; check those with a Ledger"
+    elif check.verdict == VALID and facts.misread:
+        count = plural(len(facts.misread), "object")
+        why = f"{count} may be lost: {redact(facts.misread[0])} was absent or differed before its parent was deleted"
     elif check.verdict == VALID and 2 * len(facts.released) > objects:
-        reason = max((key for key in facts.skipped if not key[0]), key=lambda key: len(facts.skipped[key]))[1]
+        reason = max(facts.skipped, key=lambda key: (not key[0], len(facts.skipped[key] & facts.released)))[1]
         why = f"{grouped(len(facts.released))} of {plural(objects, 'object')} could not be checked: {reason}"
     elif check.verdict == VALID and missing:
         count = plural(len(missing), "object")

@@ -10,6 +10,7 @@ from swarmproof.judge.foreign.events import LARGEST, Event
 from swarmproof.records import _resource_notes as notes
 from swarmproof.records._entry_values import Values, digest_of, fields_of, values_of
 from swarmproof.records.ledgers import _CHANGE, _DELETE, _SAW
+from swarmproof.records.operations import FAIL
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, _Step
 
 if TYPE_CHECKING:
@@ -18,6 +19,7 @@ if TYPE_CHECKING:
 _ABSENT: Final = values_of(None)
 #: A request below an object's path is taken to be harmless once it has left so many objects intact, and most.
 _MIN_INTACT: Final = 5
+_ALL_EDITS: Final = "edits and deletions"
 _MOVED: Final = "a field that moves the object was sent"
 
 
@@ -39,6 +41,8 @@ class ResourceFacts:
     doubt: str = ""
     #: The objects that were left out and differ, although no request was expected to remove them; with the reasons.
     suspects: dict[str, str] = field(default_factory=dict)
+    #: The objects that were absent or differed in their last read before what they belong to was deleted.
+    misread: list[str] = field(default_factory=list)
     foreign_edits: int = 0
     #: The script's acknowledged deletions, if the proof has seen none take effect.
     unproved_deletions: int = 0
@@ -99,6 +103,8 @@ class _Narrowing:
         self._optional: set[int] = set()
         #: By request, the objects below whose paths it was sent.
         self._below: dict[str, set[str]] = defaultdict(set)
+        #: By path, the start and the reason of each request that deleted what the object belongs to.
+        self._cascades: dict[str, list[tuple[int, str]]] = defaultdict(list)
 
     def _note_stranger(self, key: str, request: str) -> None:
         """A word in the place of an id, as in /notes/bulk-delete, may stand for many objects."""
@@ -108,7 +114,9 @@ class _Narrowing:
 
     def skip(self, event: Event) -> None:
         key, what, why = (str(event.value[name]) for name in ("path", "what", "why"))
-        if event.value.get("removes"):
+        if event.status == FAIL:
+            why = f"{why}, but was refused"
+        elif event.value.get("removes"):
             self._removing.add(why)
         if what == notes.NOTHING:
             self._facts.omissions.add(why)
@@ -118,7 +126,7 @@ class _Narrowing:
             end_ns = event.return_ns or LARGEST
             for path, rows in self._rows.items():
                 if path.startswith(f"{key}/") and self._writes.call_ns[rows[0]] < end_ns:
-                    self._release(path, why)
+                    self._cascades[path].append((event.call_ns, why))
         elif what == notes.ANY:
             self._facts.excuses.add(why)
         elif key not in self._rows:
@@ -126,29 +134,56 @@ class _Narrowing:
                 self._note_stranger(key, why)
         elif what == notes.OBJECT:
             self._release(key, why)
+        elif what == notes.REFERRER:
+            self._cascades[key].append((event.call_ns, why))
         elif what == notes.BELOW:
             self._below[why].add(key)
             self._unseen.add(key)
         elif what == notes.HIDDEN:
             self._optional.update(self._rows[key])
             self._facts.skipped["the existence", why].add(key)
+            if self._ledger.read and not (self._ledger.read.counts[key] or self._may_be_deleted(key)):
+                self._facts.released.add(key)
         else:
             self._leave_fields(key, why, event.value.get("fields"))
 
     def _is_intact(self, key: str) -> bool:
         """Return whether the final read shows the object as its acknowledged requests left it."""
-        read, rows = self._ledger.read, self._rows[key]
+        read = self._ledger.read
         assert read is not None
         steps = [one for one in self._steps.get(key, ()) if one.kind != _SAW]
+        return self._agrees(key, steps, read._values.get(key), exists=bool(read.counts[key]))
+
+    def _agrees(self, key: str, steps: Sequence[_Step], shown: Values | None, *, exists: bool) -> bool:
+        """Return whether a read shows what the create and these edits have certainly left."""
+        rows = self._rows[key]
         if len(rows) > 1 or any(one.outcome == INDETERMINATE for one in steps):
             return False
         done = [one for one in steps if one.outcome == ACKNOWLEDGED]
         if any(one.kind == _DELETE for one in done):
-            return not read.counts[key]
+            return not exists
         sent = (self._writes._values.get(rows[0]), *(one.values for one in done))
         last = {name: digest_of(token) for values in sent for name, token in fields_of(self._kept(key, values))}
-        final = {name: digest_of(token) for name, token in fields_of(read._values.get(key))}
-        return bool(read.counts[key]) and last.items() <= final.items()
+        final = {name: digest_of(token) for name, token in fields_of(shown)}
+        return exists and last.items() <= final.items()
+
+    def _was_misread(self, key: str, until_ns: int) -> bool:
+        """Return whether the last read before this time contradicts edits that had all been acknowledged by then."""
+        rows, steps = self._rows[key], [one for one in self._steps.get(key, ()) if one.call_ns < until_ns]
+        if not steps or (read := steps[-1]).kind != _SAW or read.return_ns >= until_ns or len(rows) > 1:
+            return False
+        edits = [one for one in steps if one.kind != _SAW and one.outcome != REFUSED]
+        done_ns = max([self._writes.return_ns[rows[0]], *(one.return_ns for one in edits)])
+        is_excused = key in self._unseen or key in self._undeleted or rows[0] in self._optional
+        if is_excused or self._has_overlap(rows, edits) or any(one.kind == _DELETE for one in edits):
+            return False
+        if done_ns >= read.call_ns - (self._ledger.within_s or 0) * 1e9:
+            return False
+        is_absent, ignored = read.values == _ABSENT, self._facts.proof.get("ignored_by_create")
+        return is_absent if ignored else not self._agrees(key, edits, read.values, exists=not is_absent)
+
+    def _may_be_deleted(self, key: str) -> bool:
+        return any(one.kind == _DELETE and one.outcome != REFUSED for one in self._steps.get(key, ()))
 
     def _leave_fields(self, key: str, why: str, fields: Iterable[str] | None = None) -> None:
         """Without `fields`, only the existence of an object that nobody deleted is left to check."""
@@ -157,15 +192,15 @@ class _Narrowing:
         if not fields:
             self._undeleted.add(key)
         if names or not fields:
-            self._facts.skipped[", ".join(sorted(names)) if fields else "edits and deletions", why].add(key)
+            self._facts.skipped[", ".join(sorted(names)) if fields else _ALL_EDITS, why].add(key)
 
     def _release(self, key: str, why: str) -> None:
         self._unread[key] |= self._fields
         self._undeleted.add(key)
         self._optional.update(self._rows[key])
         self._facts.released.add(key)
-        is_deleted = any(one.kind == _DELETE and one.outcome != REFUSED for one in self._steps.get(key, ()))
-        if self._ledger.read and not (self._ledger.read.counts[key] or is_deleted or why in self._removing):
+        read = self._ledger.read
+        if read and not (read.counts[key] or self._may_be_deleted(key) or why in self._removing):
             self._facts.suspects[key] = why
         self._facts.skipped["", why].add(key)
 
@@ -179,7 +214,15 @@ class _Narrowing:
                         self._facts.suspects[key] = why
                     self._release(key, why)
 
+    def _release_cascades(self) -> None:
+        for key, requests in self._cascades.items():
+            if self._was_misread(key, min(requests)[0]):
+                self._facts.misread.append(key)
+            for why in {why for _, why in requests if why in self._removing} or {why for _, why in requests}:
+                self._release(key, why)
+
     def apply(self) -> None:
+        self._release_cascades()
         self._release_below()
         ledger, proof, writes = self._ledger, self._facts.proof, self._writes
         reuses_ids = proof.get("reuses_ids") or any(len(rows) > 1 for rows in self._rows.values())
@@ -188,6 +231,9 @@ class _Narrowing:
             steps = self._steps.get(key, [])
             if self._is_left_behind(key, rows, steps):
                 self._facts.left_behind.append(key)
+                is_done = any(one.kind == _DELETE and one.outcome == ACKNOWLEDGED for one in steps)
+                if is_done and key in self._facts.skipped.get((_ALL_EDITS, notes.QUERY), ()):
+                    self._facts.suspects[key] = notes.QUERY
             if len(rows) > 1:
                 self._check_same_id(key, rows, steps)
             if moving and any(

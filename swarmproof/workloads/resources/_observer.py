@@ -1,6 +1,6 @@
 """Opens a ledger's blocks around the script's requests to one resource, and notes what it cannot map."""
 
-import contextlib
+import functools
 import itertools
 import json
 import re
@@ -14,7 +14,7 @@ from weakref import WeakKeyDictionary
 
 from swarmproof.records import _resource_notes as notes
 from swarmproof.records._entry_values import values_of
-from swarmproof.records.operations import INFO, OK
+from swarmproof.records.operations import FAIL, INFO, OK
 from swarmproof.records.recorder import recorder
 from swarmproof.redaction import redact
 from swarmproof.workloads.ledger._edits import Edit
@@ -22,19 +22,22 @@ from swarmproof.workloads.ledger.write import _WATCHED_BLOCKS, MAX_KEY_LENGTH, W
 from swarmproof.workloads.resources._api import Api
 from swarmproof.workloads.resources._clients import Call
 from swarmproof.workloads.resources._declaration import Declaration
-from swarmproof.workloads.resources._documents import MISSING, leaves, value_at
+from swarmproof.workloads.resources._documents import MISSING, is_token, leaves, value_at
 from swarmproof.workloads.resources._logins import Login, mail
+from swarmproof.workloads.resources._relations import RELATIONS, REMOVING, item_at, parents_in, references_in
 from swarmproof.workloads.resources._routes import Matcher, key_of
 
 _WRITING: Final = ("POST", "PUT", "PATCH", "DELETE")
 #: Text that is stored as it is sent; and text that may not be, even if the response repeats it.
 _PLAIN: Final = re.compile(r"[a-z0-9](?:[a-z0-9_-]| (?! )){0,39}(?<! )")
 _REFORMATTED: Final = re.compile(r"\d+[-:./]\d|\s|.*\s$", re.DOTALL)
-#: Members that can hide an object from its creator.
-_HIDING: Final = re.compile(r"delet|archiv|trash|hidden|active|publish|visib|owner|expir|ttl", re.IGNORECASE)
-#: The words below an object's path with which a request is expected to remove an object.
-_REMOVING: Final = re.compile(r"delet|archiv|trash|remov|discard|cancel|hide|merg|transfer|move", re.IGNORECASE)
-#: A process remembers so many objects, logins and references. Reads of older objects are not recorded.
+#: Members that can hide an object from its creator: unless they are false, unless they are true, and in any case.
+_HIDING: Final = re.compile(r"\b(?:delet|archiv|trash|hidden|inactive|unpublish|invisib)")
+_SHOWING: Final = re.compile(r"\b(?:active|publish|visib)")
+_LIMITING: Final = re.compile(r"\b(?:owner|expir|ttl)")
+#: After these, a request is not expected to have removed anything. A 404 may answer a proxy's second attempt.
+_REFUSALS: Final = frozenset({400, 401, 403, 405, 409, 412, 422, 423, 429})
+#: A process remembers so many objects and logins. Reads of older objects are not recorded.
 _MAX_OBJECTS: Final = 200_000
 _MAX_LOGINS: Final = 20_000
 #: Under so many parents, a process reads its first object to see that the id leads to it.
@@ -66,9 +69,7 @@ class Observer:
         self._owners: dict[str, tuple[str, Login | None]] = {}
         #: By session, its random name and its latest login.
         self._users: WeakKeyDictionary[Any, tuple[str, Login | None]] = WeakKeyDictionary()
-        #: By the value of a member such as "folder_id", that member's noun and the objects that have it.
-        self._references: dict[str, dict[str, list[str]]] = {}
-        self._references_kept = self._logins_sent = 0
+        self._logins_sent = 0
         self._in_flight = Counter[str]()
         self._parents: set[tuple[str, ...]] = set()
         self._noted: set[tuple[Any, ...]] = set()
@@ -96,8 +97,9 @@ class Observer:
         key = key_of(item[0]) if item and not item[1] and len(path) <= MAX_KEY_LENGTH else ""
         if call.method not in _WRITING:
             return self._read(call, send, key, base_url) if key and call.method == "GET" else send()
-        if call.method == "DELETE":
-            self._skip_referrers(path)
+        if referrers := self._referrers(call.method, path):
+            targets, why = [(one, notes.REFERRER) for one in referrers], _referred(call.method, path)
+            send = functools.partial(self._send_with_skips, send, targets, why, removes=True)
         scope = self._matcher.create(path) if call.method == self._routes.create_method else None
         if scope is not None and not (self._routes.chosen and key in self._owners):
             return self._create(call, send, scope, base_url)
@@ -105,15 +107,14 @@ class Observer:
             return self._edit(call, send, key, base_url)
         if is_owned and item and item[1]:  # a nested resource
             return send()
-        with self._unmapped(call.method, path, "a request that the resource does not know"):
-            return send()
+        return self._unmapped(call, send, path)
 
     def on_socket(self, method: str, path: str) -> None:
         if self._events is not recorder.events:
             self._reset()
         path, why = self._relative(path, "")[1], "another HTTP client"
-        if method == "DELETE":
-            self._skip_referrers(path)
+        for key in self._referrers(method, path):
+            self._skip(key, notes.REFERRER, _referred(method, path), removes=True)
         if method == "POST" and self._matcher.create(path) is not None:
             self._skip("", notes.NOTHING, f"objects that {why} created")
         elif target := self._target(method, path):
@@ -122,7 +123,7 @@ class Observer:
     def _removes(self, method: str, path: str) -> bool:
         """Return whether a request that cannot be mapped is expected to remove objects."""
         item = self._matcher.item(path)
-        return method == "DELETE" or bool(item and _REMOVING.search(path[len(item[0]) :]))
+        return bool(REMOVING.search(item[1])) if item and item[1] else method == "DELETE"
 
     def _target(self, method: str, path: str) -> tuple[str, str] | None:
         """Return what a request may change that is no create, edit or deletion of one object."""
@@ -133,23 +134,30 @@ class Observer:
         is_collection = self._matcher.is_parent(path) and self._matcher.item(f"{path.rstrip('/')}/0")
         return ("", notes.ANY) if is_collection and method != "POST" else None
 
-    @contextlib.contextmanager
-    def _unmapped(self, method: str, path: str, why: str) -> Iterator[None]:
-        target, log = self._target(method, path), self._events
-        if target is None or log is None:
-            yield
-            return
+    def _unmapped(self, call: Call, send: Callable[[], Any], path: str) -> Any:
+        if (target := self._target(call.method, path)) is None:
+            return send()
+        why = f"a request that the resource does not know, {call.method} {_shape(path)}"
+        return self._send_with_skips(send, [target], why, removes=self._removes(call.method, path))
+
+    def _send_with_skips(
+        self, send: Callable[[], Any], targets: Sequence[tuple[str, str]], why: str, *, removes: bool
+    ) -> Any:
+        """The notes last as long as the request, and fail if the server refuses it."""
+        if (log := self._events) is None:
+            return send()
         self._ledger._writer_for("write", is_edit=True)
-        text, removes = f"{why}, {method} {_shape(path)}", self._removes(method, path)
-        number = notes.begin_note(
-            log, self._ledger.name, notes.SKIP, path=target[0], what=target[1], why=text, removes=removes
-        )
+        numbers = [
+            notes.begin_note(log, self._ledger.name, notes.SKIP, path=path, what=what, why=why, removes=removes)
+            for path, what in targets
+        ]
         status = INFO
         try:
-            yield
-            status = OK
+            response = send()
+            status = FAIL if response.status_code in _REFUSALS else OK
+            return response
         finally:
-            if log is recorder.events:
+            for number in numbers if log is recorder.events else ():
                 log.complete(number, status)
 
     def _skip(self, key: str, what: str, why: str, fields: Sequence[str] = (), *, removes: bool = False) -> None:
@@ -215,7 +223,9 @@ class Observer:
         if is_ok:
             login = self._learn(call, response, base_url, str(ref))
             self._remember(key, user, login)
-            self._note_references(key, body)
+            if key:
+                parents = parents_in(call.path.rstrip("/").rpartition("/")[0] if routes.chosen else call.path)
+                RELATIONS.note(item_at(key, self._ledger.name), [*parents, *self._references(body)])
             if (parent := tuple(scope[name] for name in routes.scope)) not in self._parents:
                 self._first_under(parent, login, ref=str(ref), scope=scope, body=body, document=document)
         if key:
@@ -245,21 +255,15 @@ class Observer:
         if read.status == 404 or (read.ok and routes.assigned_in(read.document) not in (None, assigned)):
             self._skip("", notes.DOUBT, f"the id of a new object does not lead to it; check id=: {read}")
 
-    def _note_references(self, key: str, body: Any) -> None:
-        for name, value in leaves(body):
-            if name not in self._declared.fields and type(value) in (int, str) and self._references_kept < _MAX_OBJECTS:
-                self._references_kept += 1
-                noun = re.sub(r"[_.]?(?:id|uuid)$", "", name.lower()).rpartition(".")[2][:-1]  # category, categories
-                self._references.setdefault(str(value), {}).setdefault(noun, []).append(key)
+    def _references(self, body: Any) -> Iterator[tuple[str, str]]:
+        texts = {value for value in self._values(body).values() if is_token(value)}
+        return (one for one in references_in(body) if one[1] not in texts)
 
-    def _skip_referrers(self, path: str) -> None:
-        """Deleting a folder may delete the notes that name it."""
-        collection, _, last = key_of(path).rpartition("/")
-        kind = "/".join(collection.lower().split("/")[-2:])  # a repo in /repos/OWNER/1, no folder in /folders/2/notes/1
-        for noun, keys in self._references.get(last, {}).items():
-            if noun and (noun in kind or "paren" in noun):
-                for key in keys:
-                    self._skip(key, notes.OBJECT, f"DELETE {_shape(path)} removed what they refer to", removes=True)
+    def _referrers(self, method: str, path: str) -> list[str]:
+        """Deleting a folder may delete the notes that name it. Those under its path are found by that."""
+        removed, own = RELATIONS.removed_by(method, path), f"{key_of(path)}/"
+        keys = (one.key for one in removed if one.resource == self._ledger.name)
+        return sorted(key for key in keys if not f"{key}/".startswith(own))
 
     def _edit(self, call: Call, send: Callable[[], Any], key: str, base_url: str) -> Any:
         body = None if call.method == "DELETE" else call.body()
@@ -269,7 +273,7 @@ class Observer:
         if call.method != "DELETE":
             self._check_body(call.method, key, body, values)
         elif call.has_query:
-            self._skip(key, notes.FIELDS, "a DELETE had a query, which may change its meaning")
+            self._skip(key, notes.FIELDS, notes.QUERY)
         response = None
         self._in_flight[key] += 1
         try:
@@ -279,6 +283,8 @@ class Observer:
             self._in_flight[key] -= 1
             if self._in_flight[key] <= 0:
                 del self._in_flight[key]
+            is_done = response is not None and 200 <= (response.status_code or 0) < 300
+            RELATIONS.note(item_at(key, self._ledger.name), self._references(body), replaces=is_done)
             if response is None:
                 self._qualify(call, None, key, values, None)
         status = response.status_code or 0
@@ -301,7 +307,7 @@ class Observer:
         ids = [value_at(body, path) for path in (*routes.ids, routes.names[-1])]
         if any(one is not MISSING and f"/{one}" not in key for one in ids):
             self._skip(key, notes.OBJECT, f"a {method} changed the id", removes=True)
-        elif hiding := [name for name, _ in leaves(body) if name not in fields and _HIDING.search(name)]:
+        elif hiding := [name for name, value in leaves(body) if name not in fields and _may_hide(name, value)]:
             self._skip(key, notes.HIDDEN, f"a {method} sent {redact(hiding[0])}, which may hide an object")
         if method == "PUT" and (omitted := [name for name in fields if name not in values]):
             self._skip(key, notes.FIELDS, "a PUT omitted it, which may reset it", omitted)
@@ -344,7 +350,22 @@ def _is_kept(sent: Any, echoed: Any) -> bool:
         return False
     if isinstance(sent, str):
         return not _REFORMATTED.match(sent) and (echoed is not MISSING or bool(_PLAIN.fullmatch(sent)))
+    if isinstance(sent, dict) and echoed is not MISSING:
+        return all(_is_kept(part, part) for part in sent.values())
+    if isinstance(sent, list) and echoed is not MISSING:  # a read may show a longer one in another order
+        return len(sent) < 2 and all(_is_kept(part, part) for part in sent)
     return isinstance(sent, int) or (sent is None and echoed is None)
+
+
+def _may_hide(name: str, value: Any) -> bool:
+    words = re.sub(r"(?<=[a-z])(?=[A-Z])|_", " ", name).lower()
+    if _HIDING.search(words):
+        return value is not False and value is not None
+    return value is not True if _SHOWING.search(words) else bool(_LIMITING.search(words))
+
+
+def _referred(method: str, path: str) -> str:
+    return f"{method} {_shape(path)} concerns what they refer to"
 
 
 def _shape(path: str) -> str:

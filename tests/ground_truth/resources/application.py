@@ -56,6 +56,10 @@ class Request:
             return 429, {}
         if self.has("hiccups") and self.count(self.method) in (1, 3):
             return self.unavailable()
+        if self.name in ("orgs", "folders"):  # the script plays the part of their cascades
+            if self.headers.get("X-Refuse"):
+                return 409, {}
+            return (201, {"id": self.count("folders")}) if self.method == "POST" else (204, None)
         if not self.rest:
             return self.collection()
         key, *action = self.rest
@@ -75,6 +79,8 @@ class Request:
             if is_stale:
                 DAMAGE[self.name]["stale_reads"] += 1
             return 200, OLD.get((self.place, key), row) if is_stale else row
+        if action == ["star"] or self.headers.get("X-Keep") == "True":
+            return 204, None
         if self.method == "DELETE" or action == ["archive"]:
             return self.delete(key)
         return self.contend(key) if self.has("contended") else self.update(key, row)

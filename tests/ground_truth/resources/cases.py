@@ -74,6 +74,21 @@ CASES = {
     "nested": Case("delete_parent", says="DELETE /nested/*"),
     "referrers": Case("delete_referred", says="3 objects of referrers: DELETE /folders/"),
     "namesakes": Case("delete_namesake"),
+    **{
+        f"cascade-{way}": Case("cascade", says=f"3 objects of cascade-{way}: ")
+        for way in ("grandparent", "collection", "upper", "alias", "purge", "children", "moved")
+    },
+    "cascade-field": Case("cascade", says="3 objects of cascade-field: ", options={"fields": ["title", "folder_id"]}),
+    "left-parent": Case("move_and_lose", "invalid"),
+    "kept-parent": Case("lose_after_refused_cascade", "unknown", "but was refused"),
+    "absent-before": Case("read_damage_and_cascade", "unknown", "3 objects may be lost"),
+    "intact-before": Case("read_damage_and_cascade", says="3 objects of intact-before: "),
+    "shown": Case("publish_and_lose", "invalid"),
+    "hidden-all": Case("hide_all", "unknown", "12 of 12 objects"),
+    "stars": Case("unstar_and_lose", "invalid"),
+    "queries": Case("delete_with_query"),
+    "queries-undone": Case("delete_with_query", "unknown", "a DELETE had a query"),
+    "documents": Case("damage_document", "invalid"),
     "etag-refusals": Case("outdated_etag"),
     "cached": Case("read_cached"),
     "busy": Case("create", "unknown", "429"),

@@ -146,6 +146,73 @@ class Script:
         self.create(folder_id=self.name)
         self.client.delete(f"/folders/{self.name}/notes/{self.name}")
 
+    def in_folder(self):
+        """Returns the ids of a new organization and of a folder in it, and the path of an object in that."""
+        org = f"{self.name}{self.user.kind}{self.number}"
+        folder = self.client.post(f"/orgs/{org}/folders", json={}).json()["id"]
+        return org, folder, self.create(folder_id=folder)
+
+    def cascade(self):
+        org, folder, path = self.in_folder()
+        way = self.name.removeprefix("cascade-")
+        if way == "moved":
+            self.client.patch(path, json={"folder_id": (folder := f"new{folder}"), "title": self.text()})
+        if not self.number:
+            target = {
+                "grandparent": f"/orgs/{org}",
+                "collection": f"/folders/{folder}/{self.name}",
+                "upper": f"/orgs/{org}/folders",
+                "alias": f"/folders/{folder}{path}",
+                "purge": f"/folders/{folder}/purge",
+                "children": f"/folders/0/children/{folder}",
+            }.get(way, f"/folders/{folder}")
+            self.client.request("POST" if way == "purge" else "DELETE", target)
+            self.harm(path, "hidden")
+
+    def move_and_lose(self):
+        _, folder, path = self.in_folder()
+        self.client.patch(path, json={"folder_id": f"new{folder}"})
+        self.client.delete(f"/folders/{folder}")
+        if not self.number:
+            self.harm(path, "lost")
+
+    def lose_after_refused_cascade(self):
+        _, folder, path = self.in_folder()
+        if not self.number:
+            self.client.delete(f"/folders/{folder}", headers={"X-Refuse": "yes"})
+            self.harm(path, "hidden")
+
+    def read_damage_and_cascade(self):
+        _, folder, path = self.in_folder()
+        if not self.number:
+            if "absent" in self.name:
+                self.harm(path, "hidden")
+            self.client.get(path)
+            self.client.delete(f"/folders/{folder}")
+
+    def publish_and_lose(self):
+        edit = {"title": self.text(), "published": True, "settled": True, "isArchived": False}
+        self.client.patch(path := self.create(), json=edit)
+        if not self.number:
+            self.harm(path, "lost")
+
+    def hide_all(self):
+        self.client.patch(path := self.create(), json={"isArchived": True})
+        self.harm(path, "hidden")
+
+    def unstar_and_lose(self):
+        self.client.delete(f"{(path := self.create())}/star")
+        if not self.number:
+            self.harm(path, "lost")
+
+    def delete_with_query(self):
+        self.once(lambda path: self.client.delete(f"{path}?force=true", headers={"X-Keep": str("undone" in self.name)}))
+
+    def damage_document(self):
+        self.client.patch(path := self.create(), json={"body": {"size": 1, "tags": ["new"]}})
+        if not self.number:
+            self.harm(path, "wrong_contents")
+
     def outdated_etag(self):
         path = self.create()
         for _ in range(2):

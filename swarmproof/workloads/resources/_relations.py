@@ -1,0 +1,115 @@
+"""Which objects belong to which, as far as the script's requests show it. A deletion may remove all that lie below."""
+
+import re
+from collections.abc import Iterable, Iterator
+from typing import Any, Final, NamedTuple
+
+from swarmproof.records.recorder import recorder
+from swarmproof.workloads.resources._documents import leaves
+from swarmproof.workloads.resources._routes import key_of
+
+#: The words below an object's path with which a request is expected to remove it, or what it contains.
+REMOVING: Final = re.compile(
+    r"delet|archiv|trash|remov|discard|cancel|hide|merg|transfer|move|purg|perman|force|destroy|clear|empty",
+    re.IGNORECASE,
+)
+#: A process remembers so many references.
+_MAX_REFERENCES: Final = 400_000
+
+
+class Item(NamedTuple):
+    """An object that the script has created. Only one of a declared resource has the last two members."""
+
+    collection: str
+    id: str
+    resource: str = ""
+    key: str = ""
+
+
+def item_at(path: str, resource: str = "") -> Item:
+    *_, collection, last = f"/{key_of(path)}".split("/")
+    return Item(collection.lower(), last, resource, key_of(path) if resource else "")
+
+
+def parents_in(path: str) -> Iterator[tuple[str, str]]:
+    """Yield the nouns and ids in the path of a collection, such as /orgs/1/projects."""
+    steps = key_of(path).split("/")
+    for place in range(len(steps) - 2, 1, -2):
+        yield _noun(steps[place - 1]), steps[place]
+
+
+def references_in(body: Any) -> Iterator[tuple[str, str]]:
+    """Yield the noun and the value of each member that may be an id, such as `folder_id`."""
+    for name, value in leaves(body):
+        if type(value) in (int, str):
+            yield _noun(re.sub(r"[_.]?(?:id|uuid)$", "", name.lower()).rpartition(".")[2]), str(value)
+
+
+def _noun(word: str) -> str:
+    """Return what its singular and its plural have in common."""
+    return re.sub(r"(?<=..)(?:ies|es|[esy])$", "", word.lower())
+
+
+def _is_named(noun: str, collection: str) -> bool:
+    return noun in collection.lower() or "parent" in noun
+
+
+class Relations:
+    """The references of one process in one test."""
+
+    def __init__(self) -> None:
+        self._reset()
+
+    def _reset(self) -> None:
+        self._events, self._size = recorder.events, 0
+        #: By id and noun, the objects that have referred to it.
+        self._referrers: dict[str, dict[str, list[Item]]] = {}
+        #: By object and noun, the id that an acknowledged edit has set.
+        self._moved: dict[tuple[Item, str], str] = {}
+
+    def note(self, item: Item, references: Iterable[tuple[str, str]], *, replaces: bool = False) -> None:
+        """`replaces`: the object certainly has these references instead of earlier ones."""
+        if self._events is not recorder.events:
+            self._reset()
+        for noun, value in references:
+            self._moved.pop((item, noun), None)
+            if noun and self._size < _MAX_REFERENCES:
+                self._size += 1
+                self._referrers.setdefault(value, {}).setdefault(noun, []).append(item)
+                if replaces:
+                    self._moved[item, noun] = value
+
+    def removed_by(self, method: str, path: str) -> set[Item]:
+        """Return the objects that a request is expected to remove, except the one whose own path it has."""
+        if self._events is not recorder.events:
+            return set()
+        *_, outer, before, previous, last = f"///{key_of(path)}".split("/")
+        word = previous.lower()
+        found: list[Item] = []
+        if REMOVING.search(last):  # /projects/1/purge
+            found += self._below(before, previous)
+        if method == "DELETE":
+            # A repository in /repos/OWNER/1 and a folder in /folders/2/children/1, but none in /folders/2/notes/1.
+            found += self._below(f"{outer if word == 'children' else before}/{word}", last)
+            # /orgs/1/projects and /orgs/1/projects/2
+            found += (one for one in self._below(before, previous) if one.collection == last.lower())
+            found += (one for one in self._below(outer, before) if one[:2] == (word, last))
+        removed: set[Item] = set()
+        while found:
+            if (item := found.pop()) not in removed:
+                removed.add(item)
+                found += self._below(item.collection, item.id)
+        return removed
+
+    def _below(self, collection: str, id: str) -> list[Item]:
+        nouns = self._referrers.get(id, {})
+        return [
+            item
+            for noun, items in nouns.items()
+            if _is_named(noun, collection)
+            for item in items
+            if self._moved.get((item, noun), id) == id
+        ]
+
+
+RELATIONS: Final = Relations()
