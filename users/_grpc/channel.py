@@ -1,9 +1,9 @@
 """A `grpc.Channel` on swarmproof's connections, for generated stubs."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from time import monotonic_ns
-from typing import Any, ClassVar, Final, Self
+from typing import Any, Final, Self
 
 import gevent
 import grpc
@@ -31,9 +31,6 @@ _CLOSING_S: Final = 1.0
 
 class Channel(grpc.Channel):  # type: ignore[misc]
     """The lanes of a user share one. It connects with the first call, and again whenever that is necessary."""
-
-    #: Ledgers set this. It is called in the script's greenlet as each call begins.
-    observer_for: ClassVar[Callable[[Method], Observer | None] | None] = None
 
     def __init__(self, server: Server, accounts: Accounts) -> None:
         self._server = server
@@ -173,7 +170,7 @@ class _MultiCallable:
             rpc.waits_for_ready = wait_for_ready
         if channel._expected:
             rpc.expected = channel._expected.get(getcurrent(), rpc.expected)
-        if (observer_for := Channel.observer_for) is not None:
+        if (observer_for := Rpc.observer_for) is not None:
             rpc.observer = observer = observer_for(method)
             if observer is not None and message is not None:
                 observer.on_request(message)

@@ -23,7 +23,7 @@ from swarmproof.fleet._load.time_slices import at_once, in_turns
 from swarmproof.fleet._recording.background_errors import background_errors
 from swarmproof.fleet._recording.blocked_users import BlockedUsers
 from swarmproof.fleet._recording.listener_errors import listener_errors
-from swarmproof.fleet._recording.other_clients import record_all_requests
+from swarmproof.fleet._recording.other_clients import note_ignored_http2, record_all_requests
 from swarmproof.fleet._recording.pending_checks import PendingChecks
 from swarmproof.fleet._recording.script_exceptions import watch_user_code
 from swarmproof.fleet._recording.user_records import Loading
@@ -124,6 +124,7 @@ class RunExtension:
             self._ticker = gevent.spawn(self._tick_forever)
             if self.loading:
                 recorder.warming_up = self._is_warming_up
+                note_ignored_http2(self.environment.user_classes)
                 self._blocked = BlockedUsers(self.environment.runner)
                 self._inspector = gevent.spawn(self._inspect_forever)
         self._recorded_run = (recorder.run or getattr(self, "run", None)) if self.is_recording else None

@@ -4,11 +4,12 @@ import math
 import sys
 import time
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from types import FrameType
 from typing import Any, Final
 
 from gevent import GreenletExit, get_hub, getcurrent
+from locust import FastHttpUser
 from locust.runners import MasterRunner
 
 from swarmproof.fleet._recording.blocked_users import note_activity
@@ -19,6 +20,7 @@ from swarmproof.locust_adapter.frames import STATISTICS_LISTENER, caught_by_locu
 from swarmproof.locust_adapter.in_flight import mark_reported, record_request, track_stock_clients
 from swarmproof.locust_adapter.statistics import intercept_logging
 from swarmproof.records._lineage import note_failure
+from swarmproof.records._load_kinds import OTHER_PROTOCOL
 from swarmproof.records._stream_life import waiting_since_ns
 from swarmproof.records.evidence import note_loss, shortage_in
 from swarmproof.records.latency import FAILED, OK
@@ -35,6 +37,14 @@ _MAX_EVENT_DELAY_NS: Final = 60_000_000_000
 #: may have wrapped the method.
 _RECORDING_CALLERS: Final = frozenset({STATISTICS_LISTENER, "Tally.record_few", "Recording.stray", "fail_afterwards"})
 _CALLERS_SEARCHED: Final = 4
+
+
+def note_ignored_http2(user_classes: Iterable[type]) -> None:
+    """Only swarmproof's FastHttpUser knows the attribute `http2`."""
+    for one in user_classes:
+        if issubclass(one, FastHttpUser) and getattr(one, "http2", False) is True:
+            text = f"{one.__name__} used HTTP/1.1, because Locust's FastHttpUser ignores http2; import swarmproof's"
+            recorder.evidence.observe(OTHER_PROTOCOL, one.__name__, text)
 
 
 class OthersRequests:

@@ -73,6 +73,8 @@ class ClientProtocol:
         #: Frames that the server has made the client send. The owner resets it whenever the server has read them.
         self.forced_replies = 0
         self._next_id = 1
+        #: The highest stream that was closed otherwise than by the end of its response.
+        self._last_abandoned_id = 0
         self._decoder = Decoder()
         self._rest = b""
         #: A header block that is not complete: its stream, flags and parts, and the size of their frames.
@@ -157,6 +159,7 @@ class ClientProtocol:
 
     def _close(self, stream: Http2Stream) -> None:
         del self.streams[stream.id]
+        self._last_abandoned_id = max(self._last_abandoned_id, stream.id)
         self._blocked.pop(stream.id, None)
         stream.unsent = None
 
@@ -216,6 +219,12 @@ class ClientProtocol:
         if not stream_id & 1 or stream_id >= self._next_id:
             raise violation(f"the client has not opened stream {stream_id}")
 
+    def _require_abandoned(self, stream_id: int) -> None:
+        """A part of a response may have been on its way to a stream that was reset, but cannot follow its own end."""
+        self._require_known(stream_id)
+        if stream_id > self._last_abandoned_id:
+            raise violation(f"the response on stream {stream_id} goes on after its end")
+
     def _on_data(self, flags: int, stream_id: int, payload: bytes) -> None:
         size = len(payload)
         self._ungranted_bytes += size
@@ -226,7 +235,7 @@ class ClientProtocol:
             payload = unpadded(payload)
         stream = self.streams.get(stream_id)
         if stream is None:
-            self._require_known(stream_id)
+            (self._require_abandoned if payload else self._require_known)(stream_id)
             return
         stream.ungranted_bytes += size
         if stream.ungranted_bytes > STREAM_WINDOW_BYTES:
@@ -273,7 +282,7 @@ class ClientProtocol:
         fields = self._decoder.decode(block)  # also for a closed stream: it changes the table
         stream = self.streams.get(stream_id)
         if stream is None:
-            self._require_known(stream_id)
+            self._require_abandoned(stream_id)
             return
         try:
             if stream.has_head:

@@ -17,6 +17,7 @@ from swarmproof.redaction import redact
 from swarmproof.workloads.ledger._edits import Edit
 from swarmproof.workloads.ledger._read_times import follow_requests, read_began
 from swarmproof.workloads.ledger.attempts import _GRPC_OK, Statuses, _status_name
+from swarmproof.workloads.ledger.observers import observe_from_test_start
 from swarmproof.workloads.ledger.reading import LedgerFinalReader, register
 from swarmproof.workloads.ledger.write import Write, Writer, _key_text
 
@@ -89,6 +90,7 @@ class Ledger:
             raise type(error)(f"{self!r}: {error}") from None
         LEDGERS[name] = self
         register(self)
+        observe_from_test_start()
         if self._has_values:
             follow_requests()
 

@@ -288,7 +288,7 @@ def _own_http(_: Any) -> None:
 def _own_grpc(module: Any) -> None:
     from swarmproof.workloads.ledger._grpc import observer_for
 
-    module.Channel.observer_for = observer_for
+    module.Rpc.observer_for = observer_for
 
 
 def _circuit_breaker(module: Any) -> None:
@@ -382,8 +382,14 @@ _unobserved: Final[dict[str, Callable[[Any], None]]] = {
     "locust": _locust,
     "swarmproof.load.recording.requests": _circuit_breaker,
     "swarmproof.users.http": _own_http,
-    "swarmproof.users._grpc.channel": _own_grpc,
+    "swarmproof.users._grpc.rpc": _own_grpc,
 }
+
+
+@functools.cache
+def observe_from_test_start() -> None:
+    """A stream that a user opens before the first block may carry the writes of later ones."""
+    events.test_start.add_listener(lambda **_: observe_imported_clients())
 
 
 def observe_imported_clients() -> int:

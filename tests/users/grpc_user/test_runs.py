@@ -124,6 +124,36 @@ def test_lost_writes_are_found_and_a_caught_error_is_no_absence(run):
 
 
 @pytest.mark.extended
+@pytest.mark.parametrize(("is_stored", "verdict"), [(True, "valid"), (False, "unknown")])
+def test_a_stream_from_before_the_first_block_acknowledges_nothing(run, is_stored, verdict):
+    script = f"""
+from queue import Queue
+
+keys = Ledger("keys", read=lambda client: (one.key for one in SampleStub(client.channel).ListKeys(Wish())))
+numbers = itertools.count()
+
+class Chatter(Base):
+    def on_start(self):
+        super().on_start()
+        self.wishes = Queue()
+        self.replies = self.stub.Chat(iter(self.wishes.get, None))
+
+    @task
+    def chat(self):
+        with keys.write() as ref:
+            self.wishes.put(Wish(key=ref))
+            next(self.replies)
+        if {is_stored} or next(numbers) % 5 < 4:
+            self.stub.Put(Wish(key=ref))
+        with keys.write() as ref:
+            self.stub.Put(Wish(key=ref))
+"""
+    keys = run(script).ledgers["keys"]
+    assert (keys.verdict, keys.lost or 0) == (verdict, 0)
+    assert 0 < keys.acknowledged <= keys.indeterminate
+
+
+@pytest.mark.extended
 def test_a_plans_host_has_tls_and_a_link_for_the_users_and_the_reader(run, tmp_path):
     files = make_certificates(tmp_path / "tls")
     script = f"Base.tls_cert, Base.tls_key = '{files.client_cert}', '{files.client_key}'\n{LEDGER}"

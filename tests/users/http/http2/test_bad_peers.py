@@ -107,6 +107,16 @@ def test_the_failure_is_named(name):
     assert len(recorder.violations.examples) == (expected == "Malformed")
 
 
+@pytest.mark.parametrize(
+    ("more", "is_violation"),
+    [(fine, True), (lambda n: [frame(DATA, END_STREAM, n, b"a")], True), (lambda n: [frame(DATA, 0, n)], False)],
+)
+def test_nothing_may_follow_the_end_of_a_response(more, is_violation):
+    with peer(lambda n: [b"".join([*fine(n), *more(n)])], fine) as (user, _):
+        assert [user.client.post("/").status_code for _ in range(2)] == [200, 200]
+    assert len(recorder.violations.examples) == is_violation
+
+
 def test_empty_frames_are_no_progress_but_a_slow_body_is():
     def dripping(data, count):
         def answer(n):

@@ -110,6 +110,15 @@ class Customer(FastHttpUser):
 
 
 @pytest.mark.extended
+def test_locusts_own_class_is_said_to_ignore_http2(tmp_path):
+    script = (
+        "import locust\nclass Old(locust.FastHttpUser):\n    http2, tasks = True, [lambda user: user.client.get('/')]"
+    )
+    result = run(tmp_path, [], 1, script + "\n    wait_time = locust.constant(0.1)")
+    assert ("other protocol", "Old") in [(one["kind"], one["subject"]) for one in result.observations]
+
+
+@pytest.mark.extended
 def test_readers_reach_a_server_that_speaks_only_http2(tmp_path):
     (tmp_path / "locustfile.py").write_text(READERS)
     with node(tmp_path) as host:
