@@ -17,10 +17,10 @@ from geventhttpclient.response import HTTPConnectionClosed
 
 from swarmproof.locust_adapter._hidden_failures import fail_afterwards
 from swarmproof.locust_adapter._read_ahead import ReadAhead
-from swarmproof.protocols._event_stream import Event, EventParser, check_response
+from swarmproof.protocols._event_stream import Event, EventParser, check_response, is_event_stream
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.records._stream_life import StreamLife, fails_block
-from swarmproof.records._timed_events import ALREADY_READ, timed_events
+from swarmproof.records._timed_events import ALREADY_READ, RawEvents, timed_events
 
 
 class StockStream:
@@ -42,6 +42,9 @@ class StockStream:
             self.life.is_in_block = is_caught
         #: Whether `iter_events` has taken over the reading.
         self.is_read_ahead = False
+        self._has_events = is_event_stream(_content_type(response))
+        self._raw_events: RawEvents | None = None
+        self._read_until_ns = self.head_ns
         response._streamed = self
         if not is_caught:
             self.reported()
@@ -79,7 +82,8 @@ class StockStream:
         if self.is_read_ahead:
             return read()
         if life is not None:
-            life.listen(monotonic_ns())
+            life.listen(now_ns := monotonic_ns())
+            life.held_ns += now_ns - self._read_until_ns
             life.is_awaited = True
             last_ns = life.last_ns
         try:
@@ -97,6 +101,10 @@ class StockStream:
             life.is_awaited = False
             if data and life.last_ns == last_ns:  # it was in a buffer
                 life.progress(monotonic_ns())
+            self._read_until_ns = monotonic_ns()
+            if data and self._has_events:
+                self._raw_events = self._raw_events or RawEvents(life)
+                self._raw_events.feed(bytes(data), self._read_until_ns - life.held_ns)
             if data is None or _has_ended(body):
                 life.complete(life.last_ns)
         return data
@@ -135,6 +143,10 @@ class StockStream:
     def reported(self) -> None:
         """The current greenlet has just fired the request's event."""
         self._event, self._success = None, getattr(getcurrent(), "last_success", None)
+
+
+def _content_type(response: Any) -> str:
+    return str((response.headers or {}).get("content-type", ""))
 
 
 def _body_of(response: Any) -> Any:
@@ -203,7 +215,7 @@ def iter_events(response: Any) -> Iterator[Event]:
             response.raise_for_status()
         if stream is not None and stream.life is not None:
             stream.life.expect_events()
-        check_response(response.status_code or 0, str((response.headers or {}).get("content-type", "")))
+        check_response(response.status_code or 0, _content_type(response))
     except Exception as error:
         if stream is not None:
             stream.fail(error, is_cut=False)

@@ -37,8 +37,18 @@ def check_response(status: int, content_type: str) -> None:
     """Raise RemoteProtocolError unless a response is an event stream."""
     if status != 200:
         raise RemoteProtocolError(f"not an event stream: the status is {status}")
-    if (media_type := content_type.partition(";")[0].strip().lower()) != _MEDIA_TYPE:
-        raise RemoteProtocolError(f"not an event stream: the Content-Type is {media_type[:60] or 'missing'}")
+    if not is_event_stream(content_type):
+        raise RemoteProtocolError(
+            f"not an event stream: the Content-Type is {_media_type(content_type)[:60] or 'missing'}"
+        )
+
+
+def is_event_stream(content_type: str) -> bool:
+    return _media_type(content_type) == _MEDIA_TYPE
+
+
+def _media_type(content_type: str) -> str:
+    return content_type.partition(";")[0].strip().lower()
 
 
 class EventParser:
@@ -58,6 +68,11 @@ class EventParser:
     def is_inside_event(self) -> bool:
         """Whether a line or an event has begun and not ended."""
         return self._data is not None or bool(self._line or self._type)
+
+    @property
+    def is_inside_field(self) -> bool:
+        """Whether a line has begun and not ended that is no comment."""
+        return bool(self._line) and not self._line.startswith(b":")
 
     def feed(self, data: bytes) -> list[Event]:
         """Return the events that these bytes complete. Raises RemoteProtocolError if too much is pending."""

@@ -8,6 +8,7 @@ therefore the higher of two: that of every request that may have met a fault, an
 from collections.abc import Callable, Iterable, Sequence
 from typing import Final, NamedTuple
 
+from swarmproof.records._metric_store import MetricInfo, MetricStore, Values
 from swarmproof.records.faults import FaultRecord
 from swarmproof.records.histogram import Histogram, merge
 
@@ -84,18 +85,38 @@ def times_during(
     touched, filled = touched_seconds(periods, first, stop), filled_seconds(periods, first, stop)
     possible = [ended_in(*stretch) for stretch in joined(touched)]
     certain = [ended_in(*stretch) for stretch in joined(filled)]
-    longest_s = ended_in(first, stop).max_us // _US_PER_S + 1
-    # By second, the end of the latest fault. A request that took longer than since then was in flight during it.
-    ends_ns = {
-        at_s: one.end_ns
-        for one in sorted(periods, key=lambda one: one.end_ns)
-        for at_s in range(max(one.end_ns // _NS_PER_S, first), min(one.end_ns // _NS_PER_S + longest_s + 1, stop))
-        if at_s not in filled
-    }
-    for at_s, end_ns in ends_ns.items():
-        in_flight = ended_in(at_s, at_s + 1).above(((at_s + 1) * _NS_PER_S - end_ns) / 1000)
+    for at_s, since_ns in _since_heal_ns(periods, ended_in(first, stop).max_us // _US_PER_S, first, stop).items():
+        in_flight = ended_in(at_s, at_s + 1).above(since_ns / 1000)
         if at_s not in touched:
             possible.append(in_flight)
         if filled:  # alone, these would be only the slowest requests
             certain.append(in_flight)
     return TimesDuring(merge(possible), merge(certain))
+
+
+def values_during(
+    store: MetricStore, info: MetricInfo, periods: Sequence[Period], whole: tuple[int, int]
+) -> list[Values]:
+    """As `times_during`, for a metric or group of times: the possible values, and the certain ones."""
+    touched, filled = touched_seconds(periods, *whole), filled_seconds(periods, *whole)
+    possible, certain = [store.values(info.name, joined(touched))], [store.values(info.name, joined(filled))]
+    every = info.values()
+    longest_s = max((int(one.maximum) for one in (every.complete, every.incomplete) if one.count), default=0)
+    for at_s, since_ns in _since_heal_ns(periods, longest_s, *whole).items():
+        in_flight = store.values(info.name, [(at_s, at_s + 1)]).above(since_ns / _NS_PER_S)
+        if at_s not in touched:
+            possible.append(in_flight)
+        if filled:
+            certain.append(in_flight)
+    return [Values.merged(possible), Values.merged(certain)]
+
+
+def _since_heal_ns(periods: Sequence[Period], longest_s: int, first: int, stop: int) -> dict[int, int]:
+    """By second, the time from the latest heal to its end. What took longer was in flight at the heal."""
+    filled = filled_seconds(periods, first, stop)
+    return {
+        at_s: (at_s + 1) * _NS_PER_S - one.end_ns
+        for one in sorted(periods, key=lambda one: one.end_ns)
+        for at_s in range(max(one.end_ns // _NS_PER_S, first), min(one.end_ns // _NS_PER_S + longest_s + 2, stop))
+        if at_s not in filled
+    }

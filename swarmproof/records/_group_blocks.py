@@ -5,6 +5,8 @@ from typing import Any, Final
 
 from gevent import getcurrent
 
+from swarmproof.records._stream_life import last_data_ns
+
 #: The attribute of a greenlet that has the clocks of the blocks which it works for.
 CLOCKS: Final = "group_clocks"
 
@@ -48,7 +50,8 @@ class BlockClock:
         if self._waiting and not self._sending:
             self._paused_ns = self._paused_ns or monotonic_ns()
         elif self._paused_ns:
-            self._waited_ns += monotonic_ns() - self._paused_ns
+            # The same holds for the time in which a stream of this block was still arriving.
+            self._waited_ns += monotonic_ns() - max(self._paused_ns, last_data_ns(self._due_ns))
             self._paused_ns = 0
 
     def close(self, end_ns: int) -> int:

@@ -1,7 +1,7 @@
 """The metrics of a run by name and second, merged from any number of processes. Times are in seconds."""
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final, cast
 
@@ -38,6 +38,19 @@ class Values:
     incomplete: Distribution
     failed: int
     unfinished: int
+
+    @classmethod
+    def merged(cls, parts: Sequence["Values"]) -> "Values":
+        return cls(
+            Distribution.merged(one.complete.pack() for one in parts),
+            Distribution.merged(one.incomplete.pack() for one in parts),
+            sum(one.failed for one in parts),
+            sum(one.unfinished for one in parts),
+        )
+
+    def above(self, limit: float) -> "Values":
+        """Return the longer times. The outcomes of the incomplete ones are not known."""
+        return Values(self.complete.above(limit), self.incomplete.above(limit), 0, 0)
 
     def figure(self, which: str | float, *, is_upper_limit: bool = False) -> float | None:
         """Return "mean", "min", "max" or a percentile of the complete values; None if there are none.

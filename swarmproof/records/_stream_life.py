@@ -8,6 +8,8 @@ to a `StreamLife`, from which come stalls, the evidence of service and three met
     life.progress(now_ns)                           # whenever data arrives; may be called in the event loop
     life.event(arrived_ns)                          # for each whole event: "first event NAME", "event gap NAME"
     life.heartbeat(arrived_ns)                      # for data that is no part of an event
+    life.give_up(arrived_ns)                        # the script has left at a heartbeat, while it waited for an event
+    life.end_events()                               # after `complete`, if every event was passed to `event`
 
     life.is_awaited = True                          # around each wait of the script for more
     try: wait()
@@ -33,7 +35,7 @@ from weakref import ref
 from greenlet import GreenletExit, getcurrent
 
 from swarmproof.records._load_kinds import CUT_RESPONSE
-from swarmproof.records._metrics import TIME
+from swarmproof.records._metrics import TIME, Series
 from swarmproof.records._stream_waits import ANSWERED, BROKEN, HEARTBEAT, SHORT_NS, STOPPED
 from swarmproof.records.evidence import note_loss
 from swarmproof.records.recorder import recorder
@@ -49,8 +51,8 @@ class _Times:
 
     __slots__ = ("longest_ns", "series")
 
-    def __init__(self, name: str) -> None:
-        self.series = recorder.metrics.series(name, TIME)
+    def __init__(self, series: Series) -> None:
+        self.series = series
         self.longest_ns = 0
 
     def add(self, took_ns: int) -> None:
@@ -58,18 +60,32 @@ class _Times:
         self.series.add(took_ns)
 
     def add_unfinished(self, passed_ns: int, now_ns: int, *, is_lost: bool) -> None:
+        self.add_at_least(passed_ns, now_ns, is_lost=is_lost)
+        if self.series.name and not is_lost:
+            recorder.evidence.streams.add_unended(self.series.name, passed_ns, now_ns)
+
+    def add_at_least(self, passed_ns: int, now_ns: int, *, is_lost: bool = False) -> None:
         """A lower bound would flatter the percentiles, so it is a value only if it exceeds all measured ones."""
         is_value = 0 < self.longest_ns < passed_ns and passed_ns >= _NS_PER_S
         if is_value:
             self.series.add(passed_ns)
         if is_lost or not is_value:
             self.add_missing(math.inf if is_lost else passed_ns, now_ns)
-        if self.series.name and not is_lost:
-            recorder.evidence.streams.add_unended(self.series.name, passed_ns, now_ns)
 
     def add_missing(self, at_least_ns: float, now_ns: int) -> None:
         if self.series.name:
             recorder.evidence.streams.add_missing(self.series.name, at_least_ns, now_ns)
+
+
+class _Discarded(Series):
+    __slots__ = ()
+
+    def add(self, value: float) -> None:
+        pass
+
+
+#: For events that the script parses itself. They are seen when it reads them, which may be long after their arrival.
+_UNTIMED: Final = _Times(_Discarded("", TIME, ""))
 
 
 class _Name:
@@ -80,7 +96,8 @@ class _Name:
     def __init__(self, operation: str) -> None:
         self.operation = operation
         self.first, self.gaps, self.total = (
-            _Times(f"{kind} {operation}") for kind in ("first event", "event gap", "stream")
+            _Times(recorder.metrics.series(f"{kind} {operation}", TIME))
+            for kind in ("first event", "event gap", "stream")
         )
         self.waited_ns = self.until_ns = 0
         #: Without them, the waits for events are those for data, and are not recorded twice.
@@ -125,6 +142,8 @@ class StreamLife:
         "_due_ns",
         "_event_ns",
         "_expects_events",
+        "_first",
+        "_gaps",
         "_has_data",
         "_interrupted",
         "_is_left",
@@ -144,6 +163,7 @@ class StreamLife:
 
     def __init__(self, operation: str, due_ns: int, head_ns: int) -> None:
         self._name = _streams.name(operation)
+        self._first, self._gaps = self._name.first, self._name.gaps
         self._due_ns = due_ns
         #: When data last arrived.
         self.last_ns = self._since_ns = self._listens_ns = head_ns
@@ -187,15 +207,16 @@ class StreamLife:
         self._since_ns = self._listens_ns = now_ns
         self.is_set_aside = False
 
-    def expect_events(self) -> None:
+    def expect_events(self, *, are_timed: bool = True) -> None:
         """From now on, a stream that ends without an event leaves a value of "first event" missing."""
         self._expects_events = True
+        self._first, self._gaps = (self._name.first, self._name.gaps) if are_timed else (_UNTIMED, _UNTIMED)
 
     def event(self, arrived_ns: int) -> None:
         """A whole event had arrived at this time, however much later it was read."""
         before_ns, self._event_ns = self._event_ns, arrived_ns
         if before_ns:
-            gaps, gap_ns = self._name.gaps, arrived_ns - before_ns
+            gaps, gap_ns = self._gaps, arrived_ns - before_ns
             if gap_ns > gaps.longest_ns:  # noqa: PLR1730  # `_Times.add`, without its calls
                 gaps.longest_ns = gap_ns
             gaps.series.add(gap_ns)
@@ -204,7 +225,7 @@ class StreamLife:
             if before_ns != self._steady_ns:
                 self._add_steady_events(before_ns)
         else:
-            self._name.first.add(arrived_ns - self._due_ns)
+            self._first.add(arrived_ns - self._due_ns)
         self._steady_ns = arrived_ns
         if self._name.has_heartbeats:
             self._add_event_wait(before_ns, arrived_ns + self.held_ns, ANSWERED)
@@ -215,6 +236,24 @@ class StreamLife:
             name.has_heartbeats = True
             waits = recorder.evidence.streams
             waits.add_wait(name.operation, 0, arrived_ns + self.held_ns, HEARTBEAT, is_first=False, for_event=True)
+
+    def give_up(self, arrived_ns: int) -> None:
+        """The script reads no further after the heartbeat that had arrived at this time."""
+        end_ns = arrived_ns + self.held_ns
+        self._add_event_wait(self._event_ns, end_ns, BROKEN)
+        if self._event_ns:
+            self._add_last_gap(end_ns)
+        else:
+            self._first.add_at_least(arrived_ns - self._due_ns, end_ns, is_lost=True)
+
+    def end_events(self) -> None:
+        """No event followed the latest one, up to the proper end of the stream."""
+        if self._event_ns:
+            self._add_last_gap(self.last_ns)
+
+    def _add_last_gap(self, end_ns: int) -> None:
+        if (waited_ns := end_ns - self.held_ns - self._event_ns) >= SHORT_NS:
+            self._gaps.add_at_least(waited_ns, end_ns)
 
     def _add_steady_events(self, last_ns: int) -> None:
         """Record a series of short gaps at once. A burst, such as a snapshot, does not show that more are due."""
@@ -246,7 +285,7 @@ class StreamLife:
             if self._expects_events and self._name.has_heartbeats:
                 self._add_event_wait(self._event_ns, arrived_ns, ANSWERED)
             if self._expects_events and not self._event_ns:
-                self._name.first.add_unfinished(arrived_ns - self._due_ns, arrived_ns, is_lost=True)
+                self._first.add_unfinished(arrived_ns - self._due_ns, arrived_ns, is_lost=True)
 
     def cut(self, at_ns: int | None = None) -> None:
         """It broke off, timed out or broke its protocol, by default now. The client must also fail the request."""
@@ -308,9 +347,9 @@ class StreamLife:
         if self._expects_events and name.has_heartbeats:
             self._add_event_wait(self._event_ns, end_ns, outcome)
         if self._event_ns:
-            name.gaps.add_unfinished(end_ns - self._event_ns - self.held_ns, end_ns, is_lost=is_lost)
+            self._gaps.add_unfinished(end_ns - self._event_ns - self.held_ns, end_ns, is_lost=is_lost)
         elif self._expects_events:
-            name.first.add_unfinished(end_ns - self._due_ns, end_ns, is_lost=is_lost)
+            self._first.add_unfinished(end_ns - self._due_ns, end_ns, is_lost=is_lost)
 
 
 def fails_block(manual_result: object, error: object, raised: BaseException | None) -> bool:
@@ -333,6 +372,12 @@ def waiting_since_ns(sent_ns: int, now_ns: int) -> int:
     if life is None or life.last_ns <= sent_ns:
         return sent_ns
     return now_ns if life.was_stopped else life.last_ns
+
+
+def last_data_ns(since_ns: int) -> int:
+    """Return when the current greenlet's latest stream last had data; 0 unless it has one that was due since then."""
+    life: StreamLife | None = getattr(getcurrent(), "latest_stream", None)
+    return life.last_ns if life is not None and life._due_ns >= since_ns else 0
 
 
 def open_streams() -> list[StreamLife]:

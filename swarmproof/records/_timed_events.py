@@ -1,4 +1,4 @@
-"""The loop behind `response.iter_events()`, for every HTTP client: it parses a body and times its events."""
+"""Tells the events of a body from its heartbeats, for every HTTP client. `timed_events` is behind `iter_events()`."""
 
 from collections.abc import Callable, Iterator
 from typing import Final, Protocol
@@ -59,7 +59,33 @@ def timed_events(source: EventSource, close: Callable[[], None]) -> Iterator[Eve
                 raise RemoteProtocolError(f"an event did not end within {timeout_s:g} s")
         if parser.is_inside_event and not has_event:  # the standard drops it, but this is no empty stream
             source.reject(RemoteProtocolError("the stream ended inside its first event"))
+        elif parser.is_inside_field:  # some servers omit the last blank line, which is no cut
+            source.reject(RemoteProtocolError("the stream ended in the middle of a line"))
     except RemoteProtocolError as error:
         raise source.reject(error) from None
+    except GeneratorExit:
+        if life is not None and event.event in _HEARTBEATS:
+            life.give_up(arrived_ns)
+        raise
     finally:
         close()
+    if life is not None:
+        life.end_events()
+
+
+class RawEvents:
+    """Follows an event stream that the script parses itself, so that its heartbeats hide no stall."""
+
+    def __init__(self, life: StreamLife) -> None:
+        self._life, self._parser = life, EventParser()
+        life.expect_events(are_timed=False)
+
+    def feed(self, data: bytes, arrived_ns: int) -> None:
+        try:
+            events = self._parser.feed(data)
+        except RemoteProtocolError:  # the script may be able to read what is too long for us
+            events = [Event("")]
+        if any(one.event not in _HEARTBEATS for one in events):
+            self._life.event(arrived_ns)
+        elif data:  # the script's pieces end anywhere, so a part of an event is taken for a heartbeat too
+            self._life.heartbeat(arrived_ns)

@@ -25,6 +25,7 @@ from swarmproof.judge.checks._limit_names import (
     why_merged,
     why_unusable,
 )
+from swarmproof.judge.checks._stream_limits import WHY_MISSING, missing_values
 from swarmproof.judge.checks.limits import (
     PERCENTILES,
     RECOVERY,
@@ -257,7 +258,25 @@ def _judge_metric(change: Change, wanted: str, stores: Sequence[LatencyStore]) -
         base = found.base or 0.0
         if why := why_hangs_may_fail(infos[1], infos[1].values(), lambda share: not change.exceeded(base, share)):
             return replace(found, outcome=UNKNOWN, text=f"{found.text}; {why}")
+    elif found.outcome == KEPT and (why := _why_values_are_missing(change, found, infos[0].name, stores, sizes)):
+        return replace(found, outcome=UNKNOWN, text=f"{found.text}; {why}")
     return found
+
+
+def _why_values_are_missing(
+    change: Change, found: Outcome, name: str, stores: Sequence[LatencyStore], sizes: Sequence[int]
+) -> str:
+    """Return why a time of streams is incomparable, or "". A fault that cuts streams in both runs is no reason."""
+    if not change.above or change.metric == "rate":
+        return ""
+    limit_s = change.limit(found.base or 0.0)
+    counts = [sum(count for _, count in missing_values(store, name, limit_s)) for store in stores]
+    totals = [max(1, size + count) for size, count in zip(sizes, counts, strict=True)]
+    before, after = (count / total for count, total in zip(counts, totals, strict=True))
+    allowed = min(_FEW_FAILURES, 1 - PERCENTILES.get(change.metric, 0.0) / 100)
+    if after <= before + SURE_Z * _share_noise(before, totals) + allowed:
+        return ""
+    return f"{after:.1%} of the run's values could not be measured (baseline {before:.1%}), {WHY_MISSING}"
 
 
 def _decide(

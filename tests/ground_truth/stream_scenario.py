@@ -37,6 +37,19 @@ class Reader(CLIENTS[os.environ["CLIENT"]]):
             for _ in response.iter_content(16):
                 pass
 
+    def until_a_deadline(self) -> None:
+        deadline = time.monotonic() + 3.5
+        for _ in self.client.get(URL, name="/chat", stream=True).iter_events():
+            if time.monotonic() > deadline:
+                break
+
+    def subscribes_and_publishes(self) -> None:
+        with swarmproof.group("chat"):
+            response = self.client.get(URL, name="/chat", stream=True)
+            self.client.get("/")
+            for _ in response.iter_events():
+                pass
+
     def catches(self) -> None:
         try:
             self.events()

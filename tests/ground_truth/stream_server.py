@@ -2,7 +2,7 @@
 
 The query says what to send: `events` events, `first` s after the request and `gap` s apart, in bursts of `burst`.
 Every `every`th stream then does `then`: cut, stall, trickle, ping (only comments), beat (only events of the
-type ping) or mute (not even a head).
+type ping), linger (end properly after 2 s), half (end properly inside a line) or mute (not even a head).
 With `drain`, SIGTERM lets open streams finish.
 """
 
@@ -47,7 +47,11 @@ async def stream(query: dict[str, str], writer: asyncio.StreamWriter) -> None:
         writer.write(chunk(b"id: %d\ndata: token %d\n\n" % (index, index)))
         await writer.drain()
     log(then or "end", number, sent=sent)
-    if not then:
+    if then == "linger":
+        await asyncio.sleep(2)
+    if then == "half":
+        writer.write(chunk(b"data: tok"))
+    if then in ("", "linger", "half"):
         writer.write(b"0\r\n\r\n")
     endless = {"stall": b"", "trickle": b"data: more\n", "ping": b": ping\n\n", "beat": b"event: ping\ndata: {}\n\n"}
     while then in endless:

@@ -102,6 +102,7 @@ def test_counts_and_times_are_those_of_the_server(tmp_path: Path, client: str, s
         ("events", "events=1000&burst=20&gap=2"),
         ("events", "events=30&first=2&gap=0.02"),
         ("events", "events=0&then=ping"),
+        ("content", "events=0&then=ping"),
         ("events", "events=200&burst=200&then=ping"),
         ("page_then_events", ENDLESS),
         ("leaves", "events=2&gap=0&then=stall"),
@@ -152,6 +153,60 @@ def test_heartbeats_do_not_hide_a_dead_feed(tmp_path: Path, client: str, script:
     assert len(found.logged(then)) == USERS
     assert (found.exit_code, found.observed) == (2, {"open outage"}), found.result.output
     assert (found.limits[gap]["measured"] < 0.5, found.limits[gap]["holds"]) == (True, None)
+
+
+@pytest.mark.parametrize("client", CLIENTS)
+def test_heartbeats_hide_no_dead_feed_from_a_script_that_parses_it(tmp_path: Path, client: str) -> None:
+    found = run(tmp_path, client, "content", "events=30&gap=0.03&then=ping", 5)
+    assert len(found.logged("ping")) == USERS
+    assert (found.exit_code, found.observed) == (2, {"open outage"}), found.result.output
+    assert found.store.metrics.get(f"event gap {NAME}") is None
+
+
+@pytest.mark.parametrize("client", CLIENTS)
+@pytest.mark.parametrize(
+    ("script", "query", "waited_s"),
+    [
+        ("until_a_deadline", "events=30&gap=0.03&then=beat&every=4", 2.5),
+        ("until_a_deadline", "events=0&then=beat", None),
+        ("events", "events=3&gap=0.03&then=linger&every=4", 2),
+    ],
+)
+def test_a_wait_that_no_event_ends_counts(
+    tmp_path: Path, client: str, script: str, query: str, waited_s: float | None
+) -> None:
+    kind = "event gap" if waited_s else "first event"
+    left = f"max{{{kind} {NAME}}}"
+    found = run(tmp_path, client, script, query, 5, thresholds={left: "< 900ms"})
+    assert found.limits[left]["holds"] is False, found.result.output
+    assert found.limits[left]["measured"] == pytest.approx(waited_s, abs=0.5)
+    assert found.store.evidence.streams.missing.get(f"{kind} {NAME}") or waited_s
+
+
+@pytest.mark.parametrize("client", CLIENTS)
+@pytest.mark.parametrize("script", ["events", "events_without_block"])
+def test_a_body_that_ends_inside_a_line_fails(tmp_path: Path, client: str, script: str) -> None:
+    found = run(tmp_path, client, script, "events=3&gap=0.03&then=half&every=2", 3)
+    assert 0 < len(found.logged("half")) - USERS <= found.counts[1] <= len(found.logged("half")), found.result.output
+    assert len(found.logged("end")) - USERS <= found.counts[0] <= len(found.logged("end")) + USERS
+
+
+@pytest.mark.extended
+def test_streams_that_a_pause_delayed_are_during_the_fault(tmp_path: Path) -> None:
+    fault, left = {"kind": "pause", "target": "app", "at": 1, "for": 2}, f"max{{stream {NAME}}} during faults"
+    found = run(tmp_path, "Ours", "events", "events=60&gap=0.05", 8, fault=[fault], thresholds={left: "< 4s"})
+    longest_s = max(entry["sent"][-1] for entry in found.logged("end"))
+    assert found.limits[left]["measured"] == pytest.approx(longest_s, abs=0.3), found.result.output
+
+
+@pytest.mark.extended
+def test_a_group_includes_a_stream_that_arrives_during_a_wait_for_a_due_time(tmp_path: Path) -> None:
+    load, left = {"rate": "2/s"}, "p50{chat}"
+    found = run(
+        tmp_path, "Ours", "subscribes_and_publishes", "events=20&gap=0.05", 8, thresholds={left: "< 9s"}, load=load
+    )
+    took_s = statistics.median(entry["sent"][-1] for entry in found.logged("end"))
+    assert found.limits[left]["measured"] == pytest.approx(took_s, abs=0.3), found.result.output
 
 
 @pytest.mark.parametrize("client", CLIENTS)

@@ -168,5 +168,6 @@ class LoadAccounts(Accounts):
             (life.fail if isinstance(failure, BadStatus) else life.cut)(rpc.return_ns)
         elif failure is None or isinstance(failure, BadStatus):
             life.complete(rpc.return_ns)
+            life.end_events()
         else:
             life.leave()

@@ -18,7 +18,7 @@ from requests.cookies import RequestsCookieJar
 from requests.utils import get_encoding_from_headers
 
 from swarmproof.load.recording.failures import RequestFailure
-from swarmproof.protocols._event_stream import Event, check_response
+from swarmproof.protocols._event_stream import Event, check_response, is_event_stream
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.json_text import load_as_stdlib
 from swarmproof.records._stream_life import fails_block
@@ -332,10 +332,13 @@ class Response:
         if stream.life is not None:
             stream.life.expect_events()
         try:
-            check_response(self.status_code, "" if self._head is None else self._head.content_type.decode("latin-1"))
+            check_response(self.status_code, self._content_type())
         except RemoteProtocolError as error:
             raise stream.reject(error) from None
         return timed_events(stream, self.release)
+
+    def _content_type(self) -> str:
+        return "" if self._head is None else self._head.content_type.decode("latin-1")
 
     def success(self) -> None:
         """Raise LocustError: only a request with `catch_response=True` can be marked as a success."""
@@ -402,7 +405,7 @@ class StreamedResponse(Response):
 
         self._stream.on_failure = on_failure
         if self.status_code < 400 and (life := report.begin_stream()):
-            self._stream.follow(life)
+            self._stream.follow(life, has_events=is_event_stream(self._content_type()))
 
     def __del__(self) -> None:
         self._stream.close()

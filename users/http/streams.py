@@ -17,6 +17,7 @@ from swarmproof.load.recording.failures import ReplyTimeout, RequestFailure
 from swarmproof.load.timing.pace import _pause_openly
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.records._stream_life import StreamLife
+from swarmproof.records._timed_events import RawEvents
 from swarmproof.users.http.decoding import Decoder, cut_off, decoder_of, pieces
 from swarmproof.users.http.failures import BadEventStream
 
@@ -54,6 +55,8 @@ class Stream:
         self.closed_by: Any = None
         self.is_over = False
         self.life: StreamLife | None = None
+        self._has_events = False
+        self._raw_events: RawEvents | None = None
         self._encoding = encoding
         self._decoder: Decoder | None = None  # made by the task: an unknown encoding must not raise in the event loop
         self._pieces: Iterator[bytes] = iter(())  # what the decoder makes of the last bytes, as it is asked for
@@ -69,9 +72,9 @@ class Stream:
         self._reader: Any = None  # the greenlet that waits
         self._timer: Any = None  # one for many waits
 
-    def follow(self, life: StreamLife) -> None:
+    def follow(self, life: StreamLife, *, has_events: bool = False) -> None:
         """Record its progress from now on, and what came with its head."""
-        self.life = life
+        self.life, self._has_events = life, has_events
         for _, arrived_ns in self._unread:
             life.progress(max(arrived_ns, life.last_ns))
 
@@ -164,7 +167,11 @@ class Stream:
 
     def read1(self, size_bytes: int = _BLOCK_BYTES) -> bytes:
         """At most this many bytes, as soon as there are any; b"" at the end. Raises RequestFailure."""
-        plain = self._plain or self.read_timed()[0]
+        if not (plain := self._plain):
+            plain, arrived_ns = self.read_timed()
+            if self._has_events and self.life is not None:
+                self._raw_events = self._raw_events or RawEvents(self.life)
+                self._raw_events.feed(plain, arrived_ns)
         self._plain = plain[size_bytes:]
         return plain[:size_bytes]
 

@@ -19,7 +19,7 @@ from typing import Final
 
 from swarmproof.judge.checks._limit_names import find_metric, why_ambiguous, why_unusable
 from swarmproof.judge.checks._limit_names import find_operation as find_operation  # noqa: PLC0414  (a released name)
-from swarmproof.records._during import Period, filled_seconds, joined, times_during, touched_seconds
+from swarmproof.records._during import Period, filled_seconds, joined, times_during, touched_seconds, values_during
 from swarmproof.records._metric_store import Values
 from swarmproof.records.durations import UNITS_S, parse_duration_s
 from swarmproof.records.histogram import Histogram, merge
@@ -410,8 +410,12 @@ def _measure(
 
 def _measure_during(store: LatencyStore, limit: Limit, periods: Sequence[Period], whole: Stretch) -> float | None:
     """What a limit measures during faults. Requests just before and after a fault must not dilute it."""
-    is_time = limit.metric not in _NOT_TIMES and not find_metric(store, limit.operation)
+    info = find_metric(store, limit.operation)
+    is_time = limit.metric not in _NOT_TIMES and (info is None or info.is_time)
     if is_time and limit.window_s is None and not _why_inapplicable(store, limit):
+        if info is not None:
+            figures = (_measure_metric(one, limit, 0) for one in values_during(store.metrics, info, periods, whole))
+            return limit.worst(known) if (known := [one for one in figures if one is not None]) else None
         name = None if limit.operation is None else find_operation(store.operations(), limit.operation)
         if name is None and limit.operation is not None:
             return None

@@ -8,9 +8,18 @@ import numpy as np
 import pytest
 
 from swarmproof.judge.checks.hidden_waits import why_undecided
-from swarmproof.judge.checks.limits import Limit, ThresholdError, _why_inapplicable, measure, read_limit, split_limit
+from swarmproof.judge.checks.limits import (
+    Limit,
+    ThresholdError,
+    _measure_during,
+    _why_inapplicable,
+    measure,
+    read_limit,
+    split_limit,
+)
 from swarmproof.plan.errors import PlanError
 from swarmproof.records._distribution import Distribution
+from swarmproof.records._during import Period
 from swarmproof.records._metrics import COMPLETE, FAILED, GROUP, METRIC, TIME, UNFINISHED
 from swarmproof.records.latency import LatencyRecorder, LatencyStore
 from swarmproof.records.run_directory import RunDirectory
@@ -141,6 +150,28 @@ def noisy(mean: float, seed: int, unit: str = "") -> Contents:
 )
 def test_fail_if_judges_a_metric(text: str, base: Contents, other: Contents, wanted: str) -> None:
     assert [one.outcome for one in gate.judge_changes([gate.read_change(text)], base, other)] == [wanted]
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "wanted"), [(0, 0, gate.KEPT), (0, 5, gate.UNKNOWN), (5, 5, gate.KEPT), (5, 0, gate.KEPT)]
+)
+def test_fail_if_does_not_pass_on_more_streams_without_a_value(before: int, after: int, wanted: str) -> None:
+    name, runs = "first event GET /", []
+    for missing in (before, after):
+        store = add(run(), name, [0.1] * 30, (TIME, "first event", COMPLETE))
+        for second in list(SECONDS) * missing:
+            store.evidence.streams.add_missing(name, float("inf"), second * S)
+        runs.append(contents(store))
+    assert gate.judge_changes([gate.read_change(f"mean{{{name}}} > +50%")], *runs)[0].outcome == wanted
+
+
+@pytest.mark.parametrize(("took_s", "wanted"), [(7, 7), (1.5, 0.1)])
+@pytest.mark.parametrize("outcome", [COMPLETE, FAILED])
+def test_blocks_in_flight_at_the_heal_are_during_the_fault(took_s: float, wanted: float, outcome: int) -> None:
+    store = add(run(), "x", [0.1], (TIME, GROUP, COMPLETE))
+    add(store, "x", [took_s], (TIME, GROUP, outcome), at=[1011])
+    periods, whole = [Period(1005 * S, 1005 * S, 1008 * S)], (SECONDS.start, SECONDS.stop)
+    assert _measure_during(store, limit("max{x} during faults < 5s"), periods, whole) == pytest.approx(wanted)
 
 
 def test_a_comparison_shows_metrics_only_if_there_are_any() -> None:
