@@ -199,7 +199,7 @@ def fetch(url: str) -> str:
 def test_the_live_page_prometheus_and_the_report_show_metrics(tmp_path: Path, host: str) -> None:
     port = free_port()
     web = ("--web-host", "127.0.0.1", "--web-port", str(port), "--autostart", "--threshold", "p95{checkout}<2s")
-    command = [*LOCUST, "-f", str(SCENARIO), "-H", host, "-u", "6", "-r", "6", "-t", "8s", *web]
+    command = [*LOCUST, "-f", str(SCENARIO), "-H", host, "-u", "6", "-r", "6", "-t", "120s", *web]
     process = subprocess.Popen(command, cwd=tmp_path, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     address = f"http://127.0.0.1:{port}"
     try:
@@ -209,6 +209,8 @@ def test_the_live_page_prometheus_and_the_report_show_metrics(tmp_path: Path, ho
             page.goto(f"{address}/swarmproof")
             expect(page.locator("#metrics")).to_contain_text(MARKUP)
             expect(page.locator("#checks")).to_contain_text("p95{checkout} is")
+            wait_until(lambda: len(truth(tmp_path).get("search failed", ())) > 40, "some seconds of load", 60)
+            urllib.request.urlopen(f"{address}/stop", b"", timeout=60).close()
             wait_until(lambda: latest(tmp_path).file("verdict.json").exists(), "the verdict", 60)
             keep(page, "metrics-live")
             assert not page.locator("#markup").count()

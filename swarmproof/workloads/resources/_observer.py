@@ -24,7 +24,7 @@ from swarmproof.workloads.resources._clients import Call
 from swarmproof.workloads.resources._declaration import Declaration
 from swarmproof.workloads.resources._documents import MISSING, is_token, leaves, value_at
 from swarmproof.workloads.resources._logins import Login, mail
-from swarmproof.workloads.resources._relations import RELATIONS, REMOVING, item_at, parents_in, references_in
+from swarmproof.workloads.resources._relations import RELATIONS, item_at, parents_in, references_in
 from swarmproof.workloads.resources._routes import Matcher, key_of
 
 _WRITING: Final = ("POST", "PUT", "PATCH", "DELETE")
@@ -35,6 +35,10 @@ _REFORMATTED: Final = re.compile(r"\d+[-:./]\d|\s|.*\s$", re.DOTALL)
 _HIDING: Final = re.compile(r"\b(?:delet|archiv|trash|hidden|inactive|unpublish|invisib)")
 _SHOWING: Final = re.compile(r"\b(?:active|publish|visib)")
 _LIMITING: Final = re.compile(r"\b(?:owner|expir|ttl)")
+#: The words below an object's path with which a request is expected to remove an object.
+_REMOVING: Final = re.compile(
+    r"delet|archiv|trash|remov|discard|cancel|hide|merg|transfer|move|purge|permanent|\bforce|destroy", re.IGNORECASE
+)
 #: After these, a request is not expected to have removed anything. A 404 may answer a proxy's second attempt.
 _REFUSALS: Final = frozenset({400, 401, 403, 405, 409, 412, 422, 423, 429})
 #: A process remembers so many objects and logins. Reads of older objects are not recorded.
@@ -123,7 +127,7 @@ class Observer:
     def _removes(self, method: str, path: str) -> bool:
         """Return whether a request that cannot be mapped is expected to remove objects."""
         item = self._matcher.item(path)
-        return bool(REMOVING.search(item[1])) if item and item[1] else method == "DELETE"
+        return bool(_REMOVING.search(item[1])) if item and item[1] else method == "DELETE"
 
     def _target(self, method: str, path: str) -> tuple[str, str] | None:
         """Return what a request may change that is no create, edit or deletion of one object."""

@@ -8,11 +8,8 @@ from swarmproof.records.recorder import recorder
 from swarmproof.workloads.resources._documents import leaves
 from swarmproof.workloads.resources._routes import key_of
 
-#: The words below an object's path with which a request is expected to remove it, or what it contains.
-REMOVING: Final = re.compile(
-    r"delet|archiv|trash|remov|discard|cancel|hide|merg|transfer|move|purg|perman|force|destroy|clear|empty",
-    re.IGNORECASE,
-)
+#: The actions on an object that are expected to remove what it contains.
+_EMPTYING: Final = frozenset({"archive", "clear", "delete", "destroy", "empty", "purge", "remove", "trash"})
 #: A process remembers so many references.
 _MAX_REFERENCES: Final = 400_000
 
@@ -86,7 +83,7 @@ class Relations:
         *_, outer, before, previous, last = f"///{key_of(path)}".split("/")
         word = previous.lower()
         found: list[Item] = []
-        if REMOVING.search(last):  # /projects/1/purge
+        if last.lower() in _EMPTYING:  # /projects/1/purge
             found += self._below(before, previous)
         if method == "DELETE":
             # A repository in /repos/OWNER/1 and a folder in /folders/2/children/1, but none in /folders/2/notes/1.
