@@ -34,6 +34,10 @@ class ReadAhead:
         self._ended_ns = 0
         self._reader = gevent.spawn(self._read_all)
 
+    @property
+    def was_closed(self) -> bool:
+        return not self._ended_ns
+
     def _read_all(self) -> None:
         body, life, held_ns = self._body, self.life, 0
         if life is not None:

@@ -21,6 +21,11 @@ class EventSource(Protocol):
     life: StreamLife | None
     timeout_s: float | None
 
+    @property
+    def was_closed(self) -> bool:
+        """Whether the script has closed it before its end."""
+        ...
+
     def read_timed(self) -> tuple[bytes, int]:
         """Wait for the next bytes, and return them with the time of their arrival; b"" at the end."""
         ...
@@ -57,6 +62,8 @@ def timed_events(source: EventSource, close: Callable[[], None]) -> Iterator[Eve
                     life.heartbeat(arrived_ns)
             if begun_ns and arrived_ns - begun_ns > (timeout_s := source.timeout_s or _DEFAULT_TIMEOUT_S) * 1e9:
                 raise RemoteProtocolError(f"an event did not end within {timeout_s:g} s")
+        if source.was_closed:
+            return
         if parser.is_inside_event and not has_event:  # the standard drops it, but this is no empty stream
             source.reject(RemoteProtocolError("the stream ended inside its first event"))
         elif parser.is_inside_field:  # some servers omit the last blank line, which is no cut

@@ -72,6 +72,10 @@ class Stream:
         self._reader: Any = None  # the greenlet that waits
         self._timer: Any = None  # one for many waits
 
+    @property
+    def was_closed(self) -> bool:
+        return self._is_left
+
     def follow(self, life: StreamLife, *, has_events: bool = False) -> None:
         """Record its progress from now on, and what came with its head."""
         self.life, self._has_events = life, has_events

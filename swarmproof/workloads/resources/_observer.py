@@ -77,6 +77,8 @@ class Observer:
         self._in_flight = Counter[str]()
         self._parents: set[tuple[str, ...]] = set()
         self._noted: set[tuple[Any, ...]] = set()
+        #: The objects that are left out already, because what they refer to was removed.
+        self._cascaded: set[str] = set()
 
     def _relative(self, path: str, prefix: str) -> tuple[str, str]:
         """Split a path where the resource's own paths begin."""
@@ -163,6 +165,8 @@ class Observer:
         finally:
             for number in numbers if log is recorder.events else ():
                 log.complete(number, status)
+            if status != FAIL:
+                self._cascaded.update(path for path, what in targets if what == notes.REFERRER)
 
     def _skip(self, key: str, what: str, why: str, fields: Sequence[str] = (), *, removes: bool = False) -> None:
         mark = (key, what, why, *fields)
@@ -267,7 +271,7 @@ class Observer:
         """Deleting a folder may delete the notes that name it. Those under its path are found by that."""
         removed, own = RELATIONS.removed_by(method, path), f"{key_of(path)}/"
         keys = (one.key for one in removed if one.resource == self._ledger.name)
-        return sorted(key for key in keys if not f"{key}/".startswith(own))
+        return sorted(key for key in keys if not f"{key}/".startswith(own) and key not in self._cascaded)
 
     def _edit(self, call: Call, send: Callable[[], Any], key: str, base_url: str) -> Any:
         body = None if call.method == "DELETE" else call.body()

@@ -59,8 +59,8 @@ class Relations:
 
     def _reset(self) -> None:
         self._events, self._size = recorder.events, 0
-        #: By id and noun, the objects that have referred to it.
-        self._referrers: dict[str, dict[str, list[Item]]] = {}
+        #: By id and noun, the objects that have referred to it, by their own collection and id.
+        self._referrers: dict[str, dict[str, dict[tuple[str, str], list[Item]]]] = {}
         #: By object and noun, the id that an acknowledged edit has set.
         self._moved: dict[tuple[Item, str], str] = {}
 
@@ -71,8 +71,10 @@ class Relations:
         for noun, value in references:
             self._moved.pop((item, noun), None)
             if noun and self._size < _MAX_REFERENCES:
-                self._size += 1
-                self._referrers.setdefault(value, {}).setdefault(noun, []).append(item)
+                namesakes = self._referrers.setdefault(value, {}).setdefault(noun, {}).setdefault(item[:2], [])
+                if item not in namesakes[-1:]:
+                    self._size += 1
+                    namesakes.append(item)
                 if replaces:
                     self._moved[item, noun] = value
 
@@ -90,7 +92,7 @@ class Relations:
             found += self._below(f"{outer if word == 'children' else before}/{word}", last)
             # /orgs/1/projects and /orgs/1/projects/2
             found += (one for one in self._below(before, previous) if one.collection == last.lower())
-            found += (one for one in self._below(outer, before) if one[:2] == (word, last))
+            found += self._below(outer, before, only=(word, last))
         removed: set[Item] = set()
         while found:
             if (item := found.pop()) not in removed:
@@ -98,12 +100,12 @@ class Relations:
                 found += self._below(item.collection, item.id)
         return removed
 
-    def _below(self, collection: str, id: str) -> list[Item]:
-        nouns = self._referrers.get(id, {})
+    def _below(self, collection: str, id: str, only: tuple[str, str] | None = None) -> list[Item]:
         return [
             item
-            for noun, items in nouns.items()
+            for noun, referrers in self._referrers.get(id, {}).items()
             if _is_named(noun, collection)
+            for items in ([referrers.get(only, [])] if only else referrers.values())
             for item in items
             if self._moved.get((item, noun), id) == id
         ]

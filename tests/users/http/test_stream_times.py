@@ -7,6 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from swarmproof import FastHttpUser
+from tests.load.in_process import in_process
 from tests.users.http.servers import Scripted, ok
 
 pytestmark = pytest.mark.slow
@@ -87,3 +89,12 @@ def test_only_a_stream_that_did_not_fail_early_has_a_total_time(tmp_path: Path) 
     found = json.loads(done.stdout)
     assert len(found) == 3 * len(CASES)
     assert [one for one in found if tuple(one[2:]) != CASES[one[1]][1:]] == []
+
+
+def test_closing_a_stream_in_the_middle_of_a_line_is_no_failure() -> None:
+    with Scripted(OPEN + b"data: b") as server, in_process(FastHttpUser, server.url) as (user, _):
+        response = user.client.get("/", stream=True)
+        for index, _ in enumerate(response.iter_events()):
+            if index == 98:
+                response.release()
+        assert (index, response.error) == (98, None)
