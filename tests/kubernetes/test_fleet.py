@@ -80,7 +80,8 @@ class Shop:
     host: str
 
     def log(self, path: str) -> list[dict]:
-        entries = map(json.loads, kubectl("logs", "deployment/web", namespace=self.namespace).splitlines())
+        lines = kubectl("logs", "deployment/web", namespace=self.namespace).splitlines()
+        entries = (json.loads(line) for line in lines if line.startswith("{"))  # a reset connection leaves a traceback
         return [entry for entry in entries if entry["path"].startswith(path)]
 
 

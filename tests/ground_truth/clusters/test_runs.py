@@ -40,7 +40,7 @@ def test_a_run_agrees_with_the_logs(tmp_path: Path, case: Case) -> None:
     missing = 0
     for breaks in gaps.values():
         assert len(breaks) == 1 or case.target == KUBERNETES, "only pods are healed one after the other"
-        assert breaks[-1][0]["at_ns"] < fault["healed_ns"]
+        assert breaks[-1][0]["sent_ns"] < fault["healed_ns"]
         assert breaks[0][1]["at_ns"] > fault["effect_ns"]
         missing += sum(after["number"] - before["number"] - 1 for before, after in breaks)
     if case.fault != "kill":  # the count also has the TCP packets of relayed clients
