@@ -4,7 +4,7 @@ import socket
 import ssl
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from socketserver import BaseRequestHandler, ThreadingTCPServer
@@ -26,7 +26,7 @@ from tests.users.http.servers import Scripted, ok
 PAUSE_S = 0.1
 TIMEOUT_S = 5.0
 #: What the server does with a request: "head" and "body" send these, "pause" waits, and "close" ends the connection.
-Script = list[str]
+Script = Iterable[str]
 
 both_protocols = pytest.mark.parametrize("http2", [False, True])
 
@@ -160,13 +160,22 @@ def test_a_body_that_breaks_off_keeps_its_first_byte(context: ssl.SSLContext, ta
 
 @both_protocols
 def test_an_interrupted_wait_is_not_left_out(context: ssl.SSLContext, taken: Any, http2: bool) -> None:
-    with visiting(context, http2, ["head", "body"], [], []) as client:
+    def get(path: str) -> None:
+        with suppress(gevent.Timeout):
+            client.get(path)
+
+    def unanswered(path: str) -> Iterator[str]:
+        received.append(path)
+        yield from ()
+
+    received: list[str] = []
+    with visiting(context, http2, ["head", "body"], unanswered("/stopped"), unanswered("/impatient")) as client:
         client.get("/")
-        stopped = gevent.spawn(client.get, "/stopped")
-        stopped.join(PAUSE_S)
-        stopped.kill()
-        with gevent.Timeout(PAUSE_S, False):
-            client.get("/impatient")
+        for path, error in (("/stopped", gevent.GreenletExit), ("/impatient", gevent.Timeout)):
+            waiting = gevent.spawn(get, path)
+            while path not in received and not waiting.dead:
+                gevent.sleep(0.01)
+            waiting.kill(error())
     times = taken()
     assert 0 < times["first byte GET /stopped"].sum < TIMEOUT_S
     assert missing() == {"first byte GET /impatient": 1}
