@@ -5,10 +5,13 @@ own, and is then connected to itself, or holds the port when the node comes back
 """
 
 import errno
+import os
 import random
 import socket
+import sys
 import threading
-from collections.abc import Iterable
+from collections import deque
+from collections.abc import Callable, Iterable
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -18,19 +21,57 @@ EPHEMERAL_RANGE = Path("/proc/sys/net/ipv4/ip_local_port_range")
 EPHEMERAL_START_ELSEWHERE = 49152  # IANA's, which macOS and the BSDs use
 LOWEST = 15000  # above the well-known development ports
 ATTEMPTS = 2000
+#: A process keeps so many of its latest ports from other processes.
+_MAX_RESERVED = 64
 
 _given: set[int] = set()
 _claims: dict[int, socket.socket] = {}
+_reserved: deque[socket.socket] = deque()
 _lock = threading.Lock()
+
+
+def _bound(host: str, port: int) -> socket.socket:
+    """Bind as a server would, but do not listen: a child that is just being started has a copy of every socket."""
+    probe = socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET)
+    try:
+        if os.name == "posix":
+            probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        if ":" in host:
+            probe.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
+        probe.bind((host, port))
+    except BaseException:
+        probe.close()
+        raise
+    return probe
 
 
 def is_free(port: int, host: str = "127.0.0.1") -> bool:
     """Whether a server could listen on `port` now (a TIME_WAIT left by an earlier one does not count)."""
     try:
-        socket.create_server((host, port), family=socket.AF_INET6 if ":" in host else socket.AF_INET).close()
+        _bound(host, port).close()
     except OSError:
         return False
     return True
+
+
+def _take_name(name: str, keep: Callable[[socket.socket], None]) -> bool:
+    """Return False if another process has the name. It is this one's until the socket given to `keep` is closed."""
+    if sys.platform != "linux":  # only Linux has abstract names
+        return True
+    holder = socket.socket(socket.AF_UNIX)
+    try:
+        holder.bind(f"\0swarmproof-{name}")
+    except OSError as error:
+        holder.close()
+        return error.errno != errno.EADDRINUSE
+    keep(holder)
+    return True
+
+
+def _reserve(holder: socket.socket) -> None:
+    _reserved.append(holder)
+    if len(_reserved) > _MAX_RESERVED:
+        _reserved.popleft().close()
 
 
 def _claim(port: int) -> bool:
@@ -41,15 +82,7 @@ def _claim(port: int) -> bool:
     if not is_free(port):
         return False
     with _lock:
-        if port not in _claims:
-            claim = socket.socket(socket.AF_UNIX)
-            try:
-                claim.bind(f"\0swarmproof-port-{port}")
-            except OSError as error:
-                claim.close()
-                return error.errno != errno.EADDRINUSE  # only Linux has abstract names
-            _claims[port] = claim
-    return True
+        return port in _claims or _take_name(f"port-{port}", lambda holder: _claims.update({port: holder}))
 
 
 def require_free(name: str, port: int, host: str = "127.0.0.1") -> None:
@@ -59,7 +92,7 @@ def require_free(name: str, port: int, host: str = "127.0.0.1") -> None:
 
 
 def free_ports(count: int, host: str = "127.0.0.1") -> list[int]:
-    """`count` different ports that are free now and that this process has not given out before."""
+    """`count` different ports that are free now, new in this process, and not recently chosen by another run."""
     start = _ephemeral_start()
     if start - LOWEST < 1000:  # an unusual kernel setting: let the kernel choose, it knows best
         return _kernels_choice(count, host)
@@ -68,7 +101,7 @@ def free_ports(count: int, host: str = "127.0.0.1") -> list[int]:
         for _ in range(ATTEMPTS):
             # Not seeded: two runs with one seed may stand beside each other.
             port = random.SystemRandom().randrange(LOWEST, start)
-            if port in _given or not is_free(port, host):
+            if port in _given or not is_free(port, host) or not _take_name(f"chosen-{port}", _reserve):
                 continue
             _given.add(port)
             found.append(port)
@@ -91,7 +124,6 @@ def _ephemeral_start() -> int:
 
 
 def _kernels_choice(count: int, host: str) -> list[int]:
-    family = socket.AF_INET6 if ":" in host else socket.AF_INET
     with ExitStack() as held:
-        servers = [held.enter_context(socket.create_server((host, 0), family=family)) for _ in range(count)]
+        servers = [held.enter_context(_bound(host, 0)) for _ in range(count)]
         return [server.getsockname()[1] for server in servers]

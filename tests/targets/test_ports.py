@@ -51,3 +51,27 @@ def test_a_claimed_port_is_refused_to_other_processes_before_anything_listens() 
     assert ports._claim(port)
     assert is_free(port)
     assert subprocess.check_output(ask, text=True) == "False\n"
+
+
+def test_a_child_that_inherits_the_probe_does_not_occupy_the_port(monkeypatch) -> None:
+    """A process that another thread is starting has copies of all sockets until it executes its program."""
+    copies, close = [], socket.socket.close
+    with monkeypatch.context() as patch:
+        patch.setattr(socket.socket, "close", lambda self: (copies.append(self.dup()), close(self)))
+        (port,) = free_ports(1)
+    assert copies
+    socket.create_server(("127.0.0.1", port)).close()
+    for copy in copies:
+        copy.close()
+
+
+def test_another_process_does_not_get_a_port_on_which_nothing_listens_yet() -> None:
+    (port,) = free_ports(1)
+    script = (
+        "import random; from swarmproof.runtime.ports import free_ports\n"
+        f"choices, usual = [{port}], random.SystemRandom.randrange\n"
+        "random.SystemRandom.randrange = lambda *bounds: choices.pop() if choices else usual(*bounds)\n"
+        "print(*free_ports(1), len(choices))"
+    )
+    other, untried = map(int, subprocess.check_output([sys.executable, "-c", script]).split())
+    assert (other != port, untried) == (True, 0)
