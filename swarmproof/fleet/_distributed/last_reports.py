@@ -42,7 +42,7 @@ class Outstanding:
 
 
 def wait_for_last_reports(runner: Any) -> set[str]:
-    """Tell the workers to quit and process their remaining reports. Call it on a master that is quitting.
+    """Tell the workers to quit and process their remaining messages. Call it on a master that is quitting.
 
     Returns the ids of the workers that never confirmed. A worker that died in the last seconds of a run is noticed only
     here.
@@ -71,4 +71,6 @@ def wait_for_last_reports(runner: Any) -> set[str]:
             runner.environment.events.worker_report.fire(client_id=client_id, data=message.data)
         elif message.type == "quit":
             waited_for.discard(client_id)
+        elif message.type == "exception" or message.type in runner.custom_messages:  # from on_stop or test_stop
+            runner.handle_message(client_id, message)
     return waited_for

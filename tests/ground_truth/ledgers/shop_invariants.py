@@ -125,6 +125,9 @@ class Customer(HttpUser):
     def on_start(self) -> None:
         self.client.post("/auth/orders/login", json={"ref": "ann"})
 
+    def on_stop(self) -> None:
+        gevent.sleep(float(os.environ["STOP_S"]))
+
     @task
     def order(self) -> None:
         global total

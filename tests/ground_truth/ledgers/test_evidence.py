@@ -93,11 +93,11 @@ def test_rows_of_others_are_only_mentioned(ledgers: Outcome) -> None:
     )
 
 
-def invariants_in(folder: Path, writes: str, workers: int) -> dict[str, str]:
+def invariants_in(folder: Path, writes: str, workers: int, stop_s: float = 0) -> dict[str, str]:
     port = str(free_ports(1)[0])
     ports = ["--master-bind-host", "127.0.0.1", "--master-bind-port", port, "--master-port", port]
     options = ["--processes", str(workers), *ports] if workers else []
-    verdict, tables = run(folder, "shop_invariants.py", "-u2", "-r2", *options, WRITES=writes)
+    verdict, tables = run(folder, "shop_invariants.py", "-u2", "-r2", *options, WRITES=writes, STOP_S=str(stop_s))
     assert bool(tables["orders"]) == (writes == "plain")
     found = {
         one["evidence"]["invariant"]: one["verdict"] for one in verdict["checks"] if "invariant" in one["evidence"]
@@ -106,8 +106,10 @@ def invariants_in(folder: Path, writes: str, workers: int) -> dict[str, str]:
     return found
 
 
-def test_an_invariant_that_reads_the_state_of_workers_is_unknown(tmp_path: Path) -> None:
-    found = invariants_in(tmp_path, "plain", workers=2)
+@pytest.mark.parametrize("stop_s", [pytest.param(0, marks=pytest.mark.extended), 1.5])
+def test_an_invariant_that_reads_the_state_of_workers_is_unknown(tmp_path: Path, stop_s: float) -> None:
+    """Locust's master listens for only half a second after it has told the workers to quit."""
+    found = invariants_in(tmp_path, "plain", workers=2, stop_s=stop_s)
     assert found == {name: UNKNOWN if name.startswith("blind") else VALID for name in found}
 
 
