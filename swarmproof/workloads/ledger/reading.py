@@ -165,7 +165,7 @@ class FinalRead:
         has_orphans, is_behind = self._has_orphans(), bool(self._missing or self._values.behind)
         if has_orphans and parent and began < parent._deadline and parent._within_s:
             self.is_settled = False  # their entries in the other ledger may still arrive
-        elif began >= self._deadline:
+        elif began >= self._deadline and not (self._missing and self._series.is_unconfirmed):
             self.is_settled, self.is_closed = True, is_behind
         elif self._within_s and (
             is_behind or has_orphans or (expected and self._faults_ns and snapshot.shows_duplicates)

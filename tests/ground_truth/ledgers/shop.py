@@ -26,7 +26,7 @@ class Shop:
         self._sql("PRAGMA synchronous = OFF")
         self._sql("CREATE TABLE rows (name, ref, delay)")
         self._calls = Counter[str]()
-        self._first_read: dict[str, float] = {}
+        self._first_read: dict[tuple[str, str], float] = {}
 
     def write(self, behaviour: str, table: str, body: dict[str, Any]) -> tuple[int, Any]:
         if behaviour in ("moved", "expired"):
@@ -73,7 +73,7 @@ class Shop:
         if self._ending.exists():
             self._calls[f"read {table}"] += 1
             now = time.monotonic()
-            waited_s = now - self._first_read.setdefault(table, now)
+            waited_s = now - self._first_read.setdefault((table, key), now)
         refs = [ref for (ref,) in self._sql("SELECT ref FROM rows WHERE name = ? AND delay <= ?", (table, waited_s))]
         turn = self._calls[f"read {table}"]
         if turn and {"stale": turn % 5 == 0, "stale-first": turn % 3 == 1, "stale-once": turn == 3}.get(behaviour):

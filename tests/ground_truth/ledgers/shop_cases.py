@@ -20,7 +20,7 @@ class Case(NamedTuple):
     reads: str = "plain"
     reader: str = "list"
     client: str = "http"
-    within: int | None = None
+    within: float | None = None
     follows: str | None = None
     #: Whether its writes are acknowledged exactly if the shop confirmed them. Otherwise none is.
     is_seen: bool = True
@@ -34,6 +34,7 @@ CASES = {
     "stale-first": Case(INVALID, VANISHED, reads="stale-first"),
     "stale-once": Case(INVALID, VANISHED, reads="stale-once"),
     "stale-within": Case(INVALID, VANISHED, reads="stale-first", within=20),
+    "stale-at-deadline": Case(INVALID, VANISHED, reads="stale-first", within=0.1),
     "stale-lookup": Case(INVALID, VANISHED, reads="stale", reader="lookup"),
     "stale-lookup-within": Case(INVALID, VANISHED, reads="stale", reader="lookup", within=20),
     "stale-tolerated": Case(VALID, VANISHED, reads="stale-first"),
