@@ -103,6 +103,7 @@ class Observer:
         key = key_of(item[0]) if item and not item[1] and len(path) <= MAX_KEY_LENGTH else ""
         if call.method not in _WRITING:
             return self._read(call, send, key, base_url) if key and call.method == "GET" else send()
+        RELATIONS.note_collections(call.path)
         if referrers := self._referrers(call.method, path):
             targets, why = [(one, notes.REFERRER) for one in referrers], _referred(call.method, path)
             send = functools.partial(self._send_with_skips, send, targets, why, removes=True)
@@ -264,8 +265,9 @@ class Observer:
             self._skip("", notes.DOUBT, f"the id of a new object does not lead to it; check id=: {read}")
 
     def _references(self, body: Any) -> Iterator[tuple[str, str]]:
+        """Most values from `text()` are mere contents, and would use up the room for references."""
         texts = {value for value in self._values(body).values() if is_token(value)}
-        return (one for one in references_in(body) if one[1] not in texts)
+        return (one for one in references_in(body) if one[1] not in texts or RELATIONS.has_collection(one[0]))
 
     def _referrers(self, method: str, path: str) -> list[str]:
         """Deleting a folder may delete the notes that name it. Those under its path are found by that."""

@@ -12,6 +12,9 @@ from swarmproof.workloads.resources._routes import key_of
 _EMPTYING: Final = frozenset({"archive", "clear", "delete", "destroy", "empty", "purge", "remove", "trash"})
 #: A process remembers so many references.
 _MAX_REFERENCES: Final = 400_000
+#: And so many characters of the names of collections.
+_MAX_COLLECTIONS: Final = 10_000
+_COLLECTION: Final = re.compile(r"/[a-z_-]+(?=/|$)")
 
 
 class Item(NamedTuple):
@@ -63,6 +66,19 @@ class Relations:
         self._referrers: dict[str, dict[str, dict[tuple[str, str], list[Item]]]] = {}
         #: By object and noun, the id that an acknowledged edit has set.
         self._moved: dict[tuple[Item, str], str] = {}
+        #: The words in the paths of writing requests, each after a slash.
+        self._collections = ""
+
+    def note_collections(self, path: str) -> None:
+        if self._events is not recorder.events:
+            self._reset()
+        for word in _COLLECTION.findall(path.lower()):
+            if word not in self._collections and len(self._collections) < _MAX_COLLECTIONS:
+                self._collections += word
+
+    def has_collection(self, noun: str) -> bool:
+        """Return whether the script has written to a collection that a member with this noun may refer to."""
+        return _is_named(noun, self._collections)
 
     def note(self, item: Item, references: Iterable[tuple[str, str]], *, replaces: bool = False) -> None:
         """`replaces`: the object certainly has these references instead of earlier ones."""

@@ -29,6 +29,8 @@ ERRORS = Counter()
 UNDELETED = defaultdict(list)
 VANISHED = defaultdict(list)
 UPDATING = set()
+#: Two updates with the same X-Pair header wait for each other.
+PAIRS = {}
 
 
 class Request:
@@ -157,6 +159,8 @@ class Request:
             return 412, {}
         if self.has("racy"):
             LOCK.release()
+            if pair := self.headers.get("X-Pair"):
+                PAIRS.setdefault(pair, threading.Barrier(2)).wait(30)
             time.sleep(WINDOW_S)
             LOCK.acquire()
             if self.rows.get(key) is not row:

@@ -79,6 +79,7 @@ CASES = {
         for way in ("grandparent", "collection", "upper", "alias", "purge", "children", "moved")
     },
     "cascade-field": Case("cascade", says="3 objects of cascade-field: ", options={"fields": ["title", "folder_id"]}),
+    "cascade-text": Case("cascade", says="3 objects of cascade-text: ", options={"fields": ["title", "folder"]}),
     "left-parent": Case("move_and_lose", "invalid"),
     "kept-parent": Case("lose_after_refused_cascade", "unknown", "but was refused"),
     "absent-before": Case("read_damage_and_cascade", "unknown", "3 objects may be lost"),

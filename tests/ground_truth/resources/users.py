@@ -157,6 +157,9 @@ class Script:
         way = self.name.removeprefix("cascade-")
         if way == "moved":
             self.client.patch(path, json={"folder_id": (folder := f"new{folder}"), "title": self.text()})
+        elif way == "text":
+            self.client.post("/folders", json={"name": (folder := self.text())})
+            path = self.create(folder=folder)
         if not self.number:
             target = {
                 "grandparent": f"/orgs/{org}",
@@ -223,8 +226,8 @@ class Script:
         self.client.get(path, headers={"X-Cached": "yes"})
 
     def two_writers(self):
-        path = self.create()
-        gevent.joinall([gevent.spawn(self.client.patch, path, json={one: self.text()}) for one in ("title", "body")])
+        path, bodies = self.create(), [{one: self.text()} for one in ("title", "body")]
+        gevent.joinall([gevent.spawn(self.client.patch, path, json=one, headers={"X-Pair": path}) for one in bodies])
 
     def once(self, action):
         path = self.create()
