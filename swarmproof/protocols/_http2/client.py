@@ -38,6 +38,8 @@ STREAM_WINDOW_BYTES: Final = 2 * 1_048_576
 CONNECTION_WINDOW_BYTES: Final = 16 * 1_048_576
 #: Heads with a status of 1xx before one response.
 MAX_INFORMATIONAL: Final = 100
+#: A connection remembers so many streams that were reset.
+_MAX_ABANDONED: Final = 1000
 NOT_HTTP2: Final = "the server does not speak HTTP/2"
 
 _OUR_SETTINGS: Final = {
@@ -73,8 +75,9 @@ class ClientProtocol:
         #: Frames that the server has made the client send. The owner resets it whenever the server has read them.
         self.forced_replies = 0
         self._next_id = 1
-        #: The highest stream that was closed otherwise than by the end of its response.
-        self._last_abandoned_id = 0
+        #: The streams that were closed otherwise than by the end of their response, and the highest forgotten one.
+        self._abandoned: set[int] = set()
+        self._forgotten_id = 0
         self._decoder = Decoder()
         self._rest = b""
         #: A header block that is not complete: its stream, flags and parts, and the size of their frames.
@@ -159,7 +162,10 @@ class ClientProtocol:
 
     def _close(self, stream: Http2Stream) -> None:
         del self.streams[stream.id]
-        self._last_abandoned_id = max(self._last_abandoned_id, stream.id)
+        if len(self._abandoned) == _MAX_ABANDONED:
+            self._forgotten_id = max(self._forgotten_id, *self._abandoned)
+            self._abandoned.clear()
+        self._abandoned.add(stream.id)
         self._blocked.pop(stream.id, None)
         stream.unsent = None
 
@@ -222,7 +228,7 @@ class ClientProtocol:
     def _require_abandoned(self, stream_id: int) -> None:
         """A part of a response may have been on its way to a stream that was reset, but cannot follow its own end."""
         self._require_known(stream_id)
-        if stream_id > self._last_abandoned_id:
+        if stream_id > self._forgotten_id and stream_id not in self._abandoned:
             raise violation(f"the response on stream {stream_id} goes on after its end")
 
     def _on_data(self, flags: int, stream_id: int, payload: bytes) -> None:

@@ -117,6 +117,14 @@ def test_nothing_may_follow_the_end_of_a_response(more, is_violation):
     assert len(recorder.violations.examples) == is_violation
 
 
+@pytest.mark.parametrize(("again", "is_violation"), [(1, True), (3, False)])
+def test_a_reset_excuses_only_its_own_stream(again, is_violation):
+    answers = fine, lambda n: [number_frame(frames.RST_STREAM, n, 2)], lambda n: [*fine(again), *fine(n)], fine
+    with peer(*answers) as (user, _):
+        assert [user.client.post("/").status_code for _ in range(3)] == [200, 0, 0 if is_violation else 200]
+    assert len(recorder.violations.examples) == is_violation
+
+
 def test_empty_frames_are_no_progress_but_a_slow_body_is():
     def dripping(data, count):
         def answer(n):
