@@ -33,7 +33,8 @@ class Buyer(HttpUser):
 
     @task
     def buy(self):
-        response = self.client.post("/orders", headers={"Connection": "close"}, timeout=3)
+        # Connecting to a pod that has just gone must fail soon enough for the recovery to show.
+        response = self.client.post("/orders", headers={"Connection": "close"}, timeout=(1, 3))
         if response.status_code:
             with open("served", "a") as log:
                 print(time.monotonic_ns(), "pod", response.headers["Version"], response.status_code, file=log)

@@ -1,5 +1,6 @@
 """The performance, load and security servers, each for what it is there for."""
 
+import asyncio
 import json
 import socket
 import ssl
@@ -8,6 +9,7 @@ import time
 from pathlib import Path
 
 import pytest
+from websockets.asyncio.client import connect as connect_async
 from websockets.exceptions import ConnectionClosedError, InvalidStatus
 from websockets.sync.client import ClientConnection, connect
 from websockets.typing import Origin
@@ -189,14 +191,22 @@ def certificate(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, Path]:
     return make_certificate(tmp_path_factory.mktemp("ca"))
 
 
+async def echoes_over_tls(port: int, trust: ssl.SSLContext, *messages: str | bytes, pause_s: float = 0) -> list:
+    """Uses asyncio, because the threaded client reads and writes one TLS connection from two threads at once."""
+    url = f"wss://localhost:{port}/"
+    async with asyncio.timeout(30), connect_async(url, ssl=trust, compression=None, max_size=None) as one:
+        for message in messages:
+            await one.send(message)
+        time.sleep(pause_s)  # blocks the client, so that the replies pile up
+        return [await one.recv() for _ in messages]
+
+
 def test_wss_serves_with_a_certificate(certificate: tuple[Path, Path]) -> None:
     ca, chain = certificate
     trust = ssl.create_default_context(cafile=str(ca))
     with ServerProcess("websocket_security", "--certificate", str(chain), "--burst", "100") as server:
         for message in ("hello", "x" * 1_000_000, b"\x00" * 1_048_576, ""):
-            with connect(f"wss://localhost:{server.port}/", ssl=trust, compression=None, max_size=None) as one:
-                one.send(message)
-                assert one.recv(15) == message
+            assert asyncio.run(echoes_over_tls(server.port, trust, message)) == [message]
         with pytest.raises(ssl.SSLCertVerificationError):
             connect(f"wss://localhost:{server.port}/")
         with RawClient(server.address) as plain:
@@ -204,23 +214,15 @@ def test_wss_serves_with_a_certificate(certificate: tuple[Path, Path]) -> None:
             assert plain.closed_by_server()
         with RawClient(server.address) as half:
             half.send(b"\x16\x03\x01\x02\x00\x01")
-        with connect(f"wss://localhost:{server.port}/", ssl=trust, compression=None) as one:
-            one.send("still serving")
-            assert one.recv(15) == "still serving"
+        assert asyncio.run(echoes_over_tls(server.port, trust, "still serving")) == ["still serving"]
 
 
 def test_slow_tls_reader_gets_everything(certificate: tuple[Path, Path]) -> None:
     ca, chain = certificate
     trust = ssl.create_default_context(cafile=str(ca))
-    with (
-        ServerProcess("websocket_echo", "--certificate", str(chain)) as server,
-        connect(f"wss://localhost:{server.port}/", ssl=trust, compression=None, max_size=None) as one,
-    ):
+    with ServerProcess("websocket_echo", "--certificate", str(chain)) as server:
         sent = [str(number) * 100_000 for number in range(10)]
-        for message in sent:
-            one.send(message)
-        time.sleep(0.2)  # the replies pile up meanwhile; nothing is awaited by this
-        assert [one.recv(15) for _ in sent] == sent
+        assert asyncio.run(echoes_over_tls(server.port, trust, *sent, pause_s=0.2)) == sent
 
 
 def test_certificate_that_is_none_is_one_sentence(tmp_path: Path) -> None:

@@ -29,6 +29,11 @@ class Impatient(Http2User):
     max_body_bytes = 1_000_000
 
 
+class Patient(Impatient):
+    abstract = True
+    network_timeout = 15
+
+
 def head(stream_id, flags=0):
     return frame(HEADERS, END_HEADERS | flags, stream_id, b"\x88")
 
@@ -48,7 +53,7 @@ def slowly(data):
 
 
 @contextmanager
-def peer(*answers):
+def peer(*answers, user_class=Impatient):
     """Each request gets the next answer, and the last one is repeated. Yields a user and each request's connection."""
     asked = []
 
@@ -69,7 +74,7 @@ def peer(*answers):
     server = StreamServer(("127.0.0.1", 0), handle, spawn=100)
     server.start()
     try:
-        with in_process(Impatient, f"http://127.0.0.1:{server.server_port}") as (user, _):
+        with in_process(user_class, f"http://127.0.0.1:{server.server_port}") as (user, _):
             yield user, asked
     finally:
         server.stop(timeout=0)
@@ -101,7 +106,7 @@ CASES = {
 @pytest.mark.parametrize("name", CASES)
 def test_the_failure_is_named(name):
     answer, expected = CASES[name]
-    with peer(answer) as (user, asked):
+    with peer(answer, user_class=Impatient if expected == "ReplyTimeout" else Patient) as (user, asked):
         response = user.client.post("/")
     assert (type(response.error).__name__, response.status_code, len(asked)) == (expected, 0, 1)
     assert len(recorder.violations.examples) == (expected == "Malformed")
