@@ -107,7 +107,10 @@ def test_a_server_that_collapses_does_not_recover(tmp_path):
 def test_a_slow_generator_is_not_taken_for_the_servers_limit(tmp_path):
     write_locustfile(tmp_path, "locust")
     with (tmp_path / "locustfile.py").open("a") as file:
-        file.write("        sum(range(500_000))\n")
+        # 4 ms of CPU time on any machine, so that the first rate leaves the generator mostly idle.
+        file.write("        from time import process_time as now\n")
+        file.write("        end = now() + 0.004\n")
+        file.write("        while now() < end: pass\n")
     result = on_running_server(tmp_path, 2000, "queue")
     assert (result["at_least"], result["generator_saturated"], result["first_broken"]) == (True, True, None)
 

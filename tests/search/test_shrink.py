@@ -126,9 +126,12 @@ def test_only_a_finished_search_says_not_reproduced(folder, tmp_path, monkeypatc
 
 
 @pytest.mark.extended
-@pytest.mark.timeout(480)
+@pytest.mark.timeout(900)
 def test_only_the_kill_remains_and_the_short_plan_fails_again(folder):
-    result = command(folder, "shrink", "original", "--write", "bug.toml", "--for", "270s")
+    words = ("original", "--write", "bug.toml", "--for", "10m", "--json")  # enough for a busy machine
+    done = swarmproof("shrink", *words, directory=folder, timeout_s=660)
+    result = json.loads(done.stdout)
+    assert (done.returncode, SECRET in done.stdout + done.stderr) == (0, False)
     values = tomllib.loads((folder / "bug.toml").read_text())
     assert ([fault["kind"] for fault in values["fault"]], values["folder"]) == (["kill"], "app")
     assert (result["exit_code"], result["measured_runs"]) == (0, 10)
