@@ -10,6 +10,7 @@ from swarmproof.records.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
 from tests.components import require
 from tests.end_to_end.shorter import run_shorter
+from tests.ground_truth.expected import check_named
 from tests.leftovers import Command, await_nothing_left, processes_with
 from tests.verdicts import assert_exit
 
@@ -27,11 +28,11 @@ def test_a_failover_loses_writes_unless_a_replica_has_to_have_them(tmp_path: Pat
     runs = run_shorter(VERDICTS, SHORTER, tmp_path)
     for name, verdict in VERDICTS.items():
         done, run = runs[name], RunDirectory.open(tmp_path / name / "runs" / "latest")
-        checks = json.loads((run.path / "verdict.json").read_text())["checks"]
-        if verdict == "valid" and [one["name"] for one in checks if one["verdict"] == "unknown"] == ["durability"]:
+        stored = json.loads((run.path / "verdict.json").read_text())
+        if verdict == "valid" and check_named(stored, "durability")["verdict"] == "unknown":
             # The old master answers reads when it resumes. If the key is then overwritten, that looks like a loss.
             assert done.returncode == 2
-            assert next(one for one in checks if one["name"] == "linearizability")["verdict"] != "valid"
+            assert check_named(stored, "linearizability")["verdict"] != "valid"
         else:
             assert_exit(done, tmp_path / name, 1 if verdict == "invalid" else 0)
         (fault,) = read_faults(run)

@@ -77,6 +77,29 @@ def test_an_assert_that_fails_is_the_users_own_check_of_the_server(
     assert verdict.counterexample["sentence"].endswith(": not what was asked for")
 
 
+@pytest.mark.extended
+def test_the_master_reports_an_exception_of_a_worker_that_stops_slowly(tmp_path: Path) -> None:
+    script = tmp_path / "late.py"
+    script.write_text(
+        "import gevent, locust, pathlib, swarmproof.fleet.extension\n"
+        "class Late(locust.User):\n"
+        "    tasks = [lambda self: gevent.sleep(0.1)]\n"
+        "    def on_stop(self):\n"
+        "        gevent.sleep(1.5)\n"
+        "        self.environment.events.user_error.fire(user_instance=self, exception=ValueError('late'), tb=None)\n"
+        "@locust.events.init.add_listener\n"
+        "def watch(environment, **_):\n"
+        "    def write(**_):\n"
+        "        counts = [one['count'] for one in environment.runner.exceptions.values()]\n"
+        "        pathlib.Path(__file__).with_name('counts').write_text(str(counts))\n"
+        "    if isinstance(environment.runner, locust.runners.MasterRunner):\n"
+        "        environment.events.quit.add_listener(write)\n"
+    )
+    result = run_locust(str(script), tmp_path, "--processes", "2", users=2, seconds=3)
+    assert judge(result.run).check("user code").evidence["exceptions"] == 2, result.log
+    assert (tmp_path / "counts").read_text() == "[2]", "Locust's list of exceptions has them too"
+
+
 def test_where_nothing_is_raised_nothing_is_said(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     verdict = judge(run(tmp_path, monkeypatch, "nowhere").run)
     assert code_without_lag(verdict.exit_code, verdict.to_json()) == 0, verdict.to_json()

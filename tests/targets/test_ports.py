@@ -4,6 +4,8 @@ import socket
 import subprocess
 import sys
 
+import psutil
+
 from swarmproof.runtime import ports
 from swarmproof.runtime.ports import free_ports, is_free
 
@@ -75,3 +77,10 @@ def test_another_process_does_not_get_a_port_on_which_nothing_listens_yet() -> N
     )
     other, untried = map(int, subprocess.check_output([sys.executable, "-c", script]).split())
     assert (other != port, untried) == (True, 0)
+
+
+def test_reservations_hold_a_bounded_number_of_files() -> None:
+    free_ports(ports._MAX_RESERVED)
+    before = psutil.Process().num_fds()
+    free_ports(ports._MAX_RESERVED)
+    assert psutil.Process().num_fds() <= before

@@ -130,6 +130,15 @@ def test_a_reset_excuses_only_its_own_stream(again, is_violation):
     assert len(recorder.violations.examples) == is_violation
 
 
+@pytest.mark.parametrize(("again", "is_violation"), [(1, False), (5, False), (7, True)])
+def test_late_frames_of_a_forgotten_reset_are_still_excused(monkeypatch, again, is_violation):
+    monkeypatch.setattr("swarmproof.protocols._http2.client._MAX_ABANDONED", 2)
+    resets = [lambda n: [number_frame(frames.RST_STREAM, n, 2)]] * 3
+    with peer(*resets, fine, lambda n: [*fine(again), *fine(n)], fine) as (user, _):
+        assert [user.client.post("/").status_code for _ in range(5)] == [0, 0, 0, 200, 0 if is_violation else 200]
+    assert len(recorder.violations.examples) == is_violation
+
+
 def test_empty_frames_are_no_progress_but_a_slow_body_is():
     def dripping(data, count):
         def answer(n):
