@@ -73,7 +73,7 @@ def allowed(case: Case, outcome: Outcome) -> set[str]:
     if outcome.truth.unrecovered:
         return {True: {INVALID}, False: {UNKNOWN}, None: {INVALID, UNKNOWN}}[outcome.saw_deadline]
     true = allowed_verdicts(outcome.truth, case.workload, case.claim) if case.user == STORE_USER else {VALID}
-    if (case.behaviour, case.workload) == (store.LAGS, "rw-register"):
+    if case.behaviour == store.LAGS and case.workload in ("rw-register", "long-fork"):  # both overwrite values
         return {*true, UNKNOWN}  # a node that takes a write and then misses it may as well have lost it
     return {UNKNOWN} if true == {VALID} and is_undecided_by_setup(case, outcome) else true
 
