@@ -17,7 +17,7 @@ import numpy as np
 
 from swarmproof.outages._history import UserHistory, within
 from swarmproof.outages.affected import is_connection_attempt
-from swarmproof.records.histogram import Histogram, highest_equivalent_us, merge
+from swarmproof.records.histogram import Histogram, highest_equivalent_us, lowest_equivalent_us, merge
 from swarmproof.records.history import consumes
 from swarmproof.records.latency import RESPONSE, SERVICE, LatencyStore
 from swarmproof.records.latency_pages import outcomes_of
@@ -265,6 +265,11 @@ class Timeline:
             one.count for one in self.latency._abandoned(self.end_s, filter(None, self._requests)) if one.is_final
         )
 
+    @property
+    def _stopped_s(self) -> float:
+        """By when all users had been stopped. Workers do that some time after the load has ended."""
+        return max(self.end_s, (self.latency._samples_ns or (0, 0))[1] / NS_PER_S)
+
     @cached_property
     def _attempts(self) -> _Attempts:
         found = _Attempts()
@@ -279,13 +284,17 @@ class Timeline:
                 continue
             stalled = self.histogram(ended, ended + 1).above(limit_us)
             failed = second.failed + second.unknown - max(in_flight - stalled.total, 0)
-            ended_s = self.end_s if in_flight else ended + 1
-            for took_us in highest_equivalent_us(stalled.indices).tolist():
-                stall = Stall(min(int(ended_s - took_us / US_PER_S), at_s), at_s, in_flight > 0)
+            # A hang that is dated too early makes the successes before it look like a recovery.
+            ended_s = min(ended + 1, self._stopped_s) if in_flight else ended + 1
+            waited_us = lowest_equivalent_us if in_flight else highest_equivalent_us
+            for least_us, took_us in zip(
+                waited_us(stalled.indices).tolist(), highest_equivalent_us(stalled.indices).tolist(), strict=True
+            ):
+                stall = Stall(min(int(ended_s - least_us / US_PER_S), at_s), at_s, in_flight > 0)
                 found.stalls[stall] = max(found.stalls.get(stall, 0.0), took_us / US_PER_S)
             if failed and (slow := self.histogram(ended, ended + 1, SERVICE).above(limit_us)).total:
                 slow = slow.highest(min(failed, slow.total))
-                for took_us, count in zip(highest_equivalent_us(slow.indices), slow.counts.tolist(), strict=True):
+                for took_us, count in zip(waited_us(slow.indices), slow.counts.tolist(), strict=True):
                     sent_s = max(int(ended_s - took_us / US_PER_S), self.usual_until)
                     found.failed[min(sent_s, at_s)] += count
                     failed -= count

@@ -2,6 +2,8 @@
 
 import pytest
 
+from swarmproof.judge import INVALID, UNKNOWN, VALID
+from swarmproof.judge.checks import liveness
 from swarmproof.outages._history import UserHistory
 from swarmproof.outages.impact import impacts_of
 from swarmproof.records.latency import FAILED, OK
@@ -36,3 +38,21 @@ def test_an_outage_lasts_until_the_next_success(is_exact: bool, end_s: float, ba
     else:
         assert impact.outage_s is not None
         assert impact.outage_s >= back_s - 5.38
+
+
+@pytest.mark.parametrize("stop_lag_s", [0, 0.11, 0.7, 2.5])
+@pytest.mark.parametrize(("end_s", "verdict"), [(8.1, UNKNOWN), (25, INVALID), (600, INVALID), (25, VALID)])
+def test_a_hang_right_after_the_last_success_is_no_recovery(end_s: float, verdict: str, stop_lag_s: float) -> None:
+    """Workers stop their users after the load has ended, and histograms round long waits up."""
+    for phase in range(20):
+        load = Load(0, end_s, [(5, 6)])
+        load.start_s = 1000 + phase / 20 + 0.001
+        load.faults[0].requested_ns, load.faults[0].healed_ns = load.ns(5), load.ns(6.02)
+        load.facts["load"] |= {"start_ns": load.ns(0), "end_ns": load.ns(end_s)}
+        load.send("GET /", 40, until_s=4.9)
+        for _ in range(4):
+            load.recorder.record("GET /", load.ns(4.95), load.ns(4.95), load.ns(6), OK)
+            load.recorder.cancelled("GET /", load.ns(6.01), load.ns(6.01), load.ns(end_s + stop_lag_s))
+        for number in range(61, 250) if verdict == VALID else ():  # other users go on
+            load.recorder.record("GET /", load.ns(number / 10), load.ns(number / 10), load.ns(number / 10 + 0.005), OK)
+        assert liveness.check(load.case()).verdict == verdict, phase
