@@ -10,8 +10,6 @@ from swarmproof.workloads.ledger.reader import Snapshot
 _SIZES_SHOWN: Final = 6
 #: A list that changes while it is read can skip about so many rows at each page boundary.
 _SKIPPED_PER_PAGE: Final = 2
-#: So many further reads show whether what has vanished is lost, or was only missing from a stale copy.
-_CONFIRMING_READS: Final = 3
 
 
 class ReadSeries:
@@ -33,9 +31,9 @@ class ReadSeries:
         self._suspected: tuple[set[str], set[str]] = set(), set()
 
     @property
-    def is_unconfirmed(self) -> bool:
-        """Whether the reads have only just begun to disagree."""
-        return bool(self._disagreed_at) and self.reads < self._disagreed_at + _CONFIRMING_READS
+    def has_disagreed(self) -> bool:
+        """Whether a read has lacked something that an earlier one showed."""
+        return bool(self._disagreed_at)
 
     def add(self, snapshot: Snapshot, pages: int) -> Snapshot:
         """Take a read of so many pages into account, and return the state to judge.

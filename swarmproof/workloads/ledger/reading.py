@@ -46,6 +46,8 @@ MAX_REPEATED_LOOKUPS: Final = 200
 _REPEATS: Final = 12
 _FEW_REPEATS: Final = 3
 _SLOW_REPEATS_S: Final = 1.5
+#: After the deadline, so many further reads show whether what is missing is lost, or only absent from a stale copy.
+_CONFIRMING_READS: Final = 3
 _EXAMPLES: Final = 3
 #: Messages about concurrent writes may overtake each other by so much.
 _REORDERED_NS: Final = 50_000_000
@@ -85,7 +87,7 @@ class FinalRead:
         self._most_rows = reader.baseline_rows or 0
         #: The keys that some read lacked, and how many reads in a row have had the present result.
         self._lacked: set[str] = set()
-        self._agreeing = 0
+        self._agreeing = self._reads_past_deadline = 0
         self._may_repeat = True
         self._first_at = self._last_at = self._changed_at = self._failing_since = self._deadline = 0.0
         self._may_be_queued = bool(faults_ns) or any(write.status != OK for write in writes)
@@ -163,9 +165,11 @@ class FinalRead:
         self.snapshot, self.error, self._expected, self._last_at = snapshot, "", expected, began
         self._missing = sum(not snapshot.has(write) for write in expected)
         has_orphans, is_behind = self._has_orphans(), bool(self._missing or self._values.behind)
+        self._reads_past_deadline = self._reads_past_deadline + 1 if began >= self._deadline else 0
+        may_be_stale = self._missing and self._series.has_disagreed and self._reads_past_deadline <= _CONFIRMING_READS
         if has_orphans and parent and began < parent._deadline and parent._within_s:
             self.is_settled = False  # their entries in the other ledger may still arrive
-        elif began >= self._deadline and not (self._missing and self._series.is_unconfirmed):
+        elif began >= self._deadline and not may_be_stale:
             self.is_settled, self.is_closed = True, is_behind
         elif self._within_s and (
             is_behind or has_orphans or (expected and self._faults_ns and snapshot.shows_duplicates)

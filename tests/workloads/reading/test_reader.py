@@ -138,6 +138,19 @@ def test_shifting_pages_are_no_disagreement(reads, vanished):
     assert (len(series.vanished), series.unsteady) == (vanished, set())
 
 
+@pytest.mark.parametrize(("later", "missing", "reads"), [(REFS, 0, 1), (REFS[:50], 70, 3)], ids=["stale", "lost"])
+def test_a_loss_at_the_deadline_is_confirmed_after_an_earlier_disagreement(later, missing, reads):
+    answers = itertools.chain([REFS + REFS[:1], *[REFS] * 5, REFS[:50]], itertools.repeat(later))
+    read = reading.FinalRead(reader_with(read=lambda _: next(answers), within_s=60), WRITES, None, [])
+    for _ in range(6):
+        read.poll()
+    read._deadline = 0
+    for _ in range(1 + reads):
+        assert not read.is_closed
+        read.poll()
+    assert (read.is_settled, read._missing) == (True, missing)
+
+
 @pytest.mark.parametrize(("old", "status"), [("other", "ok"), (REFS[0], "fail")])
 def test_old_row_cannot_stand_for_a_write(tmp_path, old, status):
     rows, run = [old], RunDirectory(tmp_path)
