@@ -6,6 +6,7 @@ import socket
 import ssl
 import subprocess
 import time
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -145,8 +146,9 @@ def test_forbidden_content_is_refused_and_not_logged(text: str) -> None:
 
 def test_client_that_goes_on_is_closed_with_1008() -> None:
     with ServerProcess("websocket_security", "--burst", "1", "--max-refusals", "5") as server, client(server) as one:
-        for _ in range(20):
-            one.send("x")
+        with suppress(ConnectionClosedError):  # the server may close before all are sent
+            for _ in range(20):
+                one.send("x")
         for _ in range(6):
             one.recv(15)  # one echo, five refusals
         with pytest.raises(ConnectionClosedError) as closed:

@@ -66,11 +66,13 @@ def test_counts_that_do_not_agree_are_violations(tell: Callable[[dict[str, int]]
         assert told.bad["metrics", failure] >= 1
 
 
-def test_alone_more_than_was_sent_is_a_violation() -> None:
+def test_alone_more_than_was_sent_is_a_violation(monkeypatch: pytest.MonkeyPatch) -> None:
     def generous(counts: dict[str, int]) -> dict[str, int]:
         return counts | {"total_messages": 2 * counts["total_messages"], "text_messages": 2 * counts["text_messages"]}
 
     for alone in (False, True):
+        # The process counts by address, and an earlier server may have had the same port.
+        monkeypatch.setattr("swarmproof.users.websocket.performance._ledgers", {})
         with (
             serving(counting(generous)) as host,
             in_process(WebSocketPerformanceUser, host, alone=alone, message="text") as (user, told),
