@@ -265,11 +265,6 @@ class Timeline:
             one.count for one in self.latency._abandoned(self.end_s, filter(None, self._requests)) if one.is_final
         )
 
-    @property
-    def _stopped_s(self) -> float:
-        """By when all users had been stopped. Workers do that some time after the load has ended."""
-        return max(self.end_s, (self.latency._samples_ns or (0, 0))[1] / NS_PER_S)
-
     @cached_property
     def _attempts(self) -> _Attempts:
         found = _Attempts()
@@ -285,7 +280,7 @@ class Timeline:
             stalled = self.histogram(ended, ended + 1).above(limit_us)
             failed = second.failed + second.unknown - max(in_flight - stalled.total, 0)
             # A hang that is dated too early makes the successes before it look like a recovery.
-            ended_s = min(ended + 1, self._stopped_s) if in_flight else ended + 1
+            ended_s = self.latency._stopped_s(ended, self.end_s) if in_flight else ended + 1
             waited_us = lowest_equivalent_us if in_flight else highest_equivalent_us
             for least_us, took_us in zip(
                 waited_us(stalled.indices).tolist(), highest_equivalent_us(stalled.indices).tolist(), strict=True

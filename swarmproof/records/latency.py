@@ -116,12 +116,10 @@ class _Abandoned:
     count: int
     #: The longest wait.
     waited_s: float
+    #: The part of that wait which lies within the load.
+    begin_s: float
     end_s: float
     is_final: bool
-
-    @property
-    def begin_s(self) -> float:
-        return self.end_s - self.waited_s
 
 
 class LatencyStore:
@@ -267,7 +265,16 @@ class LatencyStore:
         """The unanswered requests by the second in which their users were stopped. The load ended at `end_s`."""
         for name in sorted(self._waits) if operations is None else operations:
             for at_s, (count, longest_us) in self._waits.get(name, {}).items():
-                yield _Abandoned(name, count, longest_us / 1e6, min(at_s + 1, end_s), is_final=at_s + 1 >= end_s)
+                waited_s = longest_us / 1e6
+                begin_s = min(self._stopped_s(at_s, end_s) - waited_s, end_s)
+                yield _Abandoned(name, count, waited_s, begin_s, min(at_s + 1, end_s), is_final=at_s + 1 >= end_s)
+
+    def _stopped_s(self, second: int, end_s: float) -> float:
+        """Return by when the users that were stopped in this second had stopped.
+
+        With workers or --stop-timeout, that is after `end_s`, the end of the load.
+        """
+        return min(second + 1, max(end_s, (self._samples_ns or (0, 0))[1] / _NS_PER_S))
 
     def unanswered(self) -> dict[str, tuple[int, int]]:
         """Operations that had requests waiting for long when their users were stopped: how many, and the longest wait

@@ -66,3 +66,12 @@ def test_abandoned_requests_are_dated_when_their_users_were_stopped(until_s: int
     assert (early.kind, final.kind) == (kind, UNANSWERED_REQUESTS)
     for one, begin_s, end_s in ((early, 2, 15), (final, 26, 30)):
         assert (one.from_ns, one.to_ns) == pytest.approx((world.ns(begin_s), world.ns(end_s)), abs=1.1e9)
+
+
+@pytest.mark.parametrize("stop_lag_s", [0, 2.5, 20])
+def test_a_hang_keeps_its_date_if_users_are_stopped_after_the_load(stop_lag_s: float) -> None:
+    world = World(1).users(lambda at_s, _: "GET /", 2, lambda: 0.2)
+    world.recorder.cancelled("GET /", world.ns(26), world.ns(26), world.ns(30 + stop_lag_s))
+    case = world.case()
+    (hang,) = unanswered(case, case.latency)
+    assert (hang.from_ns, hang.to_ns) == pytest.approx((world.ns(26), world.ns(30)), abs=0.3e9)
