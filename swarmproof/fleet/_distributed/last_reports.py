@@ -11,8 +11,9 @@ from locust.runners import STATE_MISSING
 
 logger = logging.getLogger("swarmproof.fleet")
 
-#: After this long without any message, the remaining workers are assumed not to report.
-SILENCE_S: Final = 3.0
+#: After this long without any message, the remaining workers are assumed not to report. A worker sends no heartbeats
+#: while a blocking `on_stop` or a listener of `quitting` runs.
+SILENCE_S: Final = 9.0
 LOOK_EVERY_S: Final = 0.01
 #: The limit for all final reports together, even if messages keep arriving.
 WITHIN_S: Final = 60.0
@@ -36,7 +37,7 @@ class Outstanding:
     def wait(self) -> set[str]:
         """Wait while any of them still reports; returns those whose records remain incomplete."""
         deadline = time.monotonic() + AFTER_STOP_WITHIN_S
-        while self._heard_at and time.monotonic() < min(deadline, max(self._heard_at.values()) + 3 * SILENCE_S):
+        while self._heard_at and time.monotonic() < min(deadline, max(self._heard_at.values()) + SILENCE_S):
             gevent.sleep(LOOK_EVERY_S)
         return set(self._heard_at)
 

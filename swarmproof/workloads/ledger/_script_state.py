@@ -4,6 +4,7 @@ The search follows the function's bytecode through globals, closures, default ar
 the script's own functions. It runs none of the script's code.
 """
 
+import builtins
 import contextlib
 import dis
 import functools
@@ -64,6 +65,13 @@ def fingerprints(function: Callable[..., Any]) -> dict[str, str]:
     return search.found
 
 
+def data_variables(function: Callable[..., Any]) -> set[str]:
+    """Return the keys of `fingerprints` that are not modules, classes or functions."""
+    search = _Search()
+    search.follow(function)
+    return search.data
+
+
 def has_other_effects(function: Callable[..., Any]) -> bool:
     """Return whether `function` uses a library by which it could write, such as an SQL driver or its own session."""
     search = _Search()
@@ -74,6 +82,7 @@ def has_other_effects(function: Callable[..., Any]) -> bool:
 class _Search:
     def __init__(self) -> None:
         self.found: dict[str, str] = {}
+        self.data: set[str] = set()
         self.may_write = False
         self._followed: set[tuple[int, int]] = set()
         self._digests: dict[int, tuple[Any, str]] = {}
@@ -141,6 +150,9 @@ class _Search:
         self._note(label, value)
 
     def _note(self, label: str, value: Any) -> None:
+        is_builtin = value is _MISSING and hasattr(builtins, label.partition(":")[2].partition(".")[0])
+        if not (is_builtin or callable(value) or isinstance(value, ModuleType)):
+            self.data.add(label)
         if id(value) not in self._digests:
             self._digests[id(value)] = value, ""  # the reference keeps the id from being used again
             digest = hashlib.sha256()

@@ -14,7 +14,7 @@ from locust.exception import RPCError
 from locust.runners import MasterRunner, WorkerRunner
 
 from swarmproof.locust_adapter.listeners import prepend_listener
-from swarmproof.workloads.ledger._script_state import CONSUMED, fingerprints
+from swarmproof.workloads.ledger._script_state import CONSUMED, data_variables, fingerprints
 
 logger = logging.getLogger(__name__)
 
@@ -47,10 +47,20 @@ class WorkerState:
             if name == invariant
             and digest != before.get(label) == after.get(label) == self._at[moment].get(name, {}).get(label)
         }
+        return self._names(invariant, hidden)
+
+    def variables_of(self, invariant: str) -> list[str]:
+        """Return the variables of an invariant that a lost worker could have changed without reporting it."""
+        try:
+            return self._names(invariant, data_variables(self._functions()[invariant]))
+        except Exception:  # the script's objects can raise anything when they are inspected
+            return ["its variables"]
+
+    def _names(self, invariant: str, labels: set[str]) -> list[str]:
         # The search also follows the methods of every object that it meets, whether they are called or not.
         prefix = f"{getattr(self._functions()[invariant], '__qualname__', '')}:"
-        direct = {label for label in hidden if label.startswith(prefix)}
-        return sorted({label.partition(":")[2] for label in direct or hidden})
+        direct = {label for label in labels if label.startswith(prefix)}
+        return sorted({label.partition(":")[2] for label in direct or labels})
 
     def take(self, invariant: str) -> dict[str, str]:
         """Return the fingerprints of an invariant in this process, if a worker has changed anything that it reads."""

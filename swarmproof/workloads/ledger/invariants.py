@@ -16,7 +16,7 @@ from swarmproof.fleet._final_reads.phase import READERS, FinalReader, FinalReadP
 from swarmproof.fleet._recording.background_errors import background_errors
 from swarmproof.locust_adapter.frames import is_rerun
 from swarmproof.records._invariants import _BLIND, HELD, UNDECIDED, VIOLATED
-from swarmproof.records._run_info import InvariantOutcome, RunInfo, update_run_info
+from swarmproof.records._run_info import InvariantOutcome, RunInfo, read_run_info, update_run_info
 from swarmproof.records.durations import parse_duration_s
 from swarmproof.redaction import redact
 from swarmproof.workloads.ledger._invariant_client import InvariantClient
@@ -211,6 +211,10 @@ class _Evaluation(contextlib.AbstractContextManager["_Evaluation"]):
         return describe(self.client.error) if self.client.error else self.client._doubt(has_held=has_held)
 
 
+def _listed(variables: Sequence[str]) -> str:
+    return redact(", ".join(variables[:_MAX_NAMED]))
+
+
 class InvariantFinalReader(FinalReader):
     """Records each invariant as undecided at the start, so that one which never runs cannot be overlooked."""
 
@@ -231,13 +235,18 @@ class InvariantFinalReader(FinalReader):
         """Run each invariant, and record its outcome."""
         if not LedgerFinalReader.ledgers:
             gevent.sleep(DRAIN_S)  # the application may still be serving the last requests
+        lost_workers = read_run_info(self.phase.run).load.lost_workers
         for name, one in list(_DECLARED.items()):
             self.phase.say(f"checking the invariant {name!r}")
             before = _WORKER_STATE.take(name)
             with WORKER_FILES.watching(one.function) as files:
-                self._outcomes[name] = evaluate(one, self.phase.environment)
+                outcome, message = evaluate(one, self.phase.environment)
             if hidden := [*_WORKER_STATE.only_in_workers(name, before), *files]:
-                self._outcomes[name] = _BLIND, redact(", ".join(hidden[:_MAX_NAMED]))
+                outcome, message = _BLIND, _listed(hidden)
+            elif lost_workers and outcome != UNDECIDED and (variables := _WORKER_STATE.variables_of(name)):
+                result = "it held" if outcome == HELD else f"it failed ({message})"
+                outcome, message = UNDECIDED, f"{result}, but a lost worker may have changed {_listed(variables)}"
+            self._outcomes[name] = outcome, message
             self._record()
 
     def _record(self) -> None:

@@ -93,10 +93,24 @@ def test_rows_of_others_are_only_mentioned(ledgers: Outcome) -> None:
     )
 
 
-def invariants_in(folder: Path, writes: str, workers: int, stop_s: float = 0) -> dict[str, str]:
+def with_workers(workers: int) -> list[str]:
     port = str(free_ports(1)[0])
     ports = ["--master-bind-host", "127.0.0.1", "--master-bind-port", port, "--master-port", port]
-    options = ["--processes", str(workers), *ports] if workers else []
+    return ["--processes", str(workers), *ports] if workers else []
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(("worker", "lost"), [("dies", 1), ("blocks", 0)])
+def test_a_silent_worker_leaves_only_invariants_with_variables_unknown(tmp_path: Path, worker: str, lost: int) -> None:
+    verdict, tables = run(tmp_path, "shop_last_worker.py", "-u1", *with_workers(1), WORKER=worker)
+    assert tables["orders"][:10] == [str(number) for number in range(10)]
+    names = ("only placed orders", "all placed orders", "no orders")
+    assert [check_named(verdict, f"invariant {name}")["verdict"] for name in names] == [UNKNOWN, UNKNOWN, INVALID]
+    assert check_named(verdict, "generator")["evidence"]["lost_workers"] == lost
+
+
+def invariants_in(folder: Path, writes: str, workers: int, stop_s: float = 0) -> dict[str, str]:
+    options = with_workers(workers)
     verdict, tables = run(folder, "shop_invariants.py", "-u2", "-r2", *options, WRITES=writes, STOP_S=str(stop_s))
     assert bool(tables["orders"]) == (writes == "plain")
     found = {
