@@ -84,6 +84,7 @@ def pytest_runtest_call() -> None:
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--job", choices=jobs.JOBS, help="run only the tests of this CI job")
+    parser.addoption("--variant", help="name a repetition of tests with other versions, so that it can be resumed")
 
 
 def pytest_configure(config: pytest.Config) -> None:

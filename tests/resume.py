@@ -1,5 +1,6 @@
 """Lets a job of `make release-check` continue: with PASSED_TESTS=FILE, `pytest --job` leaves out what has passed.
 
+A job that repeats tests with other versions of programs names each repetition with `--variant`, which has its own file.
 A result is valid until a file changes that the test may depend on. That is every file except the test modules that
 it does not import, and except the manual and the benchmarks if none of its modules mentions them.
 """
@@ -101,8 +102,10 @@ class Resume:
 
 def begin(config: pytest.Config) -> None:
     file = os.environ.pop(PASSED_TESTS, "")  # some tests run pytest themselves
-    if file and config.getoption("job"):  # without it, a job repeats tests with other versions of programs
-        config.pluginmanager.register(Resume(Path(file), Sources(config.rootpath)), PASSED_TESTS)
+    variant = config.getoption("variant")
+    if file and (variant or config.getoption("job")):
+        path = Path(f"{file}.{variant}" if variant else file)
+        config.pluginmanager.register(Resume(path, Sources(config.rootpath)), PASSED_TESTS)
 
 
 def select(config: pytest.Config, items: list[pytest.Item]) -> None:

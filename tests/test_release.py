@@ -64,7 +64,7 @@ def test_a_change_outdates_the_jobs_that_depend_on_it(root: Path, changed: str, 
 CONFTEST = """
 from tests import resume
 
-def pytest_addoption(parser): parser.addoption("--job")
+def pytest_addoption(parser): parser.addoption("--job"); parser.addoption("--variant")
 def pytest_configure(config): resume.begin(config)
 def pytest_collection_modifyitems(config, items): resume.select(config, items)
 """
@@ -90,11 +90,11 @@ def test_a_job_repeats_only_the_tests_that_have_not_passed(root: Path, workers: 
         commit(root, f"cases/test_{name}.py", MODULE.format(name))
     env = os.environ | {release_check.PASSED_TESTS: str(root.parent / "passed"), "PYTHONPATH": str(ROOT)}
 
-    def run(*failing: str) -> tuple[int, list[str]]:
+    def run(*failing: str, option: str = "--job=main") -> tuple[int, list[str]]:
         (calls := root.parent / "calls").write_text("")
         for name in failing:
             (root.parent / name).touch()
-        command = [sys.executable, "-m", "pytest", "-p", "no:locust", "--job", "main", "-n", workers]
+        command = [sys.executable, "-m", "pytest", "-p", "no:locust", option, "-n", workers]
         code = subprocess.run(command, cwd=root, env=env, check=False).returncode
         for name in failing:
             (root.parent / name).unlink()
@@ -103,6 +103,9 @@ def test_a_job_repeats_only_the_tests_that_have_not_passed(root: Path, workers: 
     assert run("a", "b-teardown") == (1, ["a", "b", "c"])
     assert run() == (0, ["a", "b"])
     assert run() == (0, [])
+    assert run("c", option="--variant=oldest") == (1, ["a", "b", "c"])
+    assert run(option="--variant=newest") == (0, ["a", "b", "c"])
+    assert run(option="--variant=oldest") == (0, ["c"])
 
 
 @pytest.mark.parametrize(
