@@ -29,7 +29,8 @@ def test_a_failover_loses_writes_unless_a_replica_has_to_have_them(tmp_path: Pat
     for name, verdict in VERDICTS.items():
         done, run = runs[name], RunDirectory.open(tmp_path / name / "runs" / "latest")
         stored = json.loads((run.path / "verdict.json").read_text())
-        if verdict == "valid" and check_named(stored, "durability")["verdict"] == "unknown":
+        unknown = [one["name"] for one in stored["checks"] if one["verdict"] == "unknown"]
+        if verdict == "valid" and unknown == ["durability"]:
             # The old master answers reads when it resumes. If the key is then overwritten, that looks like a loss.
             assert done.returncode == 2
             assert check_named(stored, "linearizability")["verdict"] != "valid"

@@ -38,8 +38,8 @@ def write_plan(folder: Path, mode: str, more: str = "") -> str:
     return "app/plan.toml"
 
 
-def command(folder: Path, *words: str) -> dict:
-    done = swarmproof(*words, "--json", directory=folder, timeout_s=280)
+def command(folder: Path, *words: str, timeout_s: float = 280) -> dict:
+    done = swarmproof(*words, "--json", directory=folder, timeout_s=timeout_s)
     result = json.loads(done.stdout)
     assert result["exit_code"] == done.returncode
     assert SECRET not in done.stdout + done.stderr

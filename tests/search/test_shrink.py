@@ -126,12 +126,9 @@ def test_only_a_finished_search_says_not_reproduced(folder, tmp_path, monkeypatc
 
 
 @pytest.mark.extended
-@pytest.mark.timeout(900)
+@pytest.mark.timeout(620)
 def test_only_the_kill_remains_and_the_short_plan_fails_again(folder):
-    words = ("original", "--write", "bug.toml", "--for", "10m", "--json")  # enough for a busy machine
-    done = swarmproof("shrink", *words, directory=folder, timeout_s=660)
-    result = json.loads(done.stdout)
-    assert (done.returncode, SECRET in done.stdout + done.stderr) == (0, False)
+    result = command(folder, "shrink", "original", "--write", "bug.toml", "--for", "9m", timeout_s=590)
     values = tomllib.loads((folder / "bug.toml").read_text())
     assert ([fault["kind"] for fault in values["fault"]], values["folder"]) == (["kill"], "app")
     assert (result["exit_code"], result["measured_runs"]) == (0, 10)

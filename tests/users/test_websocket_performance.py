@@ -17,6 +17,12 @@ from tests.servers.clients import http_request, metric
 from tests.users.test_websocket_peers import serving
 
 
+@pytest.fixture(autouse=True)
+def no_earlier_counts(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The process counts by address, and an earlier server may have had the same port."""
+    monkeypatch.setattr("swarmproof.users.websocket.performance._ledgers", {})
+
+
 def counting(tell: Callable[[dict[str, int]], Any]) -> Callable[[ServerConnection], None]:
     """A server that counts, and answers what `tell` makes of its counts."""
 
@@ -66,21 +72,19 @@ def test_counts_that_do_not_agree_are_violations(tell: Callable[[dict[str, int]]
         assert told.bad["metrics", failure] >= 1
 
 
-def test_alone_more_than_was_sent_is_a_violation(monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("alone", [False, True])
+def test_alone_more_than_was_sent_is_a_violation(alone: bool) -> None:
     def generous(counts: dict[str, int]) -> dict[str, int]:
         return counts | {"total_messages": 2 * counts["total_messages"], "text_messages": 2 * counts["text_messages"]}
 
-    for alone in (False, True):
-        # The process counts by address, and an earlier server may have had the same port.
-        monkeypatch.setattr("swarmproof.users.websocket.performance._ledgers", {})
-        with (
-            serving(counting(generous)) as host,
-            in_process(WebSocketPerformanceUser, host, alone=alone, message="text") as (user, told),
-        ):
-            assert user.client.metrics() == Counts(0, 0, 0)
-            user.send()
-            assert (user.client.metrics() is None) == alone
-            assert told.bad == ({("metrics", PAYLOAD): 1} if alone else {})
+    with (
+        serving(counting(generous)) as host,
+        in_process(WebSocketPerformanceUser, host, alone=alone, message="text") as (user, told),
+    ):
+        assert user.client.metrics() == Counts(0, 0, 0)
+        user.send()
+        assert (user.client.metrics() is None) == alone
+        assert told.bad == ({("metrics", PAYLOAD): 1} if alone else {})
 
 
 def test_what_is_no_answer_of_the_server() -> None:
