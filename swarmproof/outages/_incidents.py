@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from swarmproof.outages._detection import LUCK, MISSING_REQUESTS, RELAPSE_S, has_ended, merged
-from swarmproof.outages._onsets import failing_periods, hanging_periods
+from swarmproof.outages._onsets import failing_periods, hang_past_end, hanging_periods
 from swarmproof.outages._periods import STEADY_PER_S
 from swarmproof.outages._silence import Cause, Gap, Surroundings
 from swarmproof.outages._stalls import Proof, find_stalls
@@ -109,6 +109,7 @@ def find_incidents(
     found: list[Incident] = []
     gaps: list[tuple[str, Sequence[str], Gap]] = []
     suspicions: list[Incident] = []
+    past_end: list[Incident] = []
     subjects = _subjects(latency)
     for name, members in tracked("looking for outages", list(subjects.items())):
         line = _timeline(latency, members, end_s, pause)
@@ -116,6 +117,8 @@ def find_incidents(
             patience_s = None if name in latency.evidence.intervals else bound_s
             for _, one in _troubles(name, line, around, patience_s):
                 (suspicions if one.is_suspicion else found).append(one)
+            for one in _hung_past_end(name, line, around, patience_s, load.users or math.inf):
+                (suspicions if one.is_suspicion else past_end).append(one)
             if not is_connection_attempt(name):
                 gaps += [(name, members, gap) for gap in around.gaps(line)]
         suspicions += _never_worked(name, line, around)
@@ -132,6 +135,10 @@ def find_incidents(
             (suspicions if one.is_suspicion else found).append(one)
         suspicions += _given_up(name, line, around)
     found = [_ended_with_others(one, found) for one in found]
+    unended = {one.name for one in found if not one.has_ended}
+    for hang in (one for one in past_end if one.name not in unended):
+        # The timeline counts a reply after the load in its last second, where it looks like a recovery.
+        found = [*(one for one in found if one.name != hang.name or one.end_s < end_s), hang]
     silences: list[Incident] = []
     for name, silent, gap in gaps:
         # Users that fail or wait at one step do not send the next.
@@ -207,6 +214,21 @@ def _troubles(
         period = max(first, line.begin_s), min(last + 1, line.end_s)
         is_cold = first <= line.good[0]
         yield trouble, Incident(name, symptom, *period, is_over, is_suspicion=not is_proven, is_cold_start=is_cold)
+
+
+def _hung_past_end(
+    name: str, line: Timeline, around: Surroundings, patience_s: float | None, users: float
+) -> Iterator[Incident]:
+    """Yield a hang that outlasted the load. No task tried the server after that, so the deadline counts until then."""
+    is_running = line.end_s < line.latency.span().end_s
+    if is_running or patience_s is None or not (hang := hang_past_end(line, patience_s, users)):
+        return
+    wait, is_proven = hang
+    if around.was_late(wait.first, wait.last):
+        return
+    begin_s = max(min(wait.first, int(line.end_s)), line.begin_s)
+    end_s = line.end_s if is_proven else begin_s + wait.took_s
+    yield Incident(name, HUNG, begin_s, end_s, has_ended=False, is_suspicion=not is_proven)
 
 
 def _stalled_streams(latency: LatencyStore, around: Surroundings) -> Iterator[Incident]:

@@ -6,6 +6,7 @@ there are too few of those, it is compared with the seconds after it.
 """
 
 import math
+from bisect import bisect_left
 from collections.abc import Iterator, Sequence
 from typing import Final
 
@@ -119,6 +120,38 @@ def hanging_periods(line: Timeline, patience_s: float) -> Iterator[tuple[Trouble
             wait._replace(first=wait.first - (line.at(wait.first - 1).ok > 0 and not line.at(wait.first).ok)),
             is_proven,
         )
+
+
+def hang_past_end(line: Timeline, patience_s: float, users: float) -> tuple[Trouble, bool] | None:
+    """Return the longest hang that went on after the load, as under --stop-timeout, and whether it is proven.
+
+    No new tasks start then, so a second without a success says little if only one of several users was waiting.
+    """
+    after = int(line.end_s) + 2
+    if not (late := {at_s: one.longest_us / US_PER_S for at_s, one in line.seconds.items() if at_s >= after}):
+        return None
+    successes = sorted(at_s for at_s, one in line.seconds.items() if one.ok)
+    hangs: list[tuple[Trouble, bool]] = []
+    for ended, took_s in late.items():
+        # The slowest request may have hung alone at first, while others still succeeded.
+        sent = int(ended + 1 - took_s)
+        first = max([sent, *successes[: bisect_left(successes, ended)][-1:]])
+        if took_s < _HANGS_S or ended - first < 2:
+            continue
+        wait = Trouble(first, ended, took_s=min(took_s, ended + 1 - first))
+        earlier = line.histogram(first - _AROUND_S, first + 1)
+        if not earlier.total or wait.took_s < HANG_FACTOR * earlier.percentile_us(90) / US_PER_S:
+            continue
+        if not _count_alike(line.histogram(ended, ended + 1), wait):
+            continue
+        waiting = _count_alike(line.latency.histogram(None, start_s=after), wait)
+        hangs.append((wait, waiting >= min(users, 2) and _is_unusual(wait, earlier, patience_s, has_resumed=False)))
+    return max(hangs, key=lambda hang: (hang[1], hang[0].took_s), default=None)
+
+
+def _count_alike(times: Histogram, wait: Trouble) -> int:
+    """Count the requests that took about as long as this wait. Longer ones were sent while the name still worked."""
+    return times.above(wait.took_s * US_PER_S / 2).total - times.above((wait.took_s + 1) * US_PER_S).total
 
 
 def _long_waits(line: Timeline, patience_s: float) -> list[tuple[Trouble, bool]]:
