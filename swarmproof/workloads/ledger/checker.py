@@ -392,6 +392,8 @@ class _Audit:
             yield f"duplicates in {name} that got another id: the reader uses ids, not refs"
         elif self.ledger.within_s:
             yield f"duplicates in {name} that appear later: it was watched for {self.how.watched_s:.1f} s"
+        if self.ledger.within_s and facts["lost"]:
+            yield f"whether the missing writes of {name} arrived after the last read: a longer within= would show it"
         if self.ledger.within_s:
             yield f"the delay of each write of {name}: it is only seen at the times of the reads"
         if unseen := int((~counted.visible & (counted.copies == 0) & (self.outcomes != ACKNOWLEDGED)).sum()):
