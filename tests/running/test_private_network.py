@@ -252,8 +252,10 @@ def test_rabbitmq_quorum_queues_survive_a_partition(tmp_path: Path) -> None:
     require_namespaces()
     require_rabbitmq()
     load = {"locustfile": "store_kv", "users": 4, "options": {"workload": "queue", "quorum_queues": True}}
-    plan = {"claims": "no lost writes", "target": [{"kind": "rabbitmq"}], "load": load}
-    result = run_plan(plan, out=tmp_path, run_time="35s", rate=100, faults=["partition leader @3s for 10s"])
+    # Autoheal can decide before all nodes have reported the partition. It then restarts the wrong one, and stays split.
+    target = {"kind": "rabbitmq", "settings": {"cluster_partition_handling": "pause_minority"}}
+    plan = {"claims": "no lost writes", "target": [target], "load": load, "evidence": {"recovery_within_s": 30}}
+    result = run_plan(plan, out=tmp_path, run_time="45s", rate=100, faults=["partition leader @3s for 10s"])
     assert result.verdict == "valid", result.output
     logs = [path.read_text() for path in result.directory.glob("nodes/n?/log")]
     assert any("net_tick_timeout" in log for log in logs), "the servers noticed it themselves"
