@@ -63,7 +63,9 @@ def test_a_run_agrees_with_the_log(tmp_path: Path, case: Case) -> None:
     if case.user != STORE_USER:
         assert "losses" not in verdict
         return
-    if NO_LOST_WRITES in WORKLOADS[case.workload].decides:
+    if case.workload == "counter" and verdict["losses"]["at_least"]:
+        assert_offset_losses(outcome)
+    elif NO_LOST_WRITES in WORKLOADS[case.workload].decides:
         assert_losses(verdict, truth, case.workload, USERS * max(len(one["steps"]) for one in truth.requests))
     export(outcome.run, tmp_path / "history.jsonl")
     assert judge_file(tmp_path / "history.jsonl", claims=case.claim).verdict == verdict["verdict"]
@@ -101,6 +103,15 @@ def assert_request_counts(case: Case, outcome: Outcome) -> None:
         if case.user != STORE_USER:  # which retries within one request
             assert abs(failed - truth.counts[name, store.REFUSED] - truth.counts[name, store.HUNG]) <= USERS, name
             assert failed >= sum(at_ns < truth.end_ns - 1.5e9 for at_ns in truth.times_ns(name, store.HUNG)), name
+
+
+def assert_offset_losses(outcome: Outcome) -> None:
+    """An increment that was served to a stopped user makes up for a lost one, and an unserved one for a duplicate."""
+    truth, losses = outcome.truth, outcome.verdict["losses"]
+    unacknowledged = len(truth.writes) - losses["acknowledged"]
+    assert 0 <= unacknowledged <= USERS
+    assert len(truth.lost) - unacknowledged <= losses["lost"] <= len(truth.lost)
+    assert len(truth.duplicated) - (USERS - unacknowledged) <= losses["duplicated"] <= len(truth.duplicated)
 
 
 def assert_recovery(outcome: Outcome) -> None:
