@@ -81,7 +81,7 @@ def observe(base: type, server: RecordingServer, seed: int) -> Iterator[dict[str
     [
         range(20),
         pytest.param(range(20, 100), marks=pytest.mark.extended),
-        pytest.param(range(100, 700), marks=pytest.mark.soak),
+        *(pytest.param(range(first, first + 100), marks=pytest.mark.soak) for first in range(100, 700, 100)),
     ],
     ids=str,
 )
