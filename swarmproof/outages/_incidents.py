@@ -258,7 +258,8 @@ def _never_worked(name: str, line: Timeline, around: Surroundings) -> Iterator[I
         return
     waits = [one for one in line.latency._abandoned(line.end_s, [name]) if one.waited_s >= RELAPSE_S]
     if waits:
-        begin_s, end_s = min(one.begin_s for one in waits), max(one.end_s for one in waits)
+        # The wait after the end of the load counts for the `recovery` threshold too.
+        begin_s, end_s = min(one.begin_s for one in waits), max(one.begin_s + one.waited_s for one in waits)
         yield Incident(name, HUNG, begin_s, end_s, has_ended=False, is_suspicion=True)
     elif line.outcomes()[1] >= LEAST_FAILURES and around.reports_failures(name):
         yield Incident(name, FAILED, min(line.seconds), max(line.seconds) + 1, has_ended=False, is_suspicion=True)

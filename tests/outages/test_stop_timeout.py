@@ -58,3 +58,10 @@ def test_slow_requests_may_finish_after_the_load(name: str) -> None:
             hang(world, 29.9, 38, "answered", name)
         case = world.case()
         assert (result_of(checked(case)), recovery_of(case).seconds, list(doubts_of(case, ()))) == (CLEAN, 0, [])
+
+
+@pytest.mark.parametrize("sent_s", [20, 29.5, 31])
+def test_the_whole_wait_of_a_name_that_never_worked_is_in_doubt(sent_s: float) -> None:
+    world = working_until(1, 30)
+    hang(world, sent_s, 50, "cancelled", "POST /pay")
+    assert [one.seconds for one in doubts_of(world.case(), ())] == [pytest.approx(50 - sent_s, abs=0.1)]
