@@ -59,6 +59,25 @@ def test_another_server_leads_after_a_kill_and_the_old_one_catches_up(around: Su
         nats.stop()
 
 
+@pytest.mark.stores
+def test_a_cluster_that_one_server_does_not_join_is_started_again(around: Surroundings) -> None:
+    class WithStuckServer(NatsTarget):
+        def _introduce(self) -> None:
+            self.members[-1].process.pause()
+            super()._introduce()
+
+    require_nats()
+    nats = WithStuckServer(3, around)
+    nats.start()
+    try:
+        assert nats.wait_until_all_answer(DEADLINE_S) == []
+        assert sorted(row.role for row in nats.rows()) == ["follower", "follower", "leader"]
+        with nats.members[-1].connect() as connection:
+            assert connection.call(KvRequest(PUT, "k", "v")).result == OK
+    finally:
+        nats.stop()
+
+
 # -- mistakes ------------------------------------------------------------------------------------------------------
 
 

@@ -214,6 +214,19 @@ class NatsTarget(StoreTarget):
     def _introduce(self) -> None:
         """Make the bucket, which takes until the servers have found each other."""
         try:
+            self._wait_for_bucket()
+        except TargetNotReady:
+            if len(self.members) == 1:
+                raise
+            # After two servers of NATS 2.10 have dialed each other at once, one can stay outside the metadata group.
+            for member in self.members:
+                member.process.kill()
+            for member in self.members:
+                member.start()
+            self._wait_for_bucket()
+
+    def _wait_for_bucket(self) -> None:
+        try:
             self.members[0].process.wait_until(self._makes_bucket, BUCKET_WITHIN_S, "create a bucket")
         except TargetNotReady as error:
             raise TargetNotReady(f"{error}; it answered: {self._refusal}") from error
