@@ -249,10 +249,19 @@ class Surroundings:
         ]
         stop = gap.before + 1
         fresh = [other for other in fresh if outcomes(other, gap.after, stop)[0]]
+        fresh = [other for other in fresh if not self._shares_silence(other, names, gap)]
         theirs = sum(outcomes(other, gap.after, stop)[0] for other in fresh)
         earlier = sum(outcomes(other, since - (stop - gap.after), since)[0] for other in fresh)
         is_alone = theirs > 0 and theirs >= outcomes(None, gap.after + 1, gap.before)[0] and not earlier
         return is_alone or theirs - earlier >= max(gap.missing / 10, MISSING_REQUESTS / 4)
+
+    def _shares_silence(self, other: str, names: Sequence[str], gap: Gap) -> bool:
+        """Whether `other` ran beside `names` and fell silent with them. Early in a run, every name looks new."""
+        outcomes = self._latency.outcomes
+        if outcomes(other, gap.after + 1, gap.before)[0]:
+            return False
+        began_together = self._first_second(other) <= min(map(self._first_second, names)) + 1
+        return began_together or all(outcomes(other, at_s, at_s + 1)[0] for at_s in (gap.after, gap.before))
 
     def _first_second(self, name: str) -> int:
         if name not in self._first_seconds:
