@@ -121,9 +121,16 @@ class _Result:
         verb = f"({per_second(self._passing.requests_per_s)} requests/s) run" if goal.unit == TASKS else "succeed"
         return f"{verb}{users} with {limits}{spread}{'' if self._is_confirmed else '; not confirmed'}"
 
+    def _limiting_step(self) -> Step | None:
+        """The step that ended the ascent. Its confirmation may have found the generator less busy."""
+        if self._failing is not None or (passing := self._passing) is None:
+            return self._failing
+        saturated = (step for step in reversed(self._finder.steps) if step.level == passing.level and step.generator)
+        return next(saturated, passing)
+
     def _about_the_bound(self) -> Iterator[tuple[str, str]]:
         passing, failing = self._passing, self._failing
-        step = failing or passing
+        step = self._limiting_step()
         if step is None or passing is None:
             return
         where = f"at {level_text(self._goal, step.level)}"
@@ -207,7 +214,7 @@ class _Result:
         goal, passing, recovery = self._goal, self._passing, self._finder.recovery
         lower, value, upper = (round(one, 2) for one in bounds) if bounds else (None, None, None)
         is_bounded = bounds is not None and not self._at_least
-        last, busiest = self._failing or passing, self._busiest()
+        last, busiest = self._limiting_step(), self._busiest()
         return {
             "capacity_per_s": value,
             "rate_counts": goal.unit,
