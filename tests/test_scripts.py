@@ -15,10 +15,11 @@ REPORTS = ROOT / "test-reports"
 def run(script: str, *options: str) -> "subprocess.CompletedProcess[str]":
     command = [str(ROOT / "scripts" / script), *options]
     env = os.environ | {"TESTS": "tests/protocols/test_frames.py"}
-    return subprocess.run(command, capture_output=True, text=True, timeout=280, check=False, env=env)
+    return subprocess.run(command, capture_output=True, text=True, timeout=880, check=False, env=env)
 
 
 @pytest.mark.extended
+@pytest.mark.timeout(900)  # the coverage report renders every source file
 def test_a_few_unit_tests_with_everything_switched_on() -> None:
     done = run("test-unit.sh", "--verbose", "--html", "--coverage", "--", "-k", "test_frames and not every_byte")
     assert done.returncode == 0, done.stdout + done.stderr

@@ -111,7 +111,7 @@ TRIALS: Mapping[tuple[str, str], Trial] = {
         seconds=40,
         rate="",  # a fixed rate drops arrivals during so long an outage
     ),
-    ("patroni", NOT_SYNCED): replace(POSTGRES_POWER, seconds=15),
+    ("patroni", NOT_SYNCED): replace(POSTGRES_POWER, seconds=15, rate=""),
     ("redis", LOST_WRITE): REDIS_FAILOVER,
     ("redis", NOT_STORED): REDIS_RESTART,
     ("redis", NOT_SYNCED): REDIS_POWER,

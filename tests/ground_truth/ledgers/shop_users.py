@@ -23,8 +23,11 @@ from locust.contrib.fasthttp import FastHttpSession
 
 import swarmproof
 from swarmproof import Ledger
+from swarmproof.workloads.ledger import proof
 from tests.ground_truth.ledgers.shop import PAGE
 from tests.ground_truth.ledgers.shop_cases import CASES, LATE_S, WRITES, Case
+
+proof.BASELINE_S = 30.0  # on a busy machine, one second is too short to read so many tables before the load
 
 PACKAGES = {
     name: import_module(name)

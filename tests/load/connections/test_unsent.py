@@ -147,5 +147,6 @@ def test_while_the_connection_is_being_closed(user_class: Any) -> None:
         lane = user.client.for_lane(user)
         user.client.connect()
         user.client.connection._say_goodbye()
-        others_have_turns(lane.text)
+        # Once reconnected, a one-way send succeeds without waiting. The task loop yields after that.
+        others_have_turns(lambda: lane.text() and gevent.sleep(0))
         assert told.bad
