@@ -248,20 +248,37 @@ class Surroundings:
             if not outcomes(other, gap.after - 4, gap.after - 2)[0] or self._first_second(other) >= since
         ]
         stop = gap.before + 1
-        fresh = [other for other in fresh if outcomes(other, gap.after, stop)[0]]
-        fresh = [other for other in fresh if not self._shares_silence(other, names, gap)]
+        fresh = [other for other in fresh if self._ran_in(other, gap)]
         theirs = sum(outcomes(other, gap.after, stop)[0] for other in fresh)
         earlier = sum(outcomes(other, since - (stop - gap.after), since)[0] for other in fresh)
+        if theirs - earlier >= max(gap.missing / 10, MISSING_REQUESTS / 4):
+            return True
         is_alone = theirs > 0 and theirs >= outcomes(None, gap.after + 1, gap.before)[0] and not earlier
-        return is_alone or theirs - earlier >= max(gap.missing / 10, MISSING_REQUESTS / 4)
+        return is_alone and self._longest_pause(fresh, gap) < max((gap.before - gap.after) / 2, RELAPSE_S)
 
-    def _shares_silence(self, other: str, names: Sequence[str], gap: Gap) -> bool:
-        """Whether `other` ran beside `names` and fell silent with them. Early in a run, every name looks new."""
+    def _ran_in(self, name: str, gap: Gap) -> bool:
+        """Whether a request succeeded in the gap or took much of it. The seconds at its edges are not silent."""
         outcomes = self._latency.outcomes
-        if outcomes(other, gap.after + 1, gap.before)[0]:
-            return False
-        began_together = self._first_second(other) <= min(map(self._first_second, names)) + 1
-        return began_together or all(outcomes(other, at_s, at_s + 1)[0] for at_s in (gap.after, gap.before))
+        if outcomes(name, gap.after + 1, gap.before)[0]:
+            return True
+        has_ended = outcomes(name, gap.before, gap.before + 1)[0] > 0
+        return has_ended and self._slowest_s(name, gap) >= (gap.before - gap.after - 1) / 2
+
+    def _longest_pause(self, names: Sequence[str], gap: Gap) -> int:
+        """Return the longest part of the gap, in seconds, in which there were users but no request of `names`."""
+        seconds = range(gap.after, gap.before + 1)
+        periods = [(at_s, at_s) for at_s in (*self._seconds_without_users, gap.before) if at_s in seconds]
+        for name in names:
+            took_s = self._slowest_s(name, gap)
+            periods += [(at_s - int(took_s), at_s) for at_s in self._latency.seconds(name) if at_s in seconds]
+        longest, reached = 0, gap.after
+        for begin, end in sorted(periods):
+            longest, reached = max(longest, begin - reached), max(reached, end)
+        return longest
+
+    def _slowest_s(self, name: str, gap: Gap) -> float:
+        times = self._latency.histogram(name, start_s=gap.after + 1, end_s=gap.before + 1)
+        return times.percentile_us(100) / 1e6 if times.total else 0
 
     def _first_second(self, name: str) -> int:
         if name not in self._first_seconds:
