@@ -14,6 +14,7 @@ import gevent
 from gevent import monkey
 from gevent.hub import Waiter
 
+from swarmproof.stores._tasks import abandon
 from swarmproof.stores.asyncio_store import AsyncioStore, is_asyncio
 from swarmproof.stores.store import Store
 
@@ -77,7 +78,7 @@ class AsyncioThread:
             tasks[0].add_done_callback(lambda _: woken.send())
 
         def cancel() -> None:
-            tasks[0].cancel()
+            abandon(tasks[0])
 
         woken.start(waiter.switch, None)
         try:

@@ -9,6 +9,7 @@ from importlib.util import find_spec
 from typing import Any, Final, TypeVar
 
 from swarmproof.protocols.host import format_address
+from swarmproof.stores._tasks import abandon
 from swarmproof.stores.store import Node
 from swarmproof.stores.tls import parse_switch
 
@@ -116,7 +117,7 @@ class NatsSession:
                 return task.result()
             raise PermissionError(denied.result())
         finally:
-            task.cancel()
+            abandon(task)
 
     async def api(self, subject: str, body: object = None) -> dict[str, Any]:
         """A request to the JetStream API, in plain JSON: the library's classes drop settings that they do not know."""
