@@ -13,6 +13,7 @@ import locust
 
 del os.environ["LOCUST_SKIP_MONKEY_PATCH"]
 
+import faulthandler
 import gc
 import signal
 from collections.abc import Generator, Iterator
@@ -21,6 +22,7 @@ from weakref import WeakSet
 
 import gevent
 import pytest
+from _pytest.faulthandler import fault_handler_stderr_fd_key
 from hypothesis import HealthCheck, settings
 
 from swarmproof.redaction.known import forget
@@ -73,6 +75,13 @@ def no_leaked_runners() -> Iterator[None]:
     yield
     gevent.Greenlet.remove_spawn_callback(remember)
     gevent.killall([greenlet for greenlet in started if not greenlet.dead], timeout=30)
+
+
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    """`faulthandler_timeout` is one limit for all tests, and would end a test that has a longer `timeout`."""
+    if marker := item.get_closest_marker("timeout"):
+        limit_s = marker.args[0] + float(item.config.getini("faulthandler_timeout"))
+        faulthandler.dump_traceback_later(limit_s, file=item.config.stash[fault_handler_stderr_fd_key], exit=True)
 
 
 @pytest.hookimpl(tryfirst=True)
