@@ -1,5 +1,6 @@
 """Real runs in which a service's worker crashes, freezes or is recycled: the verdict against the parent's own notes."""
 
+import os
 import platform
 import re
 import sys
@@ -21,8 +22,9 @@ RESTART = table("[[fault]]", kind="kill", target="app", at=1, for_=0.2)
 PAUSE = table("[[fault]]", kind="pause", target="app", at=1, for_=2)
 CRASHED, UNREPLACED = ("crashed child", "noted"), ("unreplaced child", "unknown")
 MISSING = ("missing child", "noted")
-#: Whether the kernel keeps the exit status of a reaped process to its parent.
-IS_BLIND = tuple(map(int, re.findall(r"\d+", platform.release())[:2])) < (6, 15)
+KERNEL = tuple(map(int, re.findall(r"\d+", platform.release())[:2]))
+#: Whether only its parent can learn the exit status of a reaped process. conda-forge's Python has no `pidfd_open`.
+IS_BLIND = KERNEL < (6, 15) or not hasattr(os, "pidfd_open")
 
 
 class ParentRun(Harness):
