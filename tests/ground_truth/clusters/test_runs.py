@@ -58,6 +58,7 @@ def gaps_in(outcome: Outcome) -> dict[tuple[int, ...], list[tuple[Any, Any]]]:
     for direction in permutations((1, 2, 3), 2):
         beats = [beat for beat in outcome.heartbeats if (beat["from"], beat["to"]) == direction]
         assert beats[0]["sent_ns"] < outcome.fault["requested_ns"] < outcome.fault["healed_ns"] < beats[-1]["sent_ns"]
-        if found := [(before, after) for before, after in pairwise(beats) if after["number"] != before["number"] + 1]:
+        # A container can receive a packet twice while its filters are replaced.
+        if found := [(one, then) for one, then in pairwise(beats) if then["number"] - one["number"] not in (0, 1)]:
             gaps[direction] = found
     return gaps
