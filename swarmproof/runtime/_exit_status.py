@@ -1,8 +1,10 @@
 """The exit status of a process that another one reaps. Linux keeps it for holders of a pidfd since version 6.15."""
 
+import ctypes
 import fcntl
 import os
 import struct
+import sys
 import weakref
 from contextlib import suppress
 from typing import Final
@@ -11,6 +13,8 @@ from typing import Final
 _GET_INFO: Final = 0xC040FF0B
 _INFO_EXIT: Final = 1 << 3
 _INFO: Final = struct.Struct("Q52xi")
+#: The system call. A Python that was built with old kernel headers, such as conda-forge's, has no `os.pidfd_open`.
+_PIDFD_OPEN: Final = 434
 #: Each takes a file descriptor, of which a process may have as few as 1024.
 _MAX_OPEN: Final = 256
 
@@ -22,10 +26,11 @@ class ExitStatus:
 
     def __init__(self, pid: int) -> None:
         self._descriptor: int | None = None
-        if hasattr(os, "pidfd_open") and len(_open) < _MAX_OPEN:
-            with suppress(OSError):
-                self._descriptor = os.pidfd_open(pid)
-                weakref.finalize(self, os.close, self._descriptor)
+        if sys.platform == "linux" and len(_open) < _MAX_OPEN:
+            descriptor = ctypes.CDLL(None).syscall(*map(ctypes.c_long, (_PIDFD_OPEN, pid, 0)))
+            if descriptor >= 0:
+                self._descriptor = descriptor
+                weakref.finalize(self, os.close, descriptor)
                 _open.add(self)
 
     def read(self) -> int | None:

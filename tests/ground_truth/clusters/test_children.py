@@ -3,11 +3,13 @@
 import os
 import platform
 import re
+import subprocess
 import sys
 
 import pytest
 
 from swarmproof.running._child_watch import _Child, _crash_of
+from swarmproof.runtime._exit_status import ExitStatus
 from swarmproof.runtime.usage import _Descendant
 from tests.ground_truth.clusters import parent
 from tests.ground_truth.clusters.test_services import CODES, SCENARIO
@@ -23,8 +25,8 @@ PAUSE = table("[[fault]]", kind="pause", target="app", at=1, for_=2)
 CRASHED, UNREPLACED = ("crashed child", "noted"), ("unreplaced child", "unknown")
 MISSING = ("missing child", "noted")
 KERNEL = tuple(map(int, re.findall(r"\d+", platform.release())[:2]))
-#: Whether only its parent can learn the exit status of a reaped process. conda-forge's Python has no `pidfd_open`.
-IS_BLIND = KERNEL < (6, 15) or not hasattr(os, "pidfd_open")
+#: Whether only its parent can learn the exit status of a reaped process.
+IS_BLIND = KERNEL < (6, 15)
 
 
 class ParentRun(Harness):
@@ -73,6 +75,17 @@ def test_the_verdict_agrees_with_the_fate_of_the_worker(tmp_path, behaviour, fau
     assert (truth, found, any("child process" in one for one in verdict["not_checked"])) == expected
     is_unknown = any(effect == "unknown" for _, effect in found)
     assert code_without_lag(code, verdict) == CODES["unknown" if is_unknown else "valid"], verdict["summary"]
+
+
+@pytest.mark.skipif(IS_BLIND, reason="needs Linux 6.15")
+@pytest.mark.parametrize("ending", ["exit 0", "exit 3", "kill -9 $$"])
+def test_the_status_of_a_reaped_process_is_known_on_a_python_without_pidfd_open(monkeypatch, ending):
+    monkeypatch.delattr(os, "pidfd_open", raising=False)
+    with subprocess.Popen(["sh", "-c", f"read line; {ending}"], stdin=subprocess.PIPE) as child:
+        status = ExitStatus(child.pid)
+        assert status.read() is None
+    assert os.waitstatus_to_exitcode(status.read()) == child.returncode
+    assert ExitStatus(child.pid).read() is None
 
 
 @pytest.mark.parametrize(
