@@ -36,7 +36,7 @@ from swarmproof.running.leadership import LeadershipLog
 from swarmproof.running.live import LiveProgress
 from swarmproof.running.read_back import print_cleanup, print_preflight
 from swarmproof.running.recovery_wait import finish_failover
-from swarmproof.running.run_facts import _limits, facts_at_start, origin_of
+from swarmproof.running.run_facts import _limits, _targets_at_end, facts_at_start, origin_of
 from swarmproof.running.supervisor import Supervisor
 from swarmproof.runtime.memory import OUT_OF_MEMORY, is_out_of_memory
 from swarmproof.targets.disks import lost_disks
@@ -83,7 +83,9 @@ class Session:
         request = self._request
         facts = facts_at_start(request.name, self._plan, request.text, self._schedule, self._supervisor.targets)
         origin = Origin.from_json(origin_of(request.file, request.beside, request.launch))
-        write_run_info(run, RunInfo.from_json(facts) | RunInfo(origin=origin))
+        info = RunInfo.from_json(facts) | RunInfo(origin=origin)
+        self._targets_at_start = info.targets
+        write_run_info(run, info)
 
     def _open(self, run: RunDirectory) -> None:
         """Set up the state of one test."""
@@ -223,6 +225,7 @@ class Session:
             end_ns=time.monotonic_ns(),
             end_time=time.time(),
             interrupted=self._interrupted,
+            targets=_targets_at_end(self._targets_at_start, self._supervisor.targets),
             limits=[*_limits(self._schedule, self._supervisor.targets), *self._supervisor._service_watch.not_checked()],
             final_reads={name: FinalRead.from_json(one) for name, one in self._reads.items()},
             unexpected_deaths=[*deaths, *(one for one in self._lost_disks if one not in deaths)],

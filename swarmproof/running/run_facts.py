@@ -104,10 +104,19 @@ def _describe_targets(plan: Plan, targets: Sequence[Target]) -> list[TargetInfo]
         | _published(target)
         | (TargetInfo(split_folders=split) if (split := target._split_folders()) else TargetInfo())
         | (TargetInfo() if (entrances := target._entrances()) is None else TargetInfo(entrances=entrances))
-        | (TargetInfo(shared_entrances=shared) if (shared := target._shared_entrances()) else TargetInfo())
+        | _shared(target)
         | (TargetInfo() if (why := uneven.get(target.name)) is None else TargetInfo(uneven_load=why))
         for target in targets
     ]
+
+
+def _targets_at_end(described: Sequence[TargetInfo], targets: Sequence[Target]) -> list[TargetInfo]:
+    """Return the descriptions from the start, with the addresses that have since led to other pods too."""
+    return [one | _shared(target) for one, target in zip(described, targets, strict=True)]
+
+
+def _shared(target: Target) -> TargetInfo:
+    return TargetInfo(shared_entrances=shared) if (shared := target._shared_entrances()) else TargetInfo()
 
 
 def _published(target: Target) -> TargetInfo:

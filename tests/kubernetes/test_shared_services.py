@@ -14,7 +14,7 @@ from swarmproof.systems.kubernetes.entrances import Entrances
 from tests.judge.checks.test_deploys import START, a_fault, at
 from tests.judge.synthetic import MS, write_run
 from tests.kubernetes.target_manifests import named, service, workload
-from tests.kubernetes.target_runs import checks_of, run, write_plan
+from tests.kubernetes.target_runs import BROWSING, checks_of, run, write_plan
 
 ADDRESS = "192.0.2.1:80"
 HTTP = [{"name": "http", "containerPort": 8000}]
@@ -58,6 +58,24 @@ def test_an_address_is_shared_with_any_other_pods_that_have_the_port() -> None:
     assert (alone.of("web"), alone.shared_by("web"), alone.of("worker")) == ([ADDRESS], {}, [])
 
 
+@pytest.mark.parametrize(
+    ("owner", "part", "phase", "is_shared"),
+    [
+        ("canary-1", "shop", "Running", True),
+        ("web-1", "shop", "Running", False),
+        ("canary-1", "other", "Running", False),
+        ("canary-1", "shop", "Succeeded", False),
+    ],
+)
+def test_a_pod_that_joins_later_shares_the_address_even_after_it_has_left(owner, part, phase, is_shared) -> None:
+    found = entrances_of(in_shop("web"), front(clusterIP="192.0.2.1"))
+    metadata = {"name": "x", "uid": "1", "labels": {"part": part, "pod-template-hash": "1"}}
+    metadata["ownerReferences"] = [{"kind": "ReplicaSet", "name": owner}]
+    for one in (phase, "Succeeded"):
+        found._note_pod({"metadata": metadata, "spec": {}, "status": {"phase": one}})
+    assert bool(found.shared_by("web").get(ADDRESS)) == is_shared
+
+
 @pytest.mark.parametrize(("backends", "shared"), [(["web"], None), (["web", "api"], "")])
 def test_an_ingress_with_several_backends_is_shared(backends: list[str], shared: str | None) -> None:
     rules = [{"http": {"paths": [{"backend": {"service": {"name": name}}} for name in backends]}}]
@@ -99,3 +117,29 @@ def test_the_deploy_of_a_canary_is_unknown(tmp_path: Path) -> None:
     targets = checks_of(tmp_path)["targets"]
     assert (done.returncode, "Deployment/web" in done.stderr) == (2, True)
     assert (targets["evidence"]["reached"], targets["evidence"]["undecided"]) == ([], ["web", "canary"])
+
+
+KUBECTL_AT_START = """
+import subprocess
+from locust import events
+
+events.test_start.add_listener(lambda **_: subprocess.run(["kubectl", *{}], check=True))
+"""
+CHANGES = {
+    "none": ["get", "pods"],
+    "label": ["label", "pods", "-l", "app=other", "part=shop"],
+    "selector": ["set", "selector", "service", "front", "app=other"],
+}
+
+
+@pytest.mark.kubernetes
+@pytest.mark.usefixtures("python_image")
+@pytest.mark.parametrize("change", CHANGES)
+def test_a_service_that_gains_other_pods_during_the_run_is_shared(tmp_path: Path, change: str) -> None:
+    quick = {"terminationGracePeriodSeconds": 1}
+    script = BROWSING + KUBECTL_AT_START.format(CHANGES[change])
+    objects = [in_shop("web", pod=quick), workload("other", pod=quick), front()]
+    write_plan(tmp_path, *objects, host="http://{front:80}", script=script)
+    run(tmp_path)
+    evidence = checks_of(tmp_path)["targets"]["evidence"]
+    assert (evidence["reached"], evidence["undecided"]) == ((["web"], []) if change == "none" else ([], ["web"]))

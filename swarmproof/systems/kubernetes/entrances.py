@@ -18,8 +18,14 @@ from swarmproof.systems.kubernetes.workload import Workload
 #: The rules for a new Service take a moment to reach the nodes.
 REACHABLE_WITHIN_S: Final = 10.0
 _AGAIN_S: Final = 0.25
+#: The pods of so many owners are remembered for each Service. Every rollout adds one.
+_MAX_OWNERS: Final = 1000
 _FLEET: Final = "run the load's workers in the cluster, with [load.kubernetes]"
 _USE_REFERENCE: Final = 'use a Service and its port, such as host = "http://{web:80}", or set `ingress`'
+
+
+def _selector_of(service: Object | None) -> Mapping[str, str]:
+    return (service["spec"].get("selector") or {}) if service else {}
 
 
 class Entrances:
@@ -31,8 +37,12 @@ class Entrances:
         #: As the API has them; None before `read`.
         self._services: dict[str, Object] | None = None
         self._ingresses = definition.ingresses
-        #: All that are running in the namespace, including those of no workload.
-        self._pods: list[Object] = []
+        #: By Service, a pod of each owner that it has selected since `read`, including those of no workload.
+        self._pods: dict[str, dict[str, Object]] = {}
+        #: The Services that were seen with another selector than at first.
+        self._switched: set[str] = set()
+        #: By Service and port. A NodePort remains an entrance when the pods have left that node.
+        self._known_ways: dict[tuple[str, int], dict[Way, None]] = {}
 
     @property
     def url(self) -> str:
@@ -60,9 +70,25 @@ class Entrances:
     def read(self) -> None:
         """Errors: TargetError."""
         self._services = {one["metadata"]["name"]: one for one in self._namespace.list("services")}
-        self._pods = [one for one in self._namespace.list("pods") if Pod(one).is_live]
+        self._pods = {name: {} for name in self._services}
+        for body in self._namespace.list("pods"):
+            self._note_pod(body)
         if self._definition.ingress:
             self._ingresses = {one["metadata"]["name"]: one for one in self._namespace.list("ingresses")}
+
+    def _note_pod(self, body: Object) -> None:
+        """The thread that watches the pods calls it too."""
+        pod, owners = Pod(body), body["metadata"].get("ownerReferences")
+        for name, seen in self._pods.items() if pod.is_live else ():
+            selector = _selector_of(self._definition.services.get(name))
+            if selector and selector.items() <= pod.labels.items() and len(seen) < _MAX_OWNERS:
+                seen[f"{owners[0]['kind']}/{owners[0]['name']}" if owners else pod.name] = body
+
+    def _compare_selectors(self) -> None:
+        """Errors: TargetError."""
+        now = {one["metadata"]["name"]: one for one in self._namespace.list("services")}
+        before = self._services or {}
+        self._switched |= {name for name in before if _selector_of(before[name]) != _selector_of(now.get(name))}
 
     def find(self, deadline: float, check_cancelled: Callable[[], None]) -> Iterator[str]:
         """Wait until each address that the plan uses answers, and yield a line about it. Errors: TargetError."""
@@ -101,8 +127,10 @@ class Entrances:
         reasons: dict[str, list[str]] = {}
         for name, body in (self._services or {}).items():
             for port in (one for one in tcp_ports(body) if workload in definition.behind(name, one)):
-                reasons.setdefault(name, []).append(why := definition.why_shared(workload, name, port, self._pods))
-                routes += [(way, why or None) for way in ways_to(body, port, self._nodes_behind(name))]
+                reasons.setdefault(name, []).append(why := self._why_shared(workload, name, port))
+                ways = self._known_ways.setdefault((name, port), {})
+                ways.update(dict.fromkeys(ways_to(body, port, self._nodes_behind(name))))
+                routes += [(way, why or None) for way in ways]
         chosen = [
             ingress
             for name, ingress in self._ingresses.items()
@@ -115,6 +143,11 @@ class Entrances:
                 is_alone = not why and all(definition.behind(name) == [workload] for name in backends)
                 routes += [(Way("Ingress", host, port), None if is_alone else why) for port in (80, 443)]
         return ((address_of(ip, way.port), why) for way, why in routes for ip in resolved(way.host))
+
+    def _why_shared(self, workload: str, service: str, port: int) -> str:
+        if service in self._switched:
+            return f"the selector of the Service {service} changed during the run"
+        return self._definition.why_shared(workload, service, port, list(self._pods[service].values()))
 
     def why_missed_by(self, host: str | None) -> str:
         """`host`: that of the load, which has no reference. Return "" if it may lead to the namespace."""

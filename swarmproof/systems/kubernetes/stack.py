@@ -196,6 +196,7 @@ class Stack(Target):
             workload.note_change(None if is_gone else body)
 
     def _note_pod(self, body: Object, is_gone: bool) -> None:
+        self.entrances._note_pod(body)
         if workload := next((one for one in self.workloads.values() if one.spec.owns(body)), None):
             workload.note_pod(body, is_gone=is_gone)
         elif self.definition.is_fresh and labels.ROLE not in body["metadata"].get("labels", {}):
@@ -257,6 +258,8 @@ class Stack(Target):
             for watch in self._watches if not problems else ():
                 if watch.resource != "events":
                     watch.confirm(_CONFIRM_WITHIN_S)
+            if not problems:
+                self.entrances._compare_selectors()
         except TargetError as error:
             problems.append(str(error))
         found = [one for workload in workloads for one in workload.incidents.observations(load_start_ns, load_end_ns)]
