@@ -50,6 +50,8 @@ class ResourceFacts:
     unproved_edits: Counter[str] = field(default_factory=Counter)
     #: The paths that remain after the clean-up. Without one, those that outlasted a DELETE of swarmproof or the script.
     left_behind: list[str] = field(default_factory=list)
+    #: The steps on its objects before any were left out. Their requests were all inside a block.
+    all_steps: list[_Step] = field(default_factory=list)
 
 
 def narrow(ledger: "LedgerHistory", events: Sequence[Event]) -> ResourceFacts:
@@ -87,6 +89,7 @@ class _Narrowing:
         for step in sorted(ledger._steps, key=lambda one: one.call_ns):
             if step.key in self._rows:
                 self._steps[step.key].append(step)
+                facts.all_steps.append(step)
             elif step.kind != _SAW:
                 facts.foreign_edits += 1
                 self._note_stranger(step.key, step.request.partition(" ->")[0])
@@ -338,6 +341,9 @@ class _Narrowing:
         sent = [*(writes._values.get(row) for row in rows), *(one.values for one in steps if one.kind == _CHANGE)]
         written = {(name, digest_of(token)) for values in sent for name, token in fields_of(self._kept(key, values))}
         names = {name for name, _ in written}
+        if not reuses_ids:  # a field that the create did not set may show the server's default again
+            ignored = self._facts.proof.get("ignored_by_create", ())
+            names = {name for name, _ in fields_of(self._kept(key, sent[0], ignored))}
         final = [(name, digest_of(token)) for name, token in fields_of(read._values.get(key)) if name in names]
         if not written.issuperset(final):
             return True

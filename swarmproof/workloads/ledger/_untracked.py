@@ -54,7 +54,8 @@ def untracked(
 def _blocks(ledger: LedgerHistory) -> Iterator[tuple[str, str]]:
     """Yield the description and kind of each block."""
     yield from ((text, WRITE) for text in ledger.writes.requests if text)
-    yield from ((step.request, step.kind) for step in ledger._steps if step.kind != _SAW)
+    steps = ledger._resource.all_steps if ledger._resource else ledger._steps
+    yield from ((step.request, step.kind) for step in steps if step.kind != _SAW)
 
 
 def _tracked(kind: str, ledger: LedgerHistory) -> int:

@@ -186,7 +186,7 @@ class Request:
             DAMAGE[self.name][kind] += 1
         if kind in ("lost", "hidden"):
             del self.rows[key]
-        elif kind == "lost_edits":
+        elif kind == "lost_edits" or self.has("rewound"):
             self.rows[key] = OLD[self.place, key]
         elif kind == "came_back":
             self.rows[key] = GONE[self.place].get(key) or self.rows[key] | {"deleted": None}

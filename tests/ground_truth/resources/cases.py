@@ -35,6 +35,8 @@ CASES = {
     "damaged-soft": Case("damage", "invalid"),
     "damaged-forbidden": Case("damage", "invalid"),
     "damaged-chosen": Case("damage", "invalid"),
+    "defaults-rewound": Case("restore_with_default", "invalid"),
+    "defaults-etag": Case("restore_with_default", "invalid"),
     "emptied": Case("lose_all", "invalid"),
     "deleted": Case("delete_all"),
     "deleted-scope": Case("delete_all", options=_WITH_SCOPE),

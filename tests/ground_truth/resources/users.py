@@ -59,6 +59,15 @@ class Script:
         self.harm(self.edit(), ("lost_edits", "came_back", "wrong_contents", "came_back")[self.number])
         self.harm(self.create(), "lost")
 
+    def restore_with_default(self):
+        """The object returns without its only edit of `body`, which was refused or is lost."""
+        self.edit()
+        reply = self.client.post(f"/{self.name}", json={"title": self.text()}).json()
+        path = f"/{self.name}/{reply['id']}"
+        self.client.patch(path, json={"body": self.text()}, headers={"If-Match": '"0"'})
+        self.client.delete(path)
+        self.harm(path, "came_back")
+
     def lose_all(self):
         self.harm(self.create(), "lost")
 
