@@ -11,6 +11,7 @@ from swarmproof.records import _resource_notes as notes
 from swarmproof.records._entry_values import Values, digest_of, fields_of, values_of
 from swarmproof.records.ledgers import _CHANGE, _DELETE, _SAW
 from swarmproof.records.operations import FAIL
+from swarmproof.workloads.ledger._reused_ids import Identities, Identity
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, _Step
 
 if TYPE_CHECKING:
@@ -43,6 +44,8 @@ class ResourceFacts:
     suspects: dict[str, str] = field(default_factory=dict)
     #: The objects that were absent or differed in their last read before what they belong to was deleted.
     misread: list[str] = field(default_factory=list)
+    #: The deleted paths that have an object again, which may be the deleted one or that of another client.
+    unidentified: list[str] = field(default_factory=list)
     foreign_edits: int = 0
     #: The script's acknowledged deletions, if the proof has seen none take effect.
     unproved_deletions: int = 0
@@ -95,6 +98,8 @@ class _Narrowing:
                 self._note_stranger(step.key, step.request.partition(" ->")[0])
         self._fields = set(facts.proof.get("fields", ()))
         self._ignored = set(facts.proof.get("ignored_by_update", ()))
+        self._ignored_by_create = set(facts.proof.get("ignored_by_create", ()))
+        self._identities = Identities(ledger, self._fields - self._ignored_by_create)
         #: The reasons for leaving out objects whose requests are expected to remove them.
         self._removing = {_MOVED}
         #: By path, the fields that are not compared; and the objects whose deletion is not required to hold.
@@ -245,12 +250,12 @@ class _Narrowing:
                 self._release(key, _MOVED)
             elif self._has_overlap(rows, steps):
                 self._leave_fields(key, notes.SHARED)
-            elif steps and self._may_be_another(key, rows, steps, reuses_ids=bool(reuses_ids)):
-                self._undeleted.add(key)
-                self._facts.skipped["the deletion", "another object may have got the id"].add(key)
-        ignored = set(proof.get("ignored_by_create", ()))
+            elif (identity := self._identity(key, rows, steps, reuses_ids=bool(reuses_ids))) is not Identity.SAME:
+                self._leave_fields(key, "another object may have got the id")
+                if identity is Identity.UNCLEAR:
+                    self._facts.unidentified.append(key)
         for row, values in list(writes._values.items()):
-            if kept := self._kept(writes.ids[row] or "", values, ignored):
+            if kept := self._kept(writes.ids[row] or "", values, self._ignored_by_create):
                 writes._values[row] = kept
             else:
                 del writes._values[row]
@@ -269,7 +274,7 @@ class _Narrowing:
         outcomes = {one.outcome for one in steps if one.kind == _DELETE and one.call_ns > created_ns}
         if not outcomes or read is None:
             return bool(outcomes) and ACKNOWLEDGED not in outcomes
-        return read.counts[key] > 0 and not self._may_be_another(key, rows, steps, reuses_ids=True)
+        return read.counts[key] > 0 and self._identity(key, rows, steps, reuses_ids=True) is Identity.SAME
 
     def _kept(self, key: str, values: Values | None, ignored: Iterable[str] = ()) -> Values:
         names = self._fields.difference(self._unread.get(key, ()), ignored)
@@ -332,22 +337,12 @@ class _Narrowing:
                     f"two creates returned {key}; if a create is an upsert, send new names, as from text()"
                 )
 
-    def _may_be_another(self, key: str, rows: Sequence[int], steps: Sequence[_Step], *, reuses_ids: bool) -> bool:
-        """Return whether the final read shows an object at a deleted path that need not be the deleted one."""
+    def _identity(self, key: str, rows: Sequence[int], steps: Sequence[_Step], *, reuses_ids: bool) -> Identity:
+        """Only an object that the final read shows at a deleted path can be another one."""
         read, writes = self._ledger.read, self._writes
         deletions = sum(one.kind == _DELETE and one.outcome == ACKNOWLEDGED for one in steps)
         if read is None or not read.counts[key] or deletions < len(rows):
-            return False
-        sent = [*(writes._values.get(row) for row in rows), *(one.values for one in steps if one.kind == _CHANGE)]
-        written = {(name, digest_of(token)) for values in sent for name, token in fields_of(self._kept(key, values))}
-        names = {name for name, _ in written}
-        if not reuses_ids:  # a field that the create did not set may show the server's default again
-            ignored = self._facts.proof.get("ignored_by_create", ())
-            names = {name for name, _ in fields_of(self._kept(key, sent[0], ignored))}
-        final = [(name, digest_of(token)) for name, token in fields_of(read._values.get(key)) if name in names]
-        if not written.issuperset(final):
-            return True
-        # A create without a response may have sent the same values.
-        unanswered = (row for row, one in enumerate(writes.ids) if one is None and writes.outcomes[row] != REFUSED)
-        digests = ({name: digest_of(token) for name, token in fields_of(writes._values.get(row))} for row in unanswered)
-        return reuses_ids and any(all(one.get(name, digest) == digest for name, digest in final) for one in digests)
+            return Identity.SAME
+        sent = [self._kept(key, writes._values.get(row), self._ignored_by_create) for row in rows]
+        sent += [self._kept(key, one.values) for one in steps if one.kind == _CHANGE]
+        return self._identities.of(self._kept(key, read._values.get(key)), sent, reuses_ids=reuses_ids)

@@ -1,12 +1,14 @@
-"""What one resource leaves out must not excuse the losses of another."""
+"""Which deletions a resource leaves out, and that this excuses no loss of another resource."""
 
 import pytest
 
+from swarmproof.judge.checker import Asked
 from swarmproof.records import _resource_notes as notes
 from swarmproof.workloads.ledger._resource_history import narrow
 from swarmproof.workloads.ledger._untracked import untracked
+from swarmproof.workloads.ledger.checker import check_ledgers
 from swarmproof.workloads.ledger.history import ledgers_in
-from tests.ground_truth.values.test_model import Story
+from tests.ground_truth.values.test_model import KINDS, Story
 
 
 def edited_and_deleted(collection):
@@ -25,3 +27,36 @@ def test_the_requests_of_an_object_that_is_left_out_were_still_inside_a_block(ki
     names = [(f"{method} /notes/*", 1 + outside), (f"{method} /old/notes/*", 1)]
     assert other._resource.released == {"/old/notes/1"}
     assert untracked(kind, names, checked, [checked, other])[0] == outside
+
+
+FIRST, OTHER = "sp0000000001", "sp0000000002"
+
+
+@pytest.mark.parametrize(
+    ("sent", "unanswered", "shown", "reuses_ids", "expected"),
+    [
+        (FIRST, None, FIRST, True, "came back"),
+        (FIRST, OTHER, FIRST, True, "came back"),
+        (FIRST, None, "garbage", False, "came back"),
+        ("constant", "constant", "constant", False, "came back"),
+        (FIRST, OTHER, OTHER, True, "left out"),
+        (FIRST, OTHER, OTHER, False, "left out"),
+        (FIRST, None, OTHER, True, "unclear"),
+        (FIRST, OTHER, "garbage", True, "unclear"),
+        (FIRST, FIRST, FIRST, True, "unclear"),
+        ("constant", None, "constant", True, "unclear"),
+    ],
+)
+def test_the_object_at_a_deleted_path_is_identified_by_its_values(sent, unanswered, shown, reuses_ids, expected):
+    story = Story().write("x", {"a": sent}, id="/notes/1").change("/notes/1", {"b": "edit"}).delete("/notes/1")
+    if unanswered:
+        story.write("y", {"a": unanswered}, "info")
+    story.check({"/notes/1": {"a": shown, "b": "default"}})
+    ledger = ledgers_in(story.events)["orders"]
+    proof = {"note": notes.PROOF, "fields": ["a", "b"], "operations": ["delete"], "reuses_ids": reuses_ids}
+    facts = narrow(ledger, Story().add("note", proof).events[-1:])
+    evidence = next(iter(check_ledgers({"orders": ledger}, Asked(start_ns=0, _fault_windows=[])))).evidence
+    assert {kind: evidence[kind] for kind in KINDS if evidence[kind]} == (
+        {"came_back": 1} if expected == "came back" else {}
+    )
+    assert facts.unidentified == (["/notes/1"] if expected == "unclear" else [])
