@@ -15,8 +15,8 @@ _MAX_SAMPLES: Final = 100_000
 #: The lines of a longer secret are still known one by one.
 _MAX_WORDS: Final = 200
 
-_GAP: Final = re.compile(r"((?:\s|(?<!\\)\\++[nrt])++)")
-_ANY_GAP: Final = re.compile(r"(?:\s|\\++[nrt\n])*+")
+_GAP: Final = re.compile(r"((?>\s|(?<!\\)\\++[nrt])++)")
+_ANY_GAP: Final = re.compile(r"(?>\s|\\++[nrt\n])*+")
 _BREAK: Final = re.compile(r"[\r\n]|\\[nr]")
 #: The end of a log line, and the line after it with its prefix.
 _NEXT_LINE: Final = re.compile(r"[^\n]{0,300}+\n([^\n]{0,400}+)")

@@ -64,22 +64,22 @@ _ASSIGNMENT: Final = re.compile(rf"""(?:{_TYPE}|\\?["'])?\]?[ \t]*+(=>|[:?]=|=(?
 _FIRST_ARGUMENT: Final = ("('", '("', "(b'", '(b"')
 _ARGUMENT: Final = re.compile(r"""["'], ?(?=b?["'])""")
 _SPACE: Final = re.compile(r"[ \t]++(?=\S)")
-_ANCHOR: Final = re.compile(r"(?:(?:&[\w-]++|!!\w++)[ \t]++(?=[^\s#]))*+")
+_ANCHOR: Final = re.compile(r"(?>(?:&[\w-]++|!!\w++)[ \t]++(?=[^\s#]))*+")
 _QUOTED: Final = re.compile(
-    r'''[$b]?(?:"""(.*?)"""|\'\'\'(.*?)\'\'\'|"((?:[^"\\]|\\.)*+)"|'((?:'\\''|'"'"'|''|\\'(?=\w)|[^'])*+)'|\\"(.*?)\\")''',
+    r'''[$b]?(?:"""(.*?)"""|\'\'\'(.*?)\'\'\'|"((?>[^"\\]|\\.)*+)"|'((?>'\\''|'"'"'|''|\\'(?=\w)|[^'])*+)'|\\"(.*?)\\")''',
     re.DOTALL,
 )
-_LINE: Final = re.compile(r"(?:[^\r\n\\]++|\\(?:\r?\n)?)*+")
+_LINE: Final = re.compile(r"(?>[^\r\n\\]++|\\(?:\r?\n)?)*+")
 # In a log, a configuration may be within a string.
-_ESCAPED_LINE: Final = re.compile(r"""(?:[^\r\n\\"']++|\\(?![nr])|["'](?![,}\])]|$))*+""", re.MULTILINE)
-_FLOW_VALUE: Final = re.compile(r"(?:[^\r\n,{}\]\\]++|\{[^{}\n]*+\}|\\(?![nr]))*+")
+_ESCAPED_LINE: Final = re.compile(r"""(?>[^\r\n\\"']++|\\(?![nr])|["'](?![,}\])]|$))*+""", re.MULTILINE)
+_FLOW_VALUE: Final = re.compile(r"(?>[^\r\n,{}\]\\]++|\{[^{}\n]*+\}|\\(?![nr]))*+")
 _REST_OF_WORD: Final = re.compile(r"[\w+/=.-]*+")
 _VALUE_END: Final = re.compile(r"[ \t](?:[#;]|//|&&|\w+=)|;(?:\s|$)")
 _BLOCK_START: Final = re.compile(r"(?:([|>][+\d-]{0,2})[ \t]*+)?(?:#[^\n]*+)?\r?\n")
 _BLOCK_LINE: Final = re.compile(r"([^\r\n]*+)\r?\n?")
 _MEMBER: Final = re.compile(r"""(?:- +)?(["']?[\w.-]++["']?:(?:\s++|$))?""")
 _COLLECTION: Final = re.compile(r"\[[^\[\]]*+\]|\{[^{}]*+\}")
-_ITEM: Final = re.compile(r"""(?:"((?:[^"\\\n]|\\.)*+)"|'([^'\n]*+)'|([^\s,:=\[\]{}"']++))(\s*+[:=])?""")
+_ITEM: Final = re.compile(r"""(?:"((?>[^"\\\n]|\\.)*+)"|'([^'\n]*+)'|([^\s,:=\[\]{}"']++))(\s*+[:=])?""")
 
 _TAG_START: Final = re.compile(r"<(?:\w+:)?\Z")
 _CONTENT: Final = r"\s*+(?:<value>\s*+)?(?:<!\[CDATA\[(.*?)\]\]>\s*+|([^<]*+))</"

@@ -51,8 +51,8 @@ _CURSOR: Final = re.compile(
 )
 # Where a key is kept. A token in base64 may also begin with a slash, but it has capitals.
 _PATH: Final = re.compile(
-    r"(?:\{\w+\}|~|\.\.?|/[a-z0-9_.-]++)(?:/[a-z0-9_.-]++)++"
-    r"|(?:[\w.{}~$-]*+/)*+[\w{}-]++\.(?:pem|key|crt|der|p8|p12|pfx|jks|pub|gpg|keytab|json|txt|conf|ya?ml)"
+    r"(?:\{\w+\}|~|\.\.?|/[a-z0-9_.-]++)(?>/[a-z0-9_.-]++)++"
+    r"|(?>[\w.{}~$-]*+/)*+[\w{}-]++\.(?:pem|key|crt|der|p8|p12|pfx|jks|pub|gpg|keytab|json|txt|conf|ya?ml)"
 )
 _OPAQUE: Final = re.compile(r"\w[\w+=-]{9,}", re.ASCII)
 _MIXED: Final = re.compile(r"[A-Z]{2}[_-]?[a-z\d]|[a-z\d][A-Z]|(?=[a-z]{0,11}\d)(?=\d{0,11}[a-z])[a-z\d]{12}")

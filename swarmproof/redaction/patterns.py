@@ -14,9 +14,9 @@ Span = tuple[int, int]
 #: Joins the words of a command line into one text. Regular expressions treat it as white space.
 SEPARATOR: Final = "\x1f"
 
-_URL: Final = re.compile(r"""://((?:(?!://|["'][,:]["'\[{]|["'][\]})]+[,\s])\S)*+)""")
+_URL: Final = re.compile(r"""://((?>(?!://|["'][,:]["'\[{]|["'][\]})]+[,\s])\S)*+)""")
 _PATH: Final = re.compile(r"[/?#]")
-_HOSTS: Final = re.compile(r"(?:(?:\[[^\]]*+\]|[^:,\[]++)(?::(?:\d++|\{[\w.]++\}))?(?:,|$))*+")
+_HOSTS: Final = re.compile(r"(?>(?:\[[^\]]*+\]|[^:,\[]++)(?::(?:\d++|\{[\w.]++\}))?(?:,|$))*+")
 _QUERY: Final = re.compile(r"\?[\w.-]+=")
 _WEB: Final = ("http", "https", "ws", "wss")
 #: With these schemes, a login without a password is a token.
@@ -28,33 +28,33 @@ _HOOK: Final = re.compile(r"hook|/bot\d++:", re.IGNORECASE)
 _ASSIGNED: Final = re.compile(
     r"""(?<![\w.\[\]/-])([\w.\[\]-]++)(?:=(?!=)|(?:\\?["'])?[ \t]*+=[ \t]*+(?=\\?["'\d])|\\?["']: ?b?(?=\\?["']))"""
 )
-_OPTION: Final = re.compile(r"""(?<![^\s"'`\[(])(--?[A-Za-z][\w.-]*+)(?:["'],\s*+(?=["'])|(?:[ \t]|\\\n)++(?!-))""")
-_QUOTED: Final = r'''"""(.{0,9999}?)"""|\'\'\'(.{0,9999}?)\'\'\'|"((?:[^"\\\n]|\\.)*+)"|'([^'\n]*+)'|\\"([^"\n]*)\\"'''
+_OPTION: Final = re.compile(r"""(?<![^\s"'`\[(])(--?[A-Za-z][\w.-]*+)(?:["'],\s*+(?=["'])|(?>[ \t]|\\\n)++(?!-))""")
+_QUOTED: Final = r'''"""(.{0,9999}?)"""|\'\'\'(.{0,9999}?)\'\'\'|"((?>[^"\\\n]|\\.)*+)"|'([^'\n]*+)'|\\"([^"\n]*)\\"'''
 _VALUE: Final = re.compile(
-    rf"""(?<=\x1f)([^\x1f]+)|(?!["'][,:\]}})\s])(?:{_QUOTED})|["']?+((?:[^\s"'`\\]|'(?=\w)|\\\\|\\(?![nr"']))++)""",
+    rf"""(?<=\x1f)([^\x1f]+)|(?!["'][,:\]}})\s])(?:{_QUOTED})|["']?+((?>[^\s"'`\\]|'(?=\w)|\\\\|\\(?![nr"']))++)""",
     re.DOTALL,
 )
-_PARAMETER: Final = re.compile(r"""((?:\{[\w.]++\}|[^\s&"'`<>}\\]|'(?=\w))++)""")
+_PARAMETER: Final = re.compile(r"""((?>\{[\w.]++\}|[^\s&"'`<>}\\]|'(?=\w))++)""")
 # What follows an option in a sentence about it.
 _PROSE: Final = re.compile(r"is|or|and|to|for|in|has|must|needs|takes|with|was|does|cannot|requires|[|&;<>]+")
 # A lower-case name before a colon is more often that of a request: "POST refresh-token: HTTP 500".
 _HEADER_NAME: Final = r"((?i:(?:proxy-)?authorization|(?:set-)?cookie|x-[\w-]++|api-?key)|[A-Z]\w*+-[A-Z][\w-]*+)"
-_SCHEME: Final = re.compile(r"(?i:(?:bearer|basic|token) +)?+")
+_SCHEME: Final = re.compile(r"(?>(?i:bearer|basic|token) +)?+")
 _HEADER: Final = re.compile(rf"(?:(?<![\w/.-])|(?<=\\n)){_HEADER_NAME}:[ \t]*+{_SCHEME.pattern}(?!\*\*\*)")
 # Headers as data: `"Cookie": ["a", "b"]` in Go, `(b'cookie', b'a')` in ASGI.
 _HEADER_IN_DATA: Final = re.compile(rf"""["']{_HEADER_NAME}\\?["'](?:\s*+(?::|=>)\s*+(\[)|(?=,))""")
 _NEXT_TEXT: Final = re.compile(rf",?\s*+b?(?:{_QUOTED})")
 _PAIR_END: Final = re.compile(r"\s*+[)\]]")
-_WORDS: Final = re.compile(r"(?:[A-Z]?[a-z]++|[A-Z]++)(?:[ _-](?:[A-Z]?[a-z]++|[A-Z]++))*+")
-_HEADER_VALUE: Final = re.compile(r"""((?:[^\r\n"'`\\|]|'(?=\w)|(?<==)"[\w.+/=%-][\w.+/=%@ \\-]*+")++)""")
+_WORDS: Final = re.compile(r"(?:[A-Z]?[a-z]++|[A-Z]++)(?>[ _-](?:[A-Z]?[a-z]++|[A-Z]++))*+")
+_HEADER_VALUE: Final = re.compile(r"""((?>[^\r\n"'`\\|]|'(?=\w)|(?<==)"[\w.+/=%-][\w.+/=%@ \\-]*+")++)""")
 _TOKEN: Final = re.compile(
     r"Bearer (?![a-z]{1,14}(?![\w-]))([\w.~+/=-]{6,})|(?<![\w-])(eyJ[\w-]{8,}+\.[\w-]{4,}+\.[\w-]*+)"
     r"|PRIVATE KEY-----\s*+([A-Za-z0-9+/=\s\\]{16,}+)(?=-----END)|:([^\s:]+)@tcp\("
     r"|\b(?:PASSWORD|IDENTIFIED BY) '([^'$\"{\n]++)'|\b(?:set|SET) (?:requirepass|masterauth) ([^\s\"'`${]++)"
     r"|\bauth-pass [\w.-]++ ([^\s\"'`${]++)"
     # How Python prints cookies and their jars.
-    r"|<Cookie [^\s=<]++=((?:(?! for ).)++)|<(?:SimpleCookie|BaseCookie|Morsel): ([^>\n]++)"
-    r"""|\bCookie\(version=\w++, name=[^\s,]{1,200}+, value=\\?["']((?:(?!\\?["'], port=).)++)"""
+    r"|<Cookie [^\s=<]++=((?>(?! for ).)++)|<(?:SimpleCookie|BaseCookie|Morsel): ([^>\n]++)"
+    r"""|\bCookie\(version=\w++, name=[^\s,]{1,200}+, value=\\?["']((?>(?!\\?["'], port=).)++)"""
 )
 _TOKEN_MARKS: Final = re.compile(
     r"Bearer |eyJ|PRIVATE KEY|@tcp\(|PASSWORD '|IDENTIFIED BY|requirepass|masterauth|auth-pass|Cookie[ (:]|<Morsel"
@@ -66,7 +66,7 @@ _KEY_PART: Final = re.compile(
 #: A private key of 8192 bits, with a log's prefix on each line.
 _MAX_KEY_CHARS: Final = 32 * 1024
 # A URL within the query of another.
-_ENCODED: Final = re.compile(r"%(?:3F|26)([\w.-]++)%3D((?:(?!%26)[\w.~%+-])++)", re.IGNORECASE)
+_ENCODED: Final = re.compile(r"%(?:3F|26)([\w.-]++)%3D((?>(?!%26)[\w.~%+-])++)", re.IGNORECASE)
 _SHORT_OPTION: Final = re.compile(
     r"\b(?:(?:redis|valkey)-cli\b[^\n;|&]{0,300}?\s-a\s+|(?:mysql|mariadb)[a-z-]{0,9}(?=\s)[^\n;|&]{0,300}?\s-p(?!\s)"
     r"|sshpass\s+-p\s*|(?:mongosh|rabbitmqadmin|docker\slogin)\b[^\n;|&]{0,300}?\s-p\s+"
@@ -77,16 +77,16 @@ _LOGIN_OPTION: Final = re.compile(r"""--(?:(?:proxy-)?user(?:name)?|login)(?:=|[
 _GROUP: Final = re.compile(r"\d+|[a-z_-]+|\$\(.*|\$\{?\w+\}?|//.*")
 _REST_OF_ARGUMENT: Final = re.compile(r"([^\x1f]++)")
 _ORACLE_LOGIN: Final = re.compile(
-    r"""(?:jdbc:oracle:\w++:|\b(?:sqlplus|expdp|impdp|rman)\s++(?:-\w++\s++){0,5}+)[\w$#]++/"""
+    r"""(?:jdbc:oracle:\w++:|\b(?:sqlplus|expdp|impdp|rman)\s++(?>-\w++\s++){0,5}+)[\w$#]++/"""
     r"""(?:\\?"([^"\n]{1,200}?)\\?"|([^\s"]{1,200}))@"""
 )
 # A user of Redis and its rules, of which `>X` adds a password.
 _ACL: Final = re.compile(
     r"""\b(?i:(set)?user)[ \t\x1f]++\S{1,100}+"""
-    r"""((?:[ \t\x1f]++["']?(?:(?:on|off|nopass|(?:reset|all|no)[a-z]*+|[a-z]++-payload)\b["']?|[~&+%<>#(-]\S++))++)"""
+    r"""((?>[ \t\x1f]++["']?(?:(?:on|off|nopass|(?:reset|all|no)[a-z]*+|[a-z]++-payload)\b["']?|[~&+%<>#(-]\S++))++)"""
 )
 _ACL_STATE: Final = re.compile(r"""\s["']?(?:on|off)\b""")
-_ACL_PASSWORD: Final = re.compile(r"""\s["']?>(?!/dev/|[&>])((?:[^\s"'\\]|\\(?![nr"']))++)""")
+_ACL_PASSWORD: Final = re.compile(r"""\s["']?>(?!/dev/|[&>])((?>[^\s"'\\]|\\(?![nr"']))++)""")
 
 
 def find_secrets(text: str) -> Iterator[Span]:

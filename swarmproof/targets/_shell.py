@@ -20,18 +20,18 @@ _IN_SINGLE_QUOTES: Final = f"'{_QUOTED}'"
 
 _COMMENT: Final = re.compile(r"#[^\n]*")
 _SINGLE_QUOTED: Final = re.compile(r"'[^']*'")
-_BACKTICKS: Final = re.compile(r"`((?:[^`\\]|\\.)*+)`", re.DOTALL)
+_BACKTICKS: Final = re.compile(r"`((?>[^`\\]|\\.)*+)`", re.DOTALL)
 _PATTERN_OPERATOR: Final = re.compile(r"\$\{(?:\w+|[@*])[#%/]")
 #: A command follows each of the first group.
 _KEYWORD: Final = re.compile(
     r"(?:(if|then|elif|else|while|until|do|!|\{)|case(?=[ \t]++[^)|])|esac)(?![^ \t\n;&|()<>])"
 )
 _HERE: Final = re.compile(
-    r"""<<(-?)[ \t]*((?:[^\s;&|()<>'"\\`\0]|\\[^\n\0]|'[^'\n\0]*'|"[^"\\\n\0]*")++)(?![^\s;&|()<>])"""
+    r"""<<(-?)[ \t]*((?>[^\s;&|()<>'"\\`\0]|\\[^\n\0]|'[^'\n\0]*'|"[^"\\\n\0]*")++)(?![^\s;&|()<>])"""
 )
 _LOCAL_SHELL: Final = re.compile(r"(?:/[\w/]*/)?(?:ba|da|k|z)?sh(?:[ \t]+-\w+)*[ \t]*")
 _LINE: Final = re.compile(r"[^\n]*\n?")
-_CONTINUED_LINE: Final = re.compile(r"(?:[^\n\\]|\\.?)*+\n?", re.DOTALL)
+_CONTINUED_LINE: Final = re.compile(r"(?>[^\n\\]|\\.?)*+\n?", re.DOTALL)
 
 
 def expand_for_shell(command: str, targets: Mapping[str, Referable]) -> str:

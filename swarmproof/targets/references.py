@@ -19,7 +19,7 @@ _BRACES: Final = re.compile(
     | (?<![${])\{(?P<inner>[\w.-]+:[1-9]\d{0,8})\}
     | (?<!\$)\{(?!(?:self|args|env)\.)(?P<list>[\w.-]+\.nodes):
       (?=[^}]{0,1000}\{[\w.-]+\})  # without a placeholder it is a format specification
-      (?P<pattern>(?: [^{}] | \{(?: [^{}] | \{[^{}]*+\} )*+\} )*+)\}""",
+      (?P<pattern>(?> [^{}] | \{(?> [^{}] | \{[^{}]*+\} )*+\} )*+)\}""",
     re.ASCII | re.VERBOSE,
 )
 _PATTERN_START: Final = re.compile(r"(?<!\$)\{([\w.-]+)\.nodes:", re.ASCII)

@@ -16,7 +16,7 @@ from swarmproof.records.values import MAX_DEPTH, TOO_DEEP, canonical, integer, r
 _TOKEN: Final = re.compile(
     r"""(?: [\s,] | ;[^\n]*                     # between tokens, and comments
     | (?P<open> \#?\{ | \[ | \( ) | (?P<close> [\]})] )
-    | "(?P<text> [^"\\]*+ (?: \\. [^"\\]*+ )*+ )"
+    | "(?P<text> [^"\\]*+ (?> \\. [^"\\]*+ )*+ )"
     | \\(?P<character> \w+ | . )
     | (?P<skip> \#_ )
     | \# [A-Za-z] [^\s,\[\]{}()";]*             # a tag: what follows it counts

@@ -74,7 +74,7 @@ POLYSI: Final = Format("text of PolySI", lambda file: polysi.events(_lines(file)
 
 _JSON: Final = re.compile(r'[\s\[]*(\{\s*("|\}|$)|$)')
 #: Before the first map there may be brackets, comments and a tag.
-_EDN: Final = re.compile(r"(?:\s|;[^\n]*\n|[\[(]|#[A-Za-z][\w./-]*)*+\{")
+_EDN: Final = re.compile(r"(?>\s|;[^\n]*\n|[\[(]|#[A-Za-z][\w./-]*)*+\{")
 
 
 def format_of(path: Path) -> Format | None:

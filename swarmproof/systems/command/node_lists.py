@@ -9,7 +9,7 @@ OTHERS: Final = "others"
 _DEFAULT_PATTERN: Final = "{host}:{port}"
 _LIST: Final = re.compile(
     r"""\{\{(?:nodes|others)\}\} | (?<!\$)\{(?P<list>nodes|others)
-    (?: :(?=[^}]{0,1000}\{[\w.-]+\}) (?P<pattern>(?: [^{}] | \{(?: [^{}] | \{[^{}]*+\} )*+\} )*+) )?\}""",
+    (?: :(?=[^}]{0,1000}\{[\w.-]+\}) (?P<pattern>(?> [^{}] | \{(?> [^{}] | \{[^{}]*+\} )*+\} )*+) )?\}""",
     re.VERBOSE,
 )
 _PATTERN_START: Final = re.compile(r"(?<!\$)\{(?:nodes|others):(?!\s)")  # with a space it is YAML or JavaScript

@@ -35,7 +35,7 @@ _MAX_ROUTES: Final = 6
 _MAX_SEGMENTS: Final = 6
 _MAX_METHOD_CHARS: Final = 16
 #: Any other segment may be an id or a secret.
-_PLAIN_SEGMENT: Final = re.compile(r"(?=.{0,24}$)(?:[A-Z]?[a-z]{2,}|[_.-])*+|v\d{1,2}")
+_PLAIN_SEGMENT: Final = re.compile(r"(?=.{0,24}$)(?>[A-Z]?[a-z]{2,}|[_.-])*+|v\d{1,2}")
 _SAFE_METHODS: Final = ("GET", "HEAD", "OPTIONS")
 _NAME: Final = re.compile(r"\s*((?:up|down|both):)?([\w-]*)", re.IGNORECASE)
 
