@@ -69,12 +69,15 @@ class Entrances:
 
     def read(self) -> None:
         """Errors: TargetError."""
-        self._services = {one["metadata"]["name"]: one for one in self._namespace.list("services")}
+        self._services = self._by_name("services")
         self._pods = {name: {} for name in self._services}
         for body in self._namespace.list("pods"):
             self._note_pod(body)
         if self._definition.ingress:
-            self._ingresses = {one["metadata"]["name"]: one for one in self._namespace.list("ingresses")}
+            self._ingresses = self._by_name("ingresses")
+
+    def _by_name(self, resource: str) -> dict[str, Object]:
+        return {one["metadata"]["name"]: one for one in self._namespace.list(resource)}
 
     def _note_pod(self, body: Object) -> None:
         """The thread that watches the pods calls it too."""
@@ -86,7 +89,7 @@ class Entrances:
 
     def _compare_selectors(self) -> None:
         """Errors: TargetError."""
-        now = {one["metadata"]["name"]: one for one in self._namespace.list("services")}
+        now = self._by_name("services")
         before = self._services or {}
         self._switched |= {name for name in before if _selector_of(before[name]) != _selector_of(now.get(name))}
 
