@@ -129,7 +129,7 @@ def _qualified(name: str, ledger: LedgerHistory, facts: ResourceFacts, covered: 
         why = f"{count} lost or changed, perhaps by the script: {reason}; check those with a Ledger"
     elif check.verdict == VALID and facts.unidentified:
         count, path = plural(len(facts.unidentified), "deleted object"), redact(facts.unidentified[0])
-        why = f"{count} may have come back: {path} exists with other values, but the server reuses ids"
+        why = f"{count} may have come back: {path} exists again, but another object may have got its id"
     elif check.verdict == VALID and facts.misread:
         count = plural(len(facts.misread), "object")
         why = f"{count} may be lost: {redact(facts.misread[0])} was absent or differed before its parent was deleted"

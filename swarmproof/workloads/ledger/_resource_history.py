@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, Any, Final
 
 from swarmproof.judge.foreign.events import LARGEST, Event
 from swarmproof.records import _resource_notes as notes
-from swarmproof.records._entry_values import Values, digest_of, fields_of, values_of
+from swarmproof.records._entry_values import Values, fields_of, values_of
 from swarmproof.records.ledgers import _CHANGE, _DELETE, _SAW
 from swarmproof.records.operations import FAIL
-from swarmproof.workloads.ledger._reused_ids import Identities, Identity
+from swarmproof.workloads.ledger._reused_ids import Identities, Identity, _digests
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, _Step
 
 if TYPE_CHECKING:
@@ -171,9 +171,8 @@ class _Narrowing:
         if any(one.kind == _DELETE for one in done):
             return not exists
         sent = (self._writes._values.get(rows[0]), *(one.values for one in done))
-        last = {name: digest_of(token) for values in sent for name, token in fields_of(self._kept(key, values))}
-        final = {name: digest_of(token) for name, token in fields_of(shown)}
-        return exists and last.items() <= final.items()
+        last = {name: digest for values in sent for name, digest in _digests(self._kept(key, values)).items()}
+        return exists and last.items() <= _digests(shown).items()
 
     def _was_misread(self, key: str, until_ns: int) -> bool:
         """Return whether the last read before this time contradicts edits that had all been acknowledged by then."""
@@ -251,9 +250,7 @@ class _Narrowing:
             elif self._has_overlap(rows, steps):
                 self._leave_fields(key, notes.SHARED)
             elif (identity := self._identity(key, rows, steps, reuses_ids=bool(reuses_ids))) is not Identity.SAME:
-                self._leave_fields(key, "another object may have got the id")
-                if identity is Identity.UNCLEAR:
-                    self._facts.unidentified.append(key)
+                self._leave_successor(key, identity)
         for row, values in list(writes._values.items()):
             if kept := self._kept(writes.ids[row] or "", values, self._ignored_by_create):
                 writes._values[row] = kept
@@ -267,6 +264,13 @@ class _Narrowing:
         if ledger.read:  # Locust's statistics may show the requests of a native client, if nothing else explains them
             names = () if self._facts.foreign_edits or self._facts.skipped else ledger.read.how.edit_requests
             ledger.read.how = ledger.read.how._replace(edit_requests=[one for one in names if "/" in one[0]])
+
+    def _leave_successor(self, key: str, identity: Identity) -> None:
+        assert self._ledger.read is not None
+        shown = self._kept(key, self._ledger.read._values.get(key))
+        if identity is Identity.UNCLEAR or not (key in self._undeleted or self._identities.claim_create(shown)):
+            self._facts.unidentified.append(key)
+        self._leave_fields(key, "another object may have got the id")
 
     def _is_left_behind(self, key: str, rows: Sequence[int], steps: Sequence[_Step]) -> bool:
         """Only the deletions since the latest create concern the object that has the id now."""

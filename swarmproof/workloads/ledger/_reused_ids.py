@@ -1,7 +1,7 @@
 """Whether the object that a final read shows at a deleted path is the deleted one, or another that got its id."""
 
 from collections import Counter
-from collections.abc import Iterable, Set
+from collections.abc import Iterable, Iterator, Set
 from enum import Enum, auto
 from functools import cached_property
 from typing import TYPE_CHECKING
@@ -32,6 +32,7 @@ class Identities:
 
     def __init__(self, ledger: "LedgerHistory", stored: Set[str]) -> None:
         self._ledger, self._stored = ledger, stored
+        self._claimed: set[int] = set()
 
     def of(self, shown: Values, sent: Iterable[Values], *, reuses_ids: bool) -> Identity:
         """`sent`: the values of all creates and edits at this path, including those that were refused."""
@@ -41,11 +42,23 @@ class Identities:
             return Identity.SAME
         names = {name for name, _ in written}
         is_unchanged = all(pair in written for pair in final.items() if pair[0] in names)
-        for create in self._unacknowledged:
-            compared = {(name, create[name]) for name in create.keys() & final.keys() & self._stored}
-            if compared <= final.items() and (not compared <= written or (reuses_ids and is_unchanged)):
-                return Identity.SUCCESSOR
+        if any(not compared <= written or (reuses_ids and is_unchanged) for _, compared in self._creates_of(final)):
+            return Identity.SUCCESSOR
         return Identity.SAME if is_unchanged or not reuses_ids else Identity.UNCLEAR
+
+    def claim_create(self, shown: Values) -> bool:
+        """Assign an unacknowledged create to a successor. Return False if other objects have taken all that fit."""
+        free = {at: len(compared) for at, compared in self._creates_of(_digests(shown)) if at not in self._claimed}
+        if free:
+            self._claimed.add(max(free, key=free.__getitem__))
+        return bool(free)
+
+    def _creates_of(self, final: dict[str, str]) -> Iterator[tuple[int, set[tuple[str, str]]]]:
+        """Yield the index of each unacknowledged create that fits these values, and the fields that were compared."""
+        for at, create in enumerate(self._unacknowledged):
+            compared = {(name, create[name]) for name in create.keys() & final.keys() & self._stored}
+            if compared <= final.items():
+                yield at, compared
 
     def _is_unique(self, token: str) -> bool:
         """Return whether the value is from `text()`, and was sent to only one path."""

@@ -60,3 +60,16 @@ def test_the_object_at_a_deleted_path_is_identified_by_its_values(sent, unanswer
         {"came_back": 1} if expected == "came back" else {}
     )
     assert facts.unidentified == (["/notes/1"] if expected == "unclear" else [])
+
+
+@pytest.mark.parametrize(("unanswered", "unexplained"), [(1, 2), (2, 1), (3, 0), (4, 0)])
+def test_an_unacknowledged_create_explains_one_object_only(unanswered, unexplained):
+    story, paths, values = Story(), ["/notes/1", "/notes/2", "/notes/3"], {"a": "constant"}
+    for path in paths:
+        story.write(path, values, id=path).delete(path)
+    for number in range(unanswered):
+        story.write(f"y{number}", values, "info")
+    story.check(dict.fromkeys(paths, values))
+    ledger = ledgers_in(story.events)["orders"]
+    proof = {"note": notes.PROOF, "fields": ["a"], "operations": ["delete"], "reuses_ids": True}
+    assert len(narrow(ledger, Story().add("note", proof).events[-1:]).unidentified) == unexplained
