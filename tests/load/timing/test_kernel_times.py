@@ -134,8 +134,8 @@ def longest_ms(kind: Kind, think_s: float, receive_times: str, tls: ssl.SSLConte
         options = {"engine": True, "receive_times": receive_times, "timeout": DEADLINE_S, **kind.options}
         host = f"{kind.scheme}://127.0.0.1:{port}" if tls is None else f"wss://localhost:{port}"
         with in_process(user_class, host, **options) as (user, heard):
+            user.engine_connection.connect()  # first, so that the handshake is in no response time
             user.engine_connection.begin()
-            user.engine_connection.connect()
             await_(lambda: user.engine_connection.in_flight)
             told.set()
             time.sleep(BUSY_S)
@@ -388,12 +388,15 @@ def test_nor_in_the_engine(kind: Kind) -> None:
     """What came before is acknowledged twice, or the clock was set a little: no time is negative."""
     user_class = type(kind.user_class.__name__, (kind.user_class,), {"abstract": True, "wait_time": constant(60)})
     with slow_server(kind.peer()) as (port, told):
-        told.set()
         options = {"engine": True, "timeout": DEADLINE_S, **kind.options}
         with in_process(user_class, f"{kind.scheme}://127.0.0.1:{port}", **options) as (user, _):
-            user.engine_connection.begin()
             user.engine_connection.connect()
+            began_ns = monotonic_ns()
+            user.engine_connection.begin()
+            await_(lambda: user.engine_connection.in_flight)
+            sending_ms = (monotonic_ns() - began_ns) / 1e6
             user.engine_connection._now = lambda: user.engine_connection._timed.came_ns - S
+            told.set()
             entries = user.environment.stats.entries
             answered: list[Any] = []
 
@@ -404,7 +407,7 @@ def test_nor_in_the_engine(kind: Kind) -> None:
 
             await_(is_counted)
             user.engine_connection.cancel_all()
-            assert 0 <= answered[0].min_response_time < ANSWER_AFTER_S * 1e3
+            assert 0 <= answered[0].min_response_time < sending_ms + ANSWER_AFTER_S * 1e3 / 2
 
 
 def test_there_are_stamps_at_once_for_every_new_connection() -> None:

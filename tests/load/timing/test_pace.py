@@ -169,11 +169,16 @@ def waiting(seconds: float) -> None:
 @pytest.mark.parametrize("pause", [sleeping, waiting])
 @pytest.mark.parametrize("pause_ms", [10, 40, 100])
 def test_a_pause_between_two_requests_is_in_no_response_time(pause: Any, pause_ms: int) -> None:
+    """Waking late does count, so the response time is compared with the time that really passed."""
+    uncounted_ms = []
     with asking() as (client, taken_ms):
+        client.echo(b"x")
         for _ in range(9):
-            client.echo(b"x")
+            began_ns = monotonic_ns()
             pause(pause_ms / 1000)
-    assert median(taken_ms["echo"][1:]) < pause_ms / 2
+            client.echo(b"x")
+            uncounted_ms.append((monotonic_ns() - began_ns) / MS - taken_ms["echo"][-1])
+    assert median(uncounted_ms) > pause_ms / 2
 
 
 @pytest.mark.parametrize("pause", [sleeping, waiting])
