@@ -149,16 +149,20 @@ def test_some_times_may_come_close_together(monkeypatch: pytest.MonkeyPatch) -> 
     monkeypatch.setattr(due_timer, "AWAKE_NS", 20 * MS)
     monkeypatch.setattr(due_timer, "SHARE", 100_000)  # what is paid for stays paid for
     monkeypatch.setattr(due_timer, "AT_ONCE", 2)
-    alarm = Alarm()
+    # With this share, the allowance takes 4,000 s to build up. The real clock of a machine that just started is lower.
+    now_ns = 10_000_000 * MS
+    monkeypatch.setattr(due_timer, "monotonic_ns", lambda: now_ns)
+    timer = DueTimer(lambda: None)
     try:
         awake = []
         for _ in range(8):
-            alarm.timer.set(monotonic_ns() + 20 * MS)
+            timer.set(now_ns + 20 * MS)
             awake.append(due_timer.somebody_is_awaited())
-            alarm.wait()
+            now_ns += 20 * MS
+            timer._on_readable()
         assert awake == [True] * 3 + [False] * 5
     finally:
-        alarm.timer.close()
+        timer.close()
 
 
 @needs_timerfd
