@@ -5,9 +5,13 @@ Running plans
                    and Outage
     PlanError, OverrideError, RunError, RunTimeout  its errors
 
+RPC servers
+    JsonRpcUser, MsgpackRpcUser
+    ServerError    the error that a server answered with; a `check` raises it for a reply that reports one
+
 Custom protocols
     FramedUser     a user that speaks the protocol of a codec: set `codec` and `host`
-    Reply          what a codec's `receive_data` returns: `request_id` and `payload`
+    Reply          what a codec's `receive_data` returns: `request_id` and `payload`; also ErrorReply, Refusal, Push
     WebSocketMessagesUser  the same for WebSocket: `encode`, `reply_to`, and messages that the server pushes
     WebSocketClientUser    for scripts that use `websocket-client`: every round trip is recorded
 
@@ -65,8 +69,10 @@ if TYPE_CHECKING:
     from swarmproof.load._metrics import Metric, group
     from swarmproof.load.feeds.errors import FeedUsedUp
     from swarmproof.load.feeds.feed import Feed
+    from swarmproof.load.recording.failures import ServerError
     from swarmproof.load.timing.rate_shape import RateShape
     from swarmproof.plan.errors import PlanError
+    from swarmproof.protocols.calls.messages import ErrorReply, Push, Refusal
     from swarmproof.records.jsonl import read_jsonl
     from swarmproof.records.operations import Operation
     from swarmproof.stores.store import NotDone
@@ -76,6 +82,8 @@ if TYPE_CHECKING:
     from swarmproof.users.framed import FramedUser, Reply
     from swarmproof.users.http import FastHttpUser, FixedRequest
     from swarmproof.users.kv.raft import RaftKvUser
+    from swarmproof.users.rpc.json_rpc import JsonRpcUser
+    from swarmproof.users.rpc.msgpack_rpc import MsgpackRpcUser
     from swarmproof.users.store.user import StoreUser
     from swarmproof.users.websocket.echo import WebSocketEchoUser
     from swarmproof.users.websocket.library import WebSocketClientUser
@@ -89,6 +97,7 @@ if TYPE_CHECKING:
 __all__ = [
     "CheckResult",
     "EnvelopeUser",
+    "ErrorReply",
     "F00DUser",
     "FastHttpUser",
     "Feed",
@@ -96,24 +105,29 @@ __all__ = [
     "FixedRequest",
     "FramedUser",
     "GrpcUser",
+    "JsonRpcUser",
     "Ledger",
     "LedgerResult",
     "Metric",
     "MetricStats",
+    "MsgpackRpcUser",
     "NotDone",
     "Operation",
     "Outage",
     "OverrideError",
     "Percentiles",
     "PlanError",
+    "Push",
     "RaftKvUser",
     "RateShape",
+    "Refusal",
     "Reply",
     "RequestStats",
     "Resource",
     "RunError",
     "RunResult",
     "RunTimeout",
+    "ServerError",
     "ServiceStats",
     "StoreUser",
     "WebSocketClientUser",
@@ -158,6 +172,12 @@ _HOMES = {
     "RaftKvUser": "users.kv.raft",
     "RateShape": "load.timing.rate_shape",
     "Reply": "users.framed",
+    "JsonRpcUser": "users.rpc.json_rpc",
+    "MsgpackRpcUser": "users.rpc.msgpack_rpc",
+    "ServerError": "load.recording.failures",
+    "ErrorReply": "protocols.calls.messages",
+    "Push": "protocols.calls.messages",
+    "Refusal": "protocols.calls.messages",
     "Resource": "workloads.resources.resource",
     "StoreUser": "users.store.user",
     "WebSocketClientUser": "users.websocket.library",

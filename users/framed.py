@@ -21,35 +21,34 @@ for each connection, so it may keep what a connection needs. A protocol that nam
 By default a reply must equal the request's payload. Another rule goes into the user's `check`.
 """
 
-import struct
-from collections.abc import Sequence
-from typing import Any, ClassVar, Final, NamedTuple, Protocol
+from collections.abc import Collection, Sequence
+from typing import Any, ClassVar, Final, Protocol
 
 from swarmproof.load import options
+from swarmproof.load.calls.client import CallClient
+from swarmproof.load.calls.hooks import PushHooks
 from swarmproof.load.client import Client, first_difference
 from swarmproof.load.connections.request_ids import json_request_ids
 from swarmproof.load.connections.session import CodecSession, Session
 from swarmproof.load.connections.transport import Endpoint
 from swarmproof.load.engine.connection import EngineConnection
 from swarmproof.load.engine.state import Request
-from swarmproof.load.recording._check_answers import error_in
-from swarmproof.load.recording.failures import RequestFailure
+from swarmproof.load.recording.expectations import ANY
+from swarmproof.load.recording.failures import RequestFailure, ServerError
 from swarmproof.load.user import ProtocolUser
+from swarmproof.protocols.calls.messages import NO_REQUEST, UNREADABLE, ErrorReply, Push, as_bytes
+from swarmproof.protocols.calls.messages import Reply as Reply  # noqa: PLC0414  (released here)
 from swarmproof.protocols.errors import RemoteProtocolError
-from swarmproof.records.violations import PAYLOAD
 
-options.offer("payload_bytes", "depth", "timeout", "connect_deadline", "engine")
+options.offer("payload_bytes", "depth", "timeout", "connect_deadline", "engine", "tls_ca")
 
 
-class Reply(NamedTuple):
-    """One decoded reply, as a codec's `receive_data` returns it.
+#: A codec keeps an unfinished message in memory, and a server that never ends one must not exhaust that.
+MAX_MESSAGE_BYTES: Final = 64 << 20
 
-    `request_id` is the id that `encode` was given for the request, or None to answer the oldest waiting request.
-    `payload` is passed to the user's `check` and returned by `client.request`.
-    """
 
-    request_id: Any
-    payload: Any
+class _ReplyWithoutId(Push):
+    """How codecs returned a push before `Push` existed. The user's `check` gets it."""
 
 
 class FrameCodec(Protocol):
@@ -60,33 +59,47 @@ class FrameCodec(Protocol):
         ...
 
     def receive_data(self, data: bytes) -> Sequence[Any]:
-        """Return a `Reply` for each reply that `data` completes, and keep any incomplete rest for the next call."""
+        """Return a `Reply`, `ErrorReply`, `Refusal` or `Push` for each complete message, and keep the rest."""
         ...
-
-
-# What a codec raises on bytes that it does not expect. Anything else is a mistake in the codec itself.
-UNREADABLE: Final = (ValueError, LookupError, EOFError, struct.error)
 
 
 class FramedSession(CodecSession):
     """A codec that somebody else wrote: it may raise on bytes that it does not expect."""
 
-    def __init__(self, codec: Any) -> None:
+    def __init__(self, codec: Any, limit_bytes: int = MAX_MESSAGE_BYTES, *, checks_pushes: bool = False) -> None:
         super().__init__(codec)
         self.matches_by_id = getattr(codec, "matches_by_id", True)
         self._fault: RemoteProtocolError | None = None
+        self._limit_bytes, self._unfinished_bytes = limit_bytes, 0
+        self._checks_pushes = checks_pushes and self.matches_by_id
+        self._has_seen_id = False
         self.receive_data = self._receive_guarded  # type: ignore[method-assign]
 
     def _receive_guarded(self, data: bytes) -> Sequence[Any]:
         try:
             replies: Sequence[Any] = self.codec.receive_data(data)
+            if type(replies) is not list:
+                replies = list(replies or ())
         except RemoteProtocolError as fault:
             self._fault = fault
         except UNREADABLE as fault:
             self._fault = RemoteProtocolError("the codec cannot read it", f"{type(fault).__name__}: {fault}")
         else:
-            return replies
+            if replies:
+                self._unfinished_bytes = 0
+                return [self._classify(reply) for reply in replies] if self._checks_pushes else replies
+            self._unfinished_bytes += len(data)
+            if self._unfinished_bytes > self._limit_bytes:
+                self._fault = RemoteProtocolError(f"the codec found no message in {self._limit_bytes >> 20} MiB")
         return []
+
+    def _classify(self, reply: Any) -> Any:
+        """Among replies with ids, one without cannot be taken for the answer to the oldest request."""
+        if reply.request_id is not None:
+            self._has_seen_id |= reply.request_id is not NO_REQUEST
+        elif self._has_seen_id and not isinstance(reply, ErrorReply):
+            return _ReplyWithoutId("message", reply.payload)
+        return reply
 
     @property
     def error(self) -> RemoteProtocolError | None:  # type: ignore[override]
@@ -94,38 +107,57 @@ class FramedSession(CodecSession):
         return error
 
     def example(self, reply: Any) -> bytes:
-        return _bytes(reply.payload)
+        return as_bytes(reply.payload)
 
 
-class FramedClient(Client):
-    """`self.client` of a `FramedUser`: `request` sends a payload through the codec and checks the reply."""
+class FramedClient(CallClient):
+    """`self.client` of a `FramedUser`, with `request`, `send`, `listen` and `pushes`."""
 
     ids = json_request_ids
 
     def __init__(self, user: "FramedUser", endpoint: Endpoint) -> None:
         self.request_type = user.protocol_name  # type: ignore[misc]
-        super().__init__(user, endpoint)
+        super().__init__(user, endpoint._replace(max_message_bytes=MAX_MESSAGE_BYTES))
+        self._has_check = type(user).check is not FramedUser.check
 
-    def request(self, payload: Any, name: str = "request") -> Any | None:
+    def request(
+        self, payload: Any, name: str = "request", *, expect: Any = ANY, allow_errors: Collection[int | str] = ()
+    ) -> Any | None:
         """Send `payload` and return the reply's payload, or None if the request or the user's `check` failed.
 
-        `name` is the request's name in the statistics. A failure is recorded, not raised.
+        `name` is the request's name in the statistics. A failure is recorded, not raised, and kept in `last_failure`.
+        `expect` and `allow_errors` are as for `JsonRpcUser`; `expect` replaces the default check for an echo.
         """
-        reply = self.perform(name, payload, len(payload) if isinstance(payload, (bytes, str)) else 0)
+        length = len(payload) if isinstance(payload, (bytes, str)) else 0
+        reply = self._request(name, payload, length, expect, allow_errors)
         return None if reply is None else reply.payload
 
+    def send(self, payload: Any, name: str = "send") -> bool:
+        """Send a message that gets no reply, and record it as `name`. Returns whether it could be sent."""
+        return self.post(name, payload)
+
     def _session(self) -> Session:
-        return FramedSession(self.user.codec())
+        limit_bytes = self.connection.endpoint.max_message_bytes
+        return FramedSession(self.user.codec(), limit_bytes, checks_pushes=self._has_check)
 
     def _encode(self, request_id: int, request: Any) -> tuple[Any, bytes, Any]:
         session: Any = self.connection.session
         return request_id, session.codec.encode(request_id, request), request
 
     def _check(self, name: str, reply: Any, expected: Any) -> RequestFailure | None:
-        wrong = error_in(self.user.check(expected, reply.payload))
-        if not wrong:
-            return None
-        return self._violation(PAYLOAD, name, _bytes(expected), _bytes(reply.payload), wrong)
+        if isinstance(reply, ErrorReply):
+            return ServerError.of(reply)
+        # A list of what was stored is never an echo.
+        return (
+            self._run_check(name, expected, reply.payload) if self._has_check or not self.connector.is_reader else None
+        )
+
+    def _example(self, sent: Any) -> bytes:
+        return b"" if sent is None or self.connector.is_direct else as_bytes(sent)
+
+    def handle_push(self, row: str, push: Push) -> RequestFailure | None:
+        failure = self._run_check(row, None, push.payload) if isinstance(push, _ReplyWithoutId) else None
+        return failure or super().handle_push(row, push)
 
 
 class FramedEngineConnection(EngineConnection):
@@ -140,7 +172,7 @@ class FramedEngineConnection(EngineConnection):
         return Request(user.request_name, payload, length, intended_ns)
 
 
-class FramedUser(ProtocolUser):
+class FramedUser(PushHooks, ProtocolUser):
     """An abstract user for a custom TCP protocol. Set `codec` and `host`, and call `self.client.request` in tasks.
 
         class LineUser(FramedUser):
@@ -155,6 +187,7 @@ class FramedUser(ProtocolUser):
     """
 
     abstract = True
+    schemes = ("tcp", "tls")
     client_class: ClassVar[type[Client]] = FramedClient
     client: FramedClient
 
@@ -177,13 +210,8 @@ class FramedUser(ProtocolUser):
 
         True and None also mean correct, and False wrong. An error is recorded as a protocol violation. A failed
         `assert` also fails the request. Both make the run invalid. By default the two payloads must be equal.
+        If the reply reports an error, raise `ServerError`, or `NotDone` if the request certainly had no effect.
         """
         if sent == received:
             return ""
-        return first_difference(_bytes(sent), _bytes(received))
-
-
-def _bytes(payload: Any) -> bytes:
-    if isinstance(payload, str):
-        return payload.encode("utf-8", "surrogatepass")
-    return bytes(payload) if isinstance(payload, (bytes, bytearray, memoryview)) else repr(payload).encode()
+        return first_difference(as_bytes(sent), as_bytes(received))

@@ -145,6 +145,8 @@ RULES: Final[dict[str, Rule]] = {
     ),
     # The locustfile.
     load.FAILED_ASSERT: Rule("An `assert` of the script failed, in any task, greenlet or thread", INVALID, True),
+    load.SETUP_NOT_REPEATED: Rule("A user reconnected without repeating the requests of `on_start`", NOTED),
+    load.ACCEPTED_ERRORS: Rule("A `check` accepted JSON-RPC errors under a name that had had no result", NOTED),
     load.UNFINISHED_CHECK: Rule(
         "A thread or greenlet of the script had yet to reach an `assert` when the test ended",
         UNKNOWN,

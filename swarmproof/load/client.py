@@ -6,27 +6,34 @@ three timestamps. A client belongs to one greenlet; clients of one user share a 
 to several servers at once, as those of a cluster do, builds on `BaseClient` and has connections of its own.
 
 A request that fails is recorded and gives None: a scenario goes on as with Locust's own clients, where a failed
-response raises nothing either.
+response raises nothing either. Only in `on_connect` and in a ledger's reader does it raise.
 """
 
 import copy
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from time import monotonic_ns
 from typing import Any, ClassVar, Final, Self
 
 import gevent
+from gevent import getcurrent
 
 from swarmproof.load import options
+from swarmproof.load.calls.connector import Connector
+from swarmproof.load.calls.outcomes import outcome_of
+from swarmproof.load.calls.start_requests import watch_task_sets
 from swarmproof.load.connections.base import BaseConnection
 from swarmproof.load.connections.call import Call
 from swarmproof.load.connections.connection import Connection
 from swarmproof.load.connections.request_ids import IdSpace, request_ids
 from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.transport import Endpoint
-from swarmproof.load.recording.failures import CheckFailed, ConnectFailed, RequestFailure, ServerRefused
+from swarmproof.load.recording.expectations import ANY
+from swarmproof.load.recording.failures import CheckFailed, ConnectFailed, RequestFailure, ServerError, ServerRefused
 from swarmproof.load.recording.requests import Recording
 from swarmproof.load.timing import open_load
+from swarmproof.load.timing.pace import Pace
 from swarmproof.locust_adapter.users import never_thinks
+from swarmproof.records.call_outcomes import OBSERVERS, CallObserver
 
 options.offer("receive_times")
 
@@ -53,6 +60,31 @@ class Busy(ServerRefused):
 
     def __init__(self) -> None:
         super().__init__("server busy", busy=True)
+
+
+class _Unscheduled(Pace):
+    """The pace of requests that are due when they are made: those of `on_connect`, `on_push` and readers."""
+
+    __slots__ = ()
+
+    def intended(self) -> int:
+        return monotonic_ns()
+
+    def returned(self, return_ns: int, greenlet: Any = None) -> None:
+        pass
+
+
+_UNSCHEDULED: Final = _Unscheduled()
+_NOT_SENT: Final = Call()
+_BREAKER_OPEN: Final = "the circuit breaker is open"
+
+
+def _allow(failure: RequestFailure, codes: Collection[int | str] | int | str) -> bool:
+    """Mark an error that the script has declared a normal answer, and return whether it is one."""
+    if not isinstance(failure, ServerError):
+        return False
+    failure.is_allowed |= str(failure.code) in map(str, [codes] if isinstance(codes, int | str) else codes)
+    return failure.is_allowed
 
 
 class BaseClient:
@@ -101,6 +133,10 @@ class BaseClient:
         lane._call = Call()
         return lane
 
+    def start(self, on_start: Callable[[], None]) -> None:
+        """Run the user's `on_start`."""
+        on_start()
+
     def _session(self) -> Session:
         """A fresh session for a new connection."""
         raise NotImplementedError
@@ -117,9 +153,15 @@ class BaseClient:
 class Client(BaseClient):
     """A client with one connection. Subclasses set `request_type`, and define `_session`, `_encode`, `_check`."""
 
+    #: Whether it waits before it replaces a connection that ended without a reply, or with an unreadable one.
+    paces_reconnects: ClassVar[bool] = False
+
     def __init__(self, user: Any, endpoint: Endpoint) -> None:
         super().__init__(user, endpoint)
         self.connection: BaseConnection = self._connection_to(endpoint)
+        self.connector = Connector(self)
+        #: Why the latest request returned no result, or None if it did.
+        self.last_failure: RequestFailure | None = None
 
     def connect(self) -> None:
         """Connect now instead of with the first request. A failure is recorded, not raised."""
@@ -130,7 +172,26 @@ class Client(BaseClient):
 
     def close(self) -> None:
         """Close the connection, after a short wait that detects duplicate or unexpected replies."""
+        self.connector.note_close()
         self.connection.close()
+
+    def start(self, on_start: Callable[[], None]) -> None:
+        watch_task_sets(type(self.user))
+        with self.connector.starting():
+            on_start()
+        if self.has_setup:  # tasks may use what `on_connect` has stored
+            self.connect()
+
+    @property
+    def has_setup(self) -> bool:
+        """Whether a new connection needs `set_up`."""
+        return self.connector.has_on_connect
+
+    def set_up(self) -> None:
+        """Prepare a new connection. Requests that fail here raise."""
+        if self.connector.has_on_connect:
+            with self.user.sharing_with_lanes():
+                self.user.on_connect()
 
     # -- what a protocol defines ---------------------------------------------------------------------------------
 
@@ -142,6 +203,10 @@ class Client(BaseClient):
         """Why this reply is not the right one, or None. Violations are recorded here (`_violation`)."""
         raise NotImplementedError
 
+    def _check_result(self, name: str, reply: Any, sent: Any, expect: Any) -> RequestFailure | None:
+        """As `_check`, for a request with `expect=`."""
+        raise NotImplementedError
+
     # -- one request -----------------------------------------------------------------------------------------------
 
     def perform(self, name: str, request: Any, length: int = 0) -> Any | None:
@@ -150,32 +215,59 @@ class Client(BaseClient):
         `name` is the request's name in the statistics, and `length` its response size there, in bytes. The client
         connects if necessary. If the server answers that it is busy, the request is retried up to five times.
         """
-        pace, call, connection = self.pace, self._call, self.connection
+        return self._request(name, request, length)
+
+    def _request(
+        self,
+        name: str,
+        request: Any,
+        length: int = 0,
+        expect: Any = ANY,
+        allow_errors: Collection[int | str] = (),
+        *,
+        observer: CallObserver | None = None,
+    ) -> Any | None:
+        """As `perform`, with the script's expectations. `observer` is set only by this method itself."""
+        if OBSERVERS and observer is None and (found := OBSERVERS.get(getcurrent())) is not None:
+            with found.stated_call():
+                return self._request(name, request, length, expect, allow_errors, observer=found)
+        pace, connection, recording = self.pace, self.connection, self.recording
+        if not connection.is_ready and self._is_direct(has_reply=True):
+            pace, recording = _UNSCHEDULED, recording.without_breaker()
         intended_ns = pace.intended()
-        recording = self.recording
         if recording.breaker is not None and recording.refuses():
             pace.refused()
+            self.last_failure = ConnectFailed(_BREAKER_OPEN)
             return None
-        call.call_ns = call.return_ns = 0
+        call, reply = _NOT_SENT, None
         first_call_ns = busy = 0
         try:
             while True:
-                if not connection.is_open:
-                    self._open()
+                if not connection.is_ready:
+                    self._open_for(name, request)
                 request_id, data, expected = self._encode(connection.next_id(), request)
+                call = self._call
+                if call.greenlet is not None:  # a greenlet that the script has spawned is using it
+                    call = Call()
+                call.call_ns = call.return_ns = 0
                 reply = connection.exchange(request_id, data, call)
-                failure = self._check(name, reply, expected)
-                if failure is None:
-                    return_ns = call.return_ns
+                self._call = call
+                if expect is ANY:
+                    failure = self._check(name, reply, expected)
+                else:
+                    failure = self._check_result(name, reply, expected, expect)
+                if failure is None or _allow(failure, allow_errors):
+                    call_ns, return_ns = first_call_ns or call.call_ns, call.return_ns
                     pace.returned(return_ns)
-                    recording.succeeded(
-                        name, intended_ns, first_call_ns or call.call_ns, return_ns, length=length, response=reply
-                    )
-                    return reply
+                    recording.succeeded(name, intended_ns, call_ns, return_ns, length=length, response=reply)
+                    if observer is not None:
+                        observer.add_outcome(outcome_of(self, name, request, call_ns, failure, reply=reply))
+                    self.last_failure = failure
+                    return reply if failure is None else None
                 if not isinstance(failure, Busy) or busy == BUSY_RETRIES:
                     break
                 first_call_ns = first_call_ns or call.call_ns
-                call.return_ns = 0
+                call, reply = _NOT_SENT, None
                 gevent.sleep(min(BUSY_BACKOFF_S * 2**busy, BUSY_BACKOFF_MAX_S))
                 busy += 1
                 recording._resends(name, failure)
@@ -185,57 +277,92 @@ class Client(BaseClient):
             if call.return_ns:
                 pace.returned(call.return_ns)
             recording.interrupted(name, intended_ns, call, error, call_ns=first_call_ns)
+            if observer is not None:
+                observer.add_outcome(outcome_of(self, name, request, first_call_ns or call.call_ns, error, reply=reply))
             raise
-        return_ns = call.return_ns or monotonic_ns()
+        call_ns, return_ns = first_call_ns or call.call_ns, call.return_ns or monotonic_ns()
         pace.returned(return_ns)
-        self.recording.failed(name, intended_ns, first_call_ns or call.call_ns, return_ns, failure)
-        if not (first_call_ns or call.call_ns):
-            pace.refused()  # it was never sent
+        recording.failed(name, intended_ns, call_ns, return_ns, failure)
+        if observer is not None:
+            observer.add_outcome(outcome_of(self, name, request, call_ns, failure, reply=reply))
+        self._give_up(pace, failure, pauses=not call_ns)
         return None
 
     def post(self, name: str, request: Any) -> bool:
         """Send a request that gets no reply, and record it as `name`. Returns whether it could be sent."""
-        pace, connection = self.pace, self.connection
-        intended_ns = call_ns = pace.intended()
-        if self.recording.refuses():
+        if not OBSERVERS or (observer := OBSERVERS.get(getcurrent())) is None:
+            return self._post(name, request, None)
+        with observer.stated_call():
+            return self._post(name, request, observer)
+
+    def _post(self, name: str, request: Any, observer: CallObserver | None) -> bool:
+        pace, connection, recording = self.pace, self.connection, self.recording
+        if not connection.is_ready and self._is_direct(has_reply=False):
+            pace, recording = _UNSCHEDULED, recording.without_breaker()
+        intended_ns, call_ns = pace.intended(), 0
+        if recording.refuses():
             pace.refused()
+            self.last_failure = ConnectFailed(_BREAKER_OPEN)
             return False
         failure: RequestFailure | None = None
         try:
-            if not connection.is_open:
-                self._open()
+            if not connection.is_ready and not self.connector.is_in_push:
+                self._open_for(name, request)
             request_id, data, _ = self._encode(connection.next_id(), request)
             call_ns = monotonic_ns()
             connection.post(request_id, data)
         except RequestFailure as caught:
             failure = caught
         except BaseException as error:
-            self.recording.interrupted(name, intended_ns, Call(), error)
+            recording.interrupted(name, intended_ns, _NOT_SENT, error)
+            if observer is not None:
+                observer.add_outcome(outcome_of(self, name, request, call_ns, error))
             raise
         return_ns = monotonic_ns()
         pace.returned(return_ns)
         pace.has_yielded = False  # nothing was waited for
+        if observer is not None:
+            observer.add_outcome(outcome_of(self, name, request, call_ns, failure))
         if failure is not None:
-            self.recording.failed(name, intended_ns, call_ns, return_ns, failure)
-            pace.refused()
+            recording.failed(name, intended_ns, call_ns, return_ns, failure)
+            self._give_up(pace, failure, pauses=True)
             return False
-        self.recording.goes_one_way(name)
-        self.recording.succeeded(name, intended_ns, call_ns, return_ns)
+        recording.goes_one_way(name)
+        recording.succeeded(name, intended_ns, call_ns, return_ns)
+        if not self.connector.is_in_push:
+            self.last_failure = None
         return True
+
+    def _is_direct(self, *, has_reply: bool) -> bool:
+        if self.connector.is_in_push and has_reply:
+            raise RuntimeError("code that handles a push cannot wait for a reply; use client.pushes() in a task")
+        return self.connector.is_in_push or self.connector.is_direct
+
+    def _give_up(self, pace: Pace, failure: RequestFailure, *, pauses: bool) -> None:
+        if self.connector.is_in_push:
+            return
+        if pauses and pace is not _UNSCHEDULED:
+            pace.refused()
+        self.last_failure = failure
+        if pace is _UNSCHEDULED:
+            raise failure
 
     def _open(self) -> None:
         """Connect; each attempt is recorded as an operation of its own. Raises ConnectFailed after the deadline."""
-        self.connection.open(self.connect_deadline_s, on_attempt=self._on_attempt)
+        self.connector.open()
 
-    def _on_attempt(self, started_ns: int, ended_ns: int, failure: ConnectFailed | None) -> None:
-        if failure is None:
-            self.recording.succeeded("connect", started_ns, started_ns, ended_ns)
-        else:
-            self.recording.failed("connect", started_ns, started_ns, ended_ns, failure)
+    def _open_for(self, name: str, request: Any) -> None:
+        try:
+            self._open()
+        finally:
+            self.connector.start_requests.note_request(name, request, is_sent=self.connection.is_open)
+            self.connector.update_readiness()
 
     @property
     def _checked_id(self) -> Any:
         """Of the request whose reply is checked now. The scenario's own call may wait for another one meanwhile."""
+        if self.connector.is_in_push:
+            return None
         return self._call.request_id if self._engines_id is None else self._engines_id
 
     def _violation(

@@ -158,8 +158,8 @@ OPTIONS |= {
     },
     "tls_ca": {
         "default": "",
-        "help": "file of the CA (PEM) that verifies wss://, https:// and grpcs:// servers and stores; for a store it "
-        "also turns TLS on",
+        "help": "file of the CA (PEM) that verifies tls://, wss://, https:// and grpcs:// servers and stores; for a "
+        "store it also turns TLS on",
     },
     "connect_deadline": {
         "type": _seconds,
@@ -286,7 +286,7 @@ _NEEDS: Final = {
 _OF_KEYS_WORKLOAD: Final = ("mix", "stale_reads")
 #: Options that the base classes of all users read, whichever module has offered them.
 _OF_ALL_USERS: Final = ("depth", "engine", "timeout", "connect_deadline")
-_SCHEMES_WITHOUT_TLS: Final = ("ws", "kv", "grpc")
+_SCHEMES_WITHOUT_TLS: Final = ("ws", "tcp", "kv", "grpc")
 _USERS_PACKAGE: Final = "swarmproof.users."
 
 

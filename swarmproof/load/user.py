@@ -10,7 +10,7 @@ import contextlib
 import copy
 import logging
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import cached_property
 from time import monotonic_ns
 from typing import Any, ClassVar
@@ -23,8 +23,9 @@ from locust.user.wait_time import constant
 
 from swarmproof.fleet import _attachment  # noqa: F401  (so that plain `locust` records and checks these users)
 from swarmproof.load import options
+from swarmproof.load.calls.hooks import defines
 from swarmproof.load.client import BaseClient
-from swarmproof.load.connections.transport import Endpoint
+from swarmproof.load.connections.transport import Endpoint, client_context
 from swarmproof.load.engine.connection import EngineConnection
 from swarmproof.load.engine.descriptors import raise_descriptor_limit
 from swarmproof.load.engine.loop import engine_of_this_thread
@@ -105,7 +106,10 @@ class ProtocolUser(User):
     @classmethod
     def target(cls, environment: Any) -> Host:
         """Return the parsed host that this class will load. Raises LocalProtocolError if it is invalid."""
-        host = cls._host_text(environment)
+        return cls._parse_target(cls._host_text(environment))
+
+    @classmethod
+    def _parse_target(cls, host: str) -> Host:
         target = parse_host(host)
         if target.scheme not in cls.schemes:
             wanted = " or ".join(f"{scheme}://" for scheme in cls.schemes)
@@ -113,11 +117,21 @@ class ProtocolUser(User):
         return target
 
     def _make_client(self, target: Host) -> BaseClient:
-        return self.client_class(self, endpoint_of(target))
+        endpoint = endpoint_of(target)
+        return self.client_class(
+            self, with_tls(endpoint, self.environment.parsed_options) if endpoint.tls else endpoint
+        )
+
+    def separate_client(self, host: str | None = None) -> Any:
+        """Give a user that never runs a new client, for `host` if given. Raises LocalProtocolError or OptionMistake."""
+        self.client = self._make_client(self._parse_target(host) if host else self.target(self.environment))
+        return self.client
 
     def _make_engine_connection(self) -> EngineConnection | None:
         connection_class = self.engine_connection_class()
         if connection_class is not None:
+            if defines(type(self), "on_connect"):
+                raise OptionMistake(f"--engine cannot run {type(self).__name__}.on_connect: {self.instead_of_engine}")
             engine = engine_of_this_thread()
             connection = connection_class(engine, self.client, self.depth, turns_of(engine, self))
             self.client.connection = connection
@@ -156,11 +170,11 @@ class ProtocolUser(User):
         if self.mistake:
             self._tell_mistake()
             return
-        on_start, on_stop = self.on_start, self.on_stop
+        on_start, on_stop, client = self.on_start, self.on_stop, self.client
 
         def start_and_fan_out() -> None:
             set_task_set(self, Tasks(self))
-            on_start()
+            client.start(on_start)
             if self.engine_connection is not None:
                 self._live_in_engine(self.engine_connection)
             if self.client.connects_ahead and open_load.of(self.environment) is not None:
@@ -210,6 +224,16 @@ class ProtocolUser(User):
 
     # -- lanes -------------------------------------------------------------------------------------------------
 
+    @contextlib.contextmanager
+    def sharing_with_lanes(self) -> Iterator[None]:
+        """Give the other lanes the attributes that this block sets, such as a new session's token."""
+        before = dict(vars(self)) if self._lanes else {}
+        yield
+        for lane in self._lanes if before else ():
+            for name, value in vars(self).items():
+                if name != "_state" and (name not in before or before[name] is not value):
+                    setattr(lane, name, value)
+
     def _fan_out(self) -> None:
         for _ in range(self.depth - 1):
             lane = copy.copy(self)
@@ -249,7 +273,18 @@ class ProtocolUser(User):
 def endpoint_of(target: Host) -> Endpoint:
     """The first address of a host as an endpoint."""
     host, port = target.addresses[0]
-    return Endpoint(host, port, tls=target.scheme == "wss", path=target.path)
+    return Endpoint(host, port, tls=target.scheme in ("wss", "tls"), path=target.path)
+
+
+def with_tls(endpoint: Endpoint, parsed_options: Any) -> Endpoint:
+    """Return the endpoint with the CA of `--tls-ca`. Raises OptionMistake."""
+    ca_file: str = options.value(parsed_options, "tls_ca")
+    if endpoint.tls:
+        try:
+            client_context(ca_file)
+        except OSError as error:
+            raise OptionMistake(f"--tls-ca: {ca_file!r} is not a CA certificate file ({error})") from None
+    return endpoint._replace(ca_file=ca_file)
 
 
 def offers_engine(user_class: type[User], parsed_options: Any = None) -> bool:

@@ -1,6 +1,7 @@
 """Where the system under test is: what stands behind `--host`.
 
     tcp://127.0.0.1:9000                                    envelope and other framed protocols
+    tls://example.org:9000                                  the same with TLS
     f00d://127.0.0.1:9000                                   another name for tcp
     ws://127.0.0.1:8080/path?query   wss://example.org/     WebSocket; ports 80 and 443 by default
     grpc://127.0.0.1:50051   grpcs://example.org:443        gRPC
@@ -25,6 +26,7 @@ _USER_INFO = re.compile(r"//[^/?#]*@")
 _DEFAULT_PORTS: Final = {"ws": 80, "wss": 443}
 _EXAMPLES: Final = {
     "tcp": "tcp://127.0.0.1:9000",
+    "tls": "tls://example.org:9000",
     "f00d": "f00d://127.0.0.1:9000",
     "ws": "ws://127.0.0.1:8080/",
     "wss": "wss://example.org/",
@@ -41,7 +43,7 @@ class BadHost(LocalProtocolError, ValueError):
 
 
 class Host(NamedTuple):
-    """`scheme` tcp, ws, wss, grpc(s), kv or etcd; `addresses` at least one (host, port); `path` "" or "/path?query"."""
+    """`scheme` as listed above; `addresses` at least one (host, port); `path` "" or "/path?query"."""
 
     scheme: str
     addresses: list[tuple[str, int]]

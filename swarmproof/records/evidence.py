@@ -124,6 +124,8 @@ class Evidence:
         self.heard: set[str] = set()
         #: Operations that the protocol does not answer.
         self.one_way: set[str] = set()
+        #: Operations with replies whose content neither `expect=` nor a `check` examined.
+        self.unchecked: set[str] = set()
         #: Operations whose times are the intervals between a server's own messages, not response times.
         self.intervals: set[str] = set()
         #: Where users were blocked in an unknown client until they were stopped -> how many, and the longest wait (s).
@@ -213,8 +215,8 @@ class Evidence:
             if counter := getattr(self, name):
                 taken[name] = dict(counter)
                 setattr(self, name, Counter())
-        for name, names in (("heard", self.heard), ("one_way", self.one_way), ("intervals", self.intervals)):
-            if new := names - self._taken.setdefault(name, set()):
+        for name in ("heard", "one_way", "unchecked", "intervals"):
+            if new := getattr(self, name) - self._taken.setdefault(name, set()):
                 taken[name] = sorted(new)
                 self._taken[name] |= new
         if self._diverted:
@@ -255,6 +257,7 @@ class Evidence:
         _count_bounded(self._diverted, _counts(taken.get("diverted", {})))
         self.heard.update(_names(taken.get("heard", ())))
         self.one_way.update(_names(taken.get("one_way", ())))
+        self.unchecked.update(_names(taken.get("unchecked", ())))
         self.intervals.update(_names(taken.get("intervals", ())))
         for where, (count, longest_s) in taken.get("blocked", {}).items():
             self.add_blocked(str(where), int(count), float(longest_s))

@@ -18,37 +18,45 @@ Connecting, `--depth`, timeouts, open load, faults, checks and records are those
 """
 
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from time import monotonic_ns
 from typing import Any, ClassVar, Final, NamedTuple
+from weakref import WeakKeyDictionary
 
+from gevent import getcurrent
 from gevent.event import Event
 
 from swarmproof.load import options
+from swarmproof.load.calls.client import CallClient, age_by
+from swarmproof.load.calls.hooks import PushHooks
 from swarmproof.load.client import Client
-from swarmproof.load.connections.opening import CLOSED_BY_SERVER
 from swarmproof.load.connections.request_ids import json_request_ids
 from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.transport import Endpoint
 from swarmproof.load.recording._check_answers import error_in
+from swarmproof.load.recording.expectations import ANY
 from swarmproof.load.recording.failures import (
-    CheckFailed,
-    ConnectFailed,
-    ConnectionLost,
     RequestFailure,
-    UserCodeRaised,
+    ServerError,
 )
-from swarmproof.load.recording.requests import Recording
+from swarmproof.load.recording.requests import ends_a_user
+from swarmproof.protocols.calls.json_rpc import error_object_in
+from swarmproof.protocols.calls.messages import UNREADABLE, ErrorReply, Push, as_bytes
 from swarmproof.protocols.errors import RemoteProtocolError
+from swarmproof.records._load_kinds import ACCEPTED_ERRORS
+from swarmproof.records.call_outcomes import OBSERVERS
 from swarmproof.records.recorder import recorder
-from swarmproof.records.request_names import OTHER_MESSAGES
-from swarmproof.records.violations import PAYLOAD
-from swarmproof.users.framed import UNREADABLE
+from swarmproof.stores.store import NotDone
 from swarmproof.users.websocket.user import WebSocketSession, WebSocketUser
 
 #: The ids of subscriptions: 1, 2, 3. Those of requests are spread over 2**53 numbers.
 _FIRST_SUBSCRIPTION: Final = 1
-_NS_PER_S: Final = 1e9
+#: A subscription may be a login that the next message depends on, but need not have an answer with its id.
+_SUBSCRIPTION_S: Final = 0.25
+_ALL_SUBSCRIPTIONS_S: Final = 0.5
+#: By Locust environment, the request names that have had a reply other than an error.
+_WITH_RESULTS: Final[WeakKeyDictionary[Any, set[str]]] = WeakKeyDictionary()
+_MAX_NAMES: Final = 10_000
 
 options.offer("depth", "timeout", "connect_deadline")
 
@@ -60,16 +68,25 @@ class Received(NamedTuple):
     payload: str | bytes
 
 
-class MessagesSession(WebSocketSession):
-    """Subscribes when the connection opens, and tells answers from what the server says by itself."""
+class _ErrorObject(ServerError):
+    """A JSON-RPC error. `reply` is the whole message, if the script gets it."""
 
-    def __init__(self, endpoint: Endpoint, user: "WebSocketMessagesUser", on_own: "Callable[[Any, int], None]") -> None:
+    reply: str | bytes | None = None
+
+
+class MessagesSession(WebSocketSession):
+    """Separates replies from pushes, which go to `on_own` instead of the connection if that is given."""
+
+    def __init__(
+        self, endpoint: Endpoint, user: "WebSocketMessagesUser", on_own: "Callable[[Any, int], None] | None" = None
+    ) -> None:
         super().__init__(endpoint)
         self._user = user
         self._on_own = on_own
         self._fault: RemoteProtocolError | None = None
-        self._heard_ns = 0  # when the server spoke last by itself, or the connection opened
-        self._subscribed = range(_FIRST_SUBSCRIPTION, _FIRST_SUBSCRIPTION + len(user.subscriptions))
+        self._heard_ns = monotonic_ns()
+        #: By the id of each subscription, set when a message with that id has come.
+        self.answered = {number: Event() for number, _ in enumerate(user.subscriptions, _FIRST_SUBSCRIPTION)}
         self.matches_by_id = user.has_ids
         self.answers_in_order = not user.has_ids
 
@@ -77,20 +94,10 @@ class MessagesSession(WebSocketSession):
     def error(self) -> RemoteProtocolError | None:  # type: ignore[override]
         return self._fault or self._ws.error
 
-    def _on_opened(self) -> None:
-        super()._on_opened()
-        self._heard_ns = monotonic_ns()
-        for request_id, message in zip(self._subscribed, self._user.subscriptions, strict=True):
-            payload = self._user.encode(request_id, message)
-            if isinstance(payload, str):
-                self._ws.send_text(payload)
-            else:
-                self._ws.send_binary(payload)
-
     def receive_data(self, data: bytes) -> Sequence[Any]:
         return [reply for reply in super().receive_data(data) if reply is not None]
 
-    def read(self, payload: str | bytes) -> Received | None:
+    def read(self, payload: str | bytes) -> Received | Push | None:
         if self._fault is not None:
             return None
         try:
@@ -103,94 +110,111 @@ class MessagesSession(WebSocketSession):
                 return Received(None, payload)
         elif answered is not None:
             request_id = int(answered) if isinstance(answered, str) and answered.isdecimal() else answered
-            if request_id not in self._subscribed:
+            if request_id not in self.answered:
                 return Received(request_id, payload)
+            self.answered[request_id].set()
+        if self._on_own is None:
+            return Push("message", payload, error=error_object_in(payload))
         before_ns, self._heard_ns = self._heard_ns, monotonic_ns()
         self._on_own(payload, before_ns)
         return None
 
     def example(self, reply: Received) -> bytes:
-        return _bytes(reply.payload)
+        return as_bytes(reply.payload)
 
 
-class WebSocketMessagesClient(Client):
-    """`self.client` of a `WebSocketMessagesUser`, with `request`, `send` and `listen`."""
+class WebSocketMessagesClient(CallClient):
+    """`self.client` of a `WebSocketMessagesUser`, with `request`, `send`, `listen` and `pushes`."""
 
     request_type = "websocket"
     ids = json_request_ids
 
     def __init__(self, user: "WebSocketMessagesUser", endpoint: Endpoint) -> None:
-        self._endpoint = endpoint
-        # What nobody asked for says nothing of requests: it is not for the circuit breaker.
-        self._own = Recording(user.environment, self.request_type, endpoint.address, user.context)
-        self._own.breaker = None
-        self._own.others = OTHER_MESSAGES
         super().__init__(user, endpoint)
+        self._has_check = type(user).check is not WebSocketMessagesUser.check
+        self._with_results = _WITH_RESULTS.setdefault(user.environment, set())
 
-    def request(self, message: Any, name: str = "request") -> str | bytes | None:
+    def request(
+        self, message: Any, name: str = "request", *, expect: Any = ANY, allow_errors: Collection[int | str] = ()
+    ) -> str | bytes | None:
         """Send `message` through the user's `encode` and return the reply, or None after recording a failure.
 
-        The reply is a str for a text message and bytes for a binary one. `name` is the request's name in the
-        statistics.
+        The reply is a str for a text message and bytes for a binary one. A JSON-RPC error is a failure, but is
+        returned too unless `check` rejects it. `name` is the request's name in the statistics. `expect` and
+        `allow_errors` are as for `JsonRpcUser`.
         """
-        reply = self.perform(name, message)
-        return None if reply is None else reply.payload
+        reply = self._request(name, message, 0, expect, allow_errors)
+        if reply is None:
+            return self.last_failure.reply if isinstance(self.last_failure, _ErrorObject) else None
+        payload: str | bytes = reply.payload
+        return payload
 
     def send(self, message: Any, name: str = "send") -> bool:
         """Send a message that gets no reply, and record it as `name`. Returns whether it could be sent."""
         return self.post(name, message)
 
-    def listen(self, seconds: float) -> None:
-        """Connect if necessary and receive pushed messages for `seconds`. A lost connection counts as a failure."""
-        begun_ns = monotonic_ns()
-        if not self.connection.is_open:
-            try:
-                self._open()
-            except ConnectFailed:
-                return  # recorded
+    @property
+    def has_setup(self) -> bool:
+        return bool(self.user.subscriptions) or super().has_setup
+
+    def set_up(self) -> None:
         session: Any = self.connection.session
-        self.connection.wait_for(Event(), seconds)
-        if not self.connection.is_open and not session.is_leaving:
-            lost = ConnectionLost(session.finished or CLOSED_BY_SERVER)
-            self._own.failed("listen", begun_ns, begun_ns, monotonic_ns(), lost)
+        deadline = time.monotonic() + _ALL_SUBSCRIPTIONS_S
+        for (request_id, answered), message in zip(session.answered.items(), self.user.subscriptions, strict=False):
+            self.connection.send(session.frame(self.user.encode(request_id, message)))
+            if (wait_s := min(_SUBSCRIPTION_S, deadline - time.monotonic())) > 0:
+                self.connection.wait_for(answered, wait_s)
+        super().set_up()
 
     def _session(self) -> Session:
-        return MessagesSession(self._endpoint, self.user, self._hear)
+        return MessagesSession(self.connection.endpoint, self.user)
 
     def _encode(self, request_id: int, request: Any) -> tuple[int, bytes, Any]:
         session: Any = self.connection.session
         return request_id, session.frame(self.user.encode(request_id, request)), request
 
-    def _check(self, name: str, reply: Received, expected: Any) -> RequestFailure | None:
-        wrong = error_in(self.user.check(expected, reply.payload))
-        return self._violation(PAYLOAD, name, b"", _bytes(reply.payload), wrong) if wrong else None
+    def _check_result(self, name: str, reply: Any, sent: Any, expect: Any) -> RequestFailure | None:
+        if (error := error_object_in(reply.payload)) is not None:
+            return self._check_error(name, sent, reply.payload, error)
+        if name not in self._with_results and len(self._with_results) < _MAX_NAMES:
+            self._with_results.add(name)
+        return super()._check_result(name, reply, sent, expect)
 
-    def _hear(self, payload: str | bytes, before_ns: int) -> None:
-        """The server said something by itself; `before_ns` is when it had done so before."""
-        user, own = self.user, self._own
-        now_ns = since_ns = monotonic_ns()
-        name = "message"
-        failure: RequestFailure | None = None
+    def _check_error(self, name: str, sent: Any, received: str | bytes, error: ErrorReply) -> RequestFailure:
+        """An error is no violation, whatever `check` makes of it."""
+        failure = _ErrorObject(error.message, error.code, error.payload)
         try:
-            name = user.name_of(payload)
-            sent_at_s = user.sent_at(payload)
-            if sent_at_s is None:
-                recorder.evidence.intervals.add(own.operation(name))
-            since_ns = before_ns if sent_at_s is None else now_ns - max(0, int(time.time_ns() - sent_at_s * _NS_PER_S))
-            if wrong := error_in(user.check(None, payload)):
-                failure = CheckFailed(PAYLOAD)
-                label = self.connection.label
-                own.violation(PAYLOAD, name, wrong, request_id=None, connection=label, got=_bytes(payload))
-        except Exception as error:
-            failure = UserCodeRaised(error)
-        recorder.unasked.add(own.operation(name))
-        if failure is None:
-            own.succeeded(name, since_ns, since_ns, now_ns, length=len(payload), response=payload)
-        else:
-            own.failed(name, since_ns, since_ns, now_ns, failure)
+            if error_in(self.user.check(sent, received)):
+                return failure
+        except ServerError as declared:
+            return declared
+        except Exception as raised:  # usually it has looked for the result
+            if ends_a_user(raised):
+                raise
+            failure.is_refusal = isinstance(raised, NotDone)
+            return failure
+        failure.reply = received
+        # Before `allow_errors`, a script tested an error with a request of its own whose `check` accepts it.
+        needs_result = name in self._with_results or self.connector.is_direct or getcurrent() in OBSERVERS
+        if self._has_check and not needs_result:
+            failure.is_allowed = True
+            operation = self.recording.operation(name)
+            recorder.evidence.observe(ACCEPTED_ERRORS, operation, f"check accepted {failure} as the reply to {name}")
+        return failure
+
+    def row_of(self, push: Push) -> str:
+        if push.error is None:
+            push.name = self.user.name_of(push.payload)
+        return push.name
+
+    def age_ns(self, push: Push) -> int | None:
+        return age_by(self.user.sent_at, push.payload)
+
+    def handle_push(self, row: str, push: Push) -> RequestFailure | None:
+        return self._run_check(row, None, push.payload) or super().handle_push(row, push)
 
 
-class WebSocketMessagesUser(WebSocketUser):
+class WebSocketMessagesUser(PushHooks, WebSocketUser):
     """An abstract user for a custom WebSocket protocol, with requests and messages that the server pushes.
 
     Set `host`, and define `encode` and `reply_to`. If replies carry no request id, set `has_ids = False`. Tasks call
@@ -203,7 +227,7 @@ class WebSocketMessagesUser(WebSocketUser):
 
     #: Whether replies carry their request's id. If not, each reply answers the oldest waiting request.
     has_ids: ClassVar[bool] = True
-    #: Messages that are sent whenever a connection opens, before all others.
+    #: Messages that are sent whenever a connection opens, before `on_connect`.
     subscriptions: ClassVar[Sequence[Any]] = ()
 
     def encode(self, request_id: int, message: Any) -> str | bytes:
@@ -227,6 +251,7 @@ class WebSocketMessagesUser(WebSocketUser):
         """Return "", True or None if `received` is correct. False or a short description is recorded as a violation.
 
         `sent` is the request's message before encoding, or None for a pushed message. By default all are accepted.
+        If a reply reports an error, raise `ServerError`, or `NotDone` if the request certainly had no effect.
         """
         return ""
 
@@ -241,7 +266,3 @@ class WebSocketMessagesUser(WebSocketUser):
         message, and is left out of the row `all`.
         """
         return None
-
-
-def _bytes(payload: str | bytes) -> bytes:
-    return payload.encode("utf-8", "surrogatepass") if isinstance(payload, str) else payload

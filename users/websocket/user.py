@@ -1,7 +1,6 @@
 """What the WebSocket users share: a session around the sans-I/O protocol, options, and the address of a ws:// host."""
 
 import logging
-import ssl
 from collections.abc import Callable, Sequence
 from time import monotonic_ns
 from typing import Any, ClassVar, Final
@@ -9,9 +8,9 @@ from typing import Any, ClassVar, Final
 from swarmproof.load import options
 from swarmproof.load.client import BaseClient
 from swarmproof.load.connections.session import Session
-from swarmproof.load.connections.transport import Endpoint, client_context
+from swarmproof.load.connections.transport import Endpoint
 from swarmproof.load.recording.failures import ConnectionLost
-from swarmproof.load.user import ProtocolUser, endpoint_of
+from swarmproof.load.user import ProtocolUser, endpoint_of, with_tls
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.host import Host
 from swarmproof.protocols.websocket import MAX_MESSAGE_BYTES, Binary, Closed, Opened, Pong, Text, WebSocketClient
@@ -44,7 +43,8 @@ options.OPTIONS["compression"] = {
 options.OPTIONS["max_message_bytes"] = {
     "type": options.whole(0, MAX_MESSAGE_LIMIT_BYTES),
     "default": 0,
-    "help": "largest message accepted from a WebSocket server, decompressed (0: 1 MiB, for tool calls 32 MiB)",
+    "help": "largest message accepted from the server, decompressed (0: 1 MiB; 16 MiB for JSON-RPC and similar "
+    "users, 32 MiB for tool calls)",
 }
 options.OPTIONS["keepalive"] = {
     "type": interval_text,
@@ -77,7 +77,6 @@ class WebSocketSession(Session):
         self._wants_compression = endpoint.compression
         self._address = endpoint.address
         self.ready = False
-        self.is_leaving = False  # we said goodbye
         self._receive = self._ws.receive_data
         self._has_chatter = False
         self._pongs_due: dict[bytes, Callable[[int], None]] = {}
@@ -168,14 +167,7 @@ class WebSocketSession(Session):
 
 def with_handshake(endpoint: Endpoint, parsed_options: Any) -> Endpoint:
     """The endpoint with what the options say about TLS and the handshake. Raises OptionMistake."""
-    ca_file: str = options.value(parsed_options, "tls_ca")
-    if endpoint.tls:
-        try:
-            client_context(ca_file)
-        except (OSError, ssl.SSLError) as error:
-            raise options.OptionMistake(f"--tls-ca: {ca_file!r} is not a CA certificate file ({error})") from None
-    return endpoint._replace(
-        ca_file=ca_file,
+    return with_tls(endpoint, parsed_options)._replace(
         headers=parse_headers(options.value(parsed_options, "headers")),
         subprotocols=parse_subprotocols(options.value(parsed_options, "subprotocols")),
         compression=options.value(parsed_options, "compression"),
@@ -186,7 +178,7 @@ class WebSocketUser(ProtocolUser):
     """The base of users with a ws:// or wss:// host. It adds `--headers`, `--compression`, `--keepalive` and more."""
 
     abstract = True
-    schemes = ("ws", "wss")
+    schemes: ClassVar[tuple[str, ...]] = ("ws", "wss")
     #: The default of `--max-message-bytes`.
     default_message_bytes: ClassVar[int] = MAX_MESSAGE_BYTES
     #: The size limit of a message that this user sends, and how much of such a message is not payload.

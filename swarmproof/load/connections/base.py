@@ -9,6 +9,7 @@
                 moment longer for what the server still has to say
 """
 
+import socket
 from collections.abc import Callable
 from time import monotonic_ns
 from typing import TYPE_CHECKING, Any, Final
@@ -32,8 +33,15 @@ from swarmproof.load.connections.request_ids import IdSpace, request_ids
 from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.strays import OnStray, Strays
 from swarmproof.load.connections.transport import Endpoint, TlsFilter
-from swarmproof.load.recording.failures import CheckFailed, ConnectionLost, RequestFailure, ServerRefused
+from swarmproof.load.recording.failures import (
+    CheckFailed,
+    ConnectionLost,
+    RequestFailure,
+    ServerRefused,
+    UserCodeRaised,
+)
 from swarmproof.load.timing.kernel_times import kernel_times
+from swarmproof.protocols.calls.messages import NO_REQUEST, ErrorReply, Push
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.frames import TRUNCATED
 
@@ -91,6 +99,9 @@ class BaseConnection:
         "_writing",
         "endpoint",
         "is_open",
+        "is_ready",
+        "on_push",
+        "opened_ns",
         "session",
         "timeout_s",
     )
@@ -108,6 +119,10 @@ class BaseConnection:
         self.endpoint = endpoint
         self.timeout_s = timeout_s
         self.is_open = False
+        #: Whether a request can go out without the client's `Connector`, which sets it.
+        self.is_ready = False
+        #: Takes a push, its approximate size, and whether a request was waiting when it was read.
+        self.on_push: Callable[[Push, int, bool], None] | None = None
         self.session: Session
         self._new_session = new_session
         self._on_stray = on_stray
@@ -143,6 +158,26 @@ class BaseConnection:
     def last_id(self) -> int:
         """The id that was issued last."""
         return self._id
+
+    @property
+    def peer(self) -> tuple[str, int] | None:
+        """The socket address of the server, while the connection is open."""
+        try:
+            return self._sock.getpeername()[:2] if self.is_open else None
+        except OSError:
+            return None
+
+    def has_unread(self, size_bytes: int) -> bool:
+        """Whether at least so much waits in the socket."""
+        try:
+            return len(self._sock.recv(size_bytes, socket.MSG_PEEK)) == size_bytes
+        except OSError:
+            return False
+
+    def has_served_since(self, at_ns: int) -> bool:
+        """Whether the latest session answered a request sent since then, and had no unreadable message."""
+        is_broken = self.session.error is not None or isinstance(self.session.ended_by, UserCodeRaised)
+        return self._answered_call_ns >= at_ns and not is_broken
 
     # -- what an heir defines --------------------------------------------------------------------------------------
 
@@ -220,6 +255,7 @@ class BaseConnection:
         self._now: Callable[[], int] = monotonic_ns if timed is None else timed.came
         self._recv: Callable[[int], bytes] = raw.recv if timed is None else timed.recv
         self._gone.clear()
+        self.opened_ns = monotonic_ns()
         self.is_open = True
 
     # -- sending ---------------------------------------------------------------------------------------------------
@@ -316,10 +352,25 @@ class BaseConnection:
             self._pending[request_id] = empty = Call()
             empty.request_id, empty.call_ns = request_id, call.call_ns
 
-    def _owner(self, reply: Any) -> Any:
-        """Whose reply without a known id this is, taken out of the pending map. None: nobody's."""
+    def _owner(self, reply: Any, size_bytes: int = 0, follows_reply: bool = False) -> Any:
+        """Whose reply without a known id this is, taken out of the pending map. None: nobody's.
+
+        `follows_reply`: the same read has brought a reply whose caller has not run yet.
+        """
+        if not self.is_open:  # a push in the same read has ended it
+            return None
         pending = self._pending
         oldest = next(iter(pending), None)
+        if reply.request_id is None and isinstance(reply, ErrorReply) and self.session.names_requests:
+            if len(pending) == 1:
+                # It may concern an earlier message, so it refuses nothing and the real reply may still come.
+                reply.message, reply.code = f"{reply.message} (code {reply.code}, without an id)", None
+                self._strays.cancelled(oldest)
+            else:
+                reply = Push("error", error=reply)
+        if reply.request_id is NO_REQUEST and self.on_push is not None:
+            self.on_push(reply, size_bytes, follows_reply or oldest is not None)
+            return None
         if reply.request_id is not None or oldest is None:
             notice = self.session.notice(reply)
             if notice is not None:
@@ -360,6 +411,7 @@ class BaseConnection:
         if self._refusal is not None:
             failure, oldest = self._refused(self._refusal), None
         pending, self._pending = self._pending, {}
+        self.is_ready, self.session.ended_by = False, oldest or failure
         self._dispose()
         self._fail_all(pending, failure, oldest)
 
@@ -369,7 +421,7 @@ class BaseConnection:
             return ServerRefused(notice)
         return ConnectionLost(notice)
 
-    def wait_for(self, event: Any, timeout_s: float) -> None:
+    def wait_for(self, event: Any, timeout_s: float | None) -> None:
         """Wait for an event of gevent's, but not longer than this connection lives."""
         gevent.wait([event, self._gone], timeout=timeout_s, count=1)
 
@@ -391,6 +443,7 @@ class BaseConnection:
     def _say_goodbye(self) -> None:
         for request_id, call in list(self._pending.items()):
             self._cancel(request_id, call)
+        self.session.is_leaving = True
         farewell = self.session.closing()
         if farewell:
             self.send(farewell)

@@ -47,11 +47,12 @@ class Connection(ExchangingConnection):
     any number of greenlets of one thread.
     """
 
-    __slots__ = ("_error_source", "_readable", "_timer", "_writable")
+    __slots__ = ("_chatter_bytes", "_error_source", "_partial_bytes", "_readable", "_timer", "_writable")
 
     def _start(self, raw: "_socket.socket", tls: TlsFilter | None, session: Session) -> None:
         super()._start(raw, tls, session)
         self._error_source = session.error_source
+        self._chatter_bytes = self._partial_bytes = 0
         self._timer = self._loop.timer(0)
         self._writable: Any = None
         self._readable = self._loop.io(raw.fileno(), _READ)
@@ -96,14 +97,18 @@ class Connection(ExchangingConnection):
         except Exception as error:  # a codec of the scenario's own
             self._break(UserCodeRaised(error))
             return
-        calls = self._match(replies) if replies else None
+        if replies:
+            calls = self._match(replies, len(data))
+        else:
+            calls = None
+            self._partial_bytes += len(data)
         # Before the callers go on: what they ask next belongs on another connection if this one is over.
         if self._error_source.error is not None:
             self._break_malformed(self._error_source.error)
-        elif self._output is not None:
+        elif self._output is not None and self.is_open:
             chatter = self._output()
             if chatter:
-                self.send(chatter)
+                self._send_chatter(chatter)
             if self.session.finished:
                 self._break(ConnectionLost(self.session.finished))
         if calls:
@@ -111,23 +116,34 @@ class Connection(ExchangingConnection):
 
     def _dispatch(self, replies: Any) -> None:
         self._wake(self._match(replies))
+        if self.is_open and self._output is not None and (chatter := self._output()):
+            self.send(chatter)
 
-    def _match(self, replies: Any) -> list[Call]:
+    def _send_chatter(self, data: bytes) -> None:
+        """Nobody can wait with a pong or an answer to a push, so a server that never reads them is dropped."""
+        self._chatter_bytes = self._chatter_bytes + len(data) if self._writing else 0
+        if self._chatter_bytes > MAX_UNSENT_BYTES:
+            self._break(ConnectionLost("the server stopped reading"))
+        else:
+            self.send(data)
+
+    def _match(self, replies: Any, read_bytes: int = 0) -> list[Call]:
         """Whose replies these are; each has its own then."""
         now_ns = self._now()
         timed = self._timed
         pop = self._pending.pop
-        calls = []
+        calls: list[Call] = []
         for reply in replies:
             call = pop(reply.request_id, None)
             if call is None:
-                call = self._owner(reply)
+                call = self._owner(reply, (read_bytes + self._partial_bytes) // len(replies), bool(calls))
                 if call is None:
                     continue
             # A stamp of the kernel's may lie before the request, by the difference of two clocks.
             call.return_ns = now_ns if timed is None else max(now_ns, call.call_ns)
             call.reply = reply
             calls.append(call)
+        self._partial_bytes = 0
         if calls:
             self._answered_call_ns = calls[-1].call_ns
         return calls

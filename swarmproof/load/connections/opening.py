@@ -36,6 +36,8 @@ CLOSED_BY_SERVER: Final = "connection closed by server"
 RESET_BY_SERVER: Final = "connection reset by server"
 
 _HANDSHAKE_RECV_BYTES: Final = 65_536
+# They are kept until the connection is open.
+_MAX_EARLY_MESSAGES: Final = 1_000
 _NS_PER_S: Final = 1_000_000_000
 
 
@@ -76,6 +78,10 @@ def _shake_hands(sock: Any, tls: TlsFilter | None, session: Session, replies: li
             replies += session.receive_data(tls.receive(data) if tls is not None else data)
             if session.error is not None:
                 raise ConnectFailed(f"opening handshake failed: {_told(session.error)}")
+            if session.finished and not session.ready:
+                raise ConnectFailed(f"opening handshake failed: {session.finished}")
+            if len(replies) > _MAX_EARLY_MESSAGES and not session.ready:
+                raise ConnectFailed("opening handshake failed: a flood of messages came before its end")
             said = session.output()  # a protocol upon the protocol may have a greeting of its own
             if said:
                 sock.sendall(tls.send(said) if tls is not None else said)

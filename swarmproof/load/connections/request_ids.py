@@ -11,8 +11,9 @@ that comes back, `origin` tells the lane and number, so that every duplicate and
 connection is recognised, however old, without keeping a single id.
 """
 
+import itertools
 import os
-from typing import Any, Final, NamedTuple
+from typing import Any, ClassVar, Final, NamedTuple
 
 # 2**64 divided by the golden ratio, odd: consecutive ids land far apart (Knuth, TAOCP 6.4).
 _STEP: Final = 0x9E3779B97F4A7C15
@@ -46,6 +47,9 @@ class IdSpace:
 
     __slots__ = ("_inverse", "_lanes", "_start", "mask", "step")
 
+    #: Whose ids `origin` recognises.
+    scope: ClassVar[str] = "process"
+
     def __init__(self, bits: int = 64) -> None:
         self.mask = (1 << bits) - 1
         self.step = _STEP & self.mask
@@ -70,6 +74,30 @@ class IdSpace:
         number = ((request_id - self._start) * self._inverse) & self.mask
         lane, in_lane = number >> _COUNT_BITS, number & ((1 << _COUNT_BITS) - 1)
         return Origin(lane, in_lane) if lane < self._lanes and in_lane else None
+
+
+class SmallIds(IdSpace):
+    """The ids of one connection at a time, for servers that keep an id in 32 bits.
+
+    Each connection counts up from a random start, so a reply that was meant for another one almost never matches.
+    """
+
+    __slots__ = ()
+
+    scope = "connection"
+    _numbers: ClassVar = itertools.count()
+
+    def __init__(self) -> None:
+        self.mask, self.step = 2**31 - 1, 1
+        self._lanes = self._start = 0
+
+    def new_lane(self) -> tuple[int, int]:
+        self._lanes, self._start = next(self._numbers), int.from_bytes(os.urandom(4), "big") >> 3
+        return self._lanes, self._start
+
+    def origin(self, request_id: int) -> Origin | None:
+        number = (request_id - self._start) & self.mask
+        return Origin(self._lanes, number) if number and 0 <= request_id <= self.mask else None
 
 
 #: The process's ids. One space for all protocols, so that a reply that strays between them is recognised too.

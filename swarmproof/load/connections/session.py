@@ -10,6 +10,7 @@ and name nothing (a raw `ACK`).
 from collections.abc import Sequence
 from typing import Any, NamedTuple, Protocol
 
+from swarmproof.load.recording.failures import RequestFailure
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.records.violations import SHAPE, UNKNOWN_ID
 from swarmproof.redaction import redact
@@ -48,6 +49,8 @@ class Session:
     ready: bool = True
     #: Do replies name their requests? If not, one timeout makes everything after it doubtful.
     matches_by_id: bool = True
+    #: Is a reply's id known to be present? Then an error without one need not answer the oldest request.
+    names_requests: bool = False
     #: Are replies sent in the order of the requests? Then one with a damaged id still tells whose it is.
     answers_in_order: bool = False
     #: Does every request get a reply while its connection lives, whatever the state of the system behind it?
@@ -61,6 +64,9 @@ class Session:
     error: RemoteProtocolError | None = None
     #: Set when the server has said goodbye: the text of what that means for a request under way.
     finished: str = ""
+    #: Set by the connection: the client has said goodbye, and the failure with which the connection ended.
+    is_leaving: bool = False
+    ended_by: RequestFailure | None = None
 
     @property
     def error_source(self) -> Any:

@@ -80,7 +80,8 @@ class Strays:
         elif session.answers_in_order and has_pending:
             return True
         else:
-            why = "no request was in flight" if request_id is None else "no request of this process has this id"
+            unknown = f"no request of this {self._ids.scope} has this id"
+            why = "no request was in flight" if request_id is None else unknown
             self.report(session.unasked_kind, why, request_id, reply)
         return False
 

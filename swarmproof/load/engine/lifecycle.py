@@ -77,6 +77,7 @@ class Lifecycle(ExchangingConnection):
             ids=given._ids,
             kernel_times=given._kernel_times,
         )
+        self.on_push = given.on_push
         self.client: Any = client
         self.recording = client.recording
         self.wanted = Event()  # set while a slot is ready and there is no connection
@@ -165,6 +166,7 @@ class Lifecycle(ExchangingConnection):
         """Open, trying again for a while; a failure is that of every ready slot."""
         try:
             self.client._open()
+            self.client.connector.start_requests.note_use()
         except ConnectFailed as failure:
             self.refused(failure)
 

@@ -5,14 +5,23 @@
     ├── ReplyTimeout       nothing came in time
     ├── ConnectionLost     the stream ended while the request was under way
     ├── ConnectFailed      there was no connection to send it on
+    │   └── SetupFailed    there was one, but its `on_connect` failed
     ├── ServerRefused      the server answered, and said no
+    │   └── ServerError    with the code and the details of its error
     └── UserCodeRaised     the scenario's own code raised while the request was made or checked
 
 Locust keys its error table by the text of the exception, so the text is all that `repr` shows: the same failure
 is one line of the table, however often and wherever it happens.
 """
 
+from typing import Any, Final
+
+from swarmproof.load.recording.servers_words import servers_words
+from swarmproof.protocols.calls.messages import ErrorReply, Refusal
 from swarmproof.records import violations
+
+#: Bounds the work of redacting a server's message.
+_MAX_MESSAGE_CHARS: Final = 1_000
 
 
 class RequestFailure(Exception):
@@ -31,6 +40,10 @@ class RequestFailure(Exception):
 
 class CheckFailed(RequestFailure):
     """The reply broke the protocol; `text` starts with the kind of violation it was recorded as."""
+
+
+class UnexpectedResult(CheckFailed, AssertionError):
+    """The result was not that of `expect=`. In an invariant, this is a failed assertion."""
 
 
 class ReplyTimeout(RequestFailure):
@@ -55,12 +68,48 @@ class ConnectFailed(RequestFailure):
     """No connection could be made: the request was never sent."""
 
 
+class SetupFailed(ConnectFailed):
+    """A connection was made, but the requests that prepare it failed."""
+
+    def __init__(self, cause: RequestFailure, step: str) -> None:
+        super().__init__(f"{step} failed: {cause}")
+        self.cause = cause
+
+
 class ServerRefused(RequestFailure):
     """The server answered that it will not do it; `busy` when it asked to be asked again later."""
 
     def __init__(self, text: str, *, busy: bool = False) -> None:
         super().__init__(text)
         self.busy = busy
+
+
+class ServerError(ServerRefused):
+    """The server answered with an error: a failed request, but no protocol violation.
+
+    Raise it in a `check` for a reply that reports an error. `code` is a number or a word, for `allow_errors=` and a
+    ledger's `refused=`. `data` has any details. `is_refusal` means that the request certainly had no effect.
+    """
+
+    #: The script has declared it a normal answer, so the statistics count a success.
+    is_allowed = False
+
+    def __init__(
+        self, message: object = "", code: int | str | None = None, data: Any = None, *, is_refusal: bool = False
+    ) -> None:
+        self.message = message.decode(errors="replace") if isinstance(message, bytes) else str(message)
+        self.code, self.data, self.is_refusal = code, data, is_refusal
+        kind = ("refused" if is_refusal else "error") if code is None else f"error {code}"
+        # Tried first, so that a code keeps a row even when there are too many different messages.
+        short = servers_words(kind[:_MAX_MESSAGE_CHARS])
+        super().__init__(
+            servers_words(f"{kind}: {self.message}"[:_MAX_MESSAGE_CHARS], short) if self.message else short
+        )
+
+    @classmethod
+    def of(cls, reply: ErrorReply) -> "ServerError":
+        """Return the failure that a codec's message stands for."""
+        return cls(reply.message, reply.code, reply.payload, is_refusal=isinstance(reply, Refusal))
 
 
 class UserCodeRaised(RequestFailure):

@@ -15,6 +15,7 @@ protocol also goes to the violation log, with ids and bytes that have no place i
 | a reply that no request waited for   | an error, no request      |                  | yes        |
 """
 
+import copy
 import time
 from collections.abc import Callable
 from time import monotonic_ns
@@ -73,6 +74,14 @@ class Recording:
         If not, the call must end in `succeeded`, `failed` or `cancelled`.
         """
         return self.breaker is not None and self.breaker.refuses()
+
+    def without_breaker(self) -> "Recording":
+        """Return a recording for requests that are made within a call which the breaker has already permitted."""
+        if self.breaker is None:
+            return self
+        recording = copy.copy(self)
+        recording.breaker = None
+        return recording
 
     def operation(self, name: str) -> str:
         """What the histograms call it: "envelope echo"."""
@@ -226,6 +235,10 @@ class Recording:
     def goes_one_way(self, name: str) -> None:
         """This operation is not answered: that it went well is no evidence of a reply."""
         recorder.evidence.one_way.add(self.operation(name))
+
+    def note_unchecked(self, name: str) -> None:
+        """A reply to this operation was accepted without a look at its content."""
+        recorder.evidence.unchecked.add(self.operation(name))
 
     def violation(
         self,

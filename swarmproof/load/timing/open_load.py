@@ -9,7 +9,7 @@ everything that is due is handed out in one turn of the event loop.
 """
 
 import logging
-from collections import OrderedDict
+from collections import OrderedDict, deque
 from collections.abc import Callable, Collection
 from time import monotonic_ns
 from typing import Any, Final
@@ -68,6 +68,7 @@ class OpenLoad:
         self._arrivals = arrivals
         self._unscheduled = unscheduled
         self._line: OrderedDict[Turn, None] = OrderedDict()
+        self._passed_on: deque[int] = deque()
         self._needed = needed
         self._timer = DueTimer(self._on_due)
         self._armed_ns = 0
@@ -99,6 +100,8 @@ class OpenLoad:
         """The due times of arrivals that are due by now, oldest first, at most `limit`; [] while others wait."""
         if self._line or self._is_closed:
             return []
+        if self._passed_on:
+            return [self._passed_on.popleft()]
         return self._arrivals.take(monotonic_ns(), limit)
 
     def when_due(self, go: Go) -> Turn:
@@ -120,6 +123,15 @@ class OpenLoad:
         """Arrivals that were handed out, and whose receiver was stopped before it could send."""
         self._arrivals.give_back(count)
         self._report()
+
+    def pass_on(self, due_ns: int) -> None:
+        """Offer an arrival that its receiver does not use to the next one who asks."""
+        self._passed_on.append(due_ns)
+        get_hub().loop.run_callback(self._hand_on)
+
+    def _hand_on(self) -> None:
+        if self._passed_on and self._line and not self._is_closed:
+            self._line.popitem(last=False)[0].go(self._passed_on.popleft())
 
     def wait(self) -> int:
         """Sleep until the next arrival is due; its due time. For greenlets."""
@@ -177,6 +189,7 @@ class OpenLoad:
         self._is_closed = True
         self._expirer.kill(block=False)
         self._timer.close()
+        self._arrivals.give_back(len(self._passed_on))
         self._arrivals.close(monotonic_ns())
         self._report()
 
@@ -219,6 +232,11 @@ class OpenPace(Pace):
 
     def refused(self) -> None:
         self.has_yielded = False  # its arrival is used up; with the next one the others have their turn
+
+    def release(self) -> None:
+        if self._held_ns:
+            self._load.pass_on(self._held_ns)
+            self._held_ns = 0
 
     def wait_for_turn(self) -> bool:
         """Between two tasks: take the next arrival. False: the last one has not been used yet."""

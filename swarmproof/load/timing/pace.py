@@ -168,6 +168,9 @@ class Pace:
         gevent.sleep(REFUSED_PAUSE_S)
         self.returned(monotonic_ns())
 
+    def release(self) -> None:
+        """The task waits for pushes instead of sending, so it must not hold on to an arrival."""
+
     def wait_for_turn(self) -> bool:
         """Between two tasks, in open load: wait for the next arrival. False: think time is what is asked for."""
         return False

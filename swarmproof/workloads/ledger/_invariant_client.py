@@ -106,8 +106,8 @@ class _ErrorPage(_Response):
 class InvariantClient(ReadClient):
     """Until `_begin`, which is after the login, it behaves like the client of a reader."""
 
-    def __init__(self, environment: Any, host: str | None = None) -> None:
-        super().__init__(environment, host)
+    def __init__(self, environment: Any, host: str | None = None, user: Any = None) -> None:
+        super().__init__(environment, host, user)
         self._has_begun = False
         self._uses: list[_Use] = []
         #: By method, URL and body: the request, and the status and content of its first response.
@@ -120,8 +120,8 @@ class InvariantClient(ReadClient):
     def _is_error(self, status: int) -> bool:
         return super()._is_error(status) and not (self._has_begun and status in _DENIED)
 
-    def request(self, method: Any, url: Any, *arguments: Any, **options: Any) -> requests.Response:
-        response = super().request(method, url, *arguments, **options)
+    def _http_request(self, method: Any, url: Any, *arguments: Any, **options: Any) -> requests.Response:
+        response = super()._http_request(method, url, *arguments, **options)
         if self._has_begun:
             if not options.get("stream"):
                 self._keep(response)
@@ -130,9 +130,12 @@ class InvariantClient(ReadClient):
                 cast("_ErrorPage", response)._use, response.__class__ = use, _ErrorPage
         return response
 
-    def send(self, request: requests.PreparedRequest, **options: Any) -> requests.Response:
-        self._has_written |= self._has_begun and _writes(request)
-        return super().send(request, **options)
+    def send(self, request: Any, *arguments: Any, **options: Any) -> Any:
+        self._has_written |= self._has_begun and isinstance(request, requests.PreparedRequest) and _writes(request)
+        return super().send(request, *arguments, **options)
+
+    def note_protocol_call(self) -> None:
+        self._has_written |= self._has_begun  # any method may write
 
     def _note_grpc_call(self, *, writes: bool, streams: bool) -> None:
         self._has_written |= self._has_begun and writes

@@ -8,11 +8,14 @@ import gevent
 import requests
 
 from swarmproof.fleet._recording.observers import is_spared, observing
+from swarmproof.load.recording.failures import RequestFailure
 from swarmproof.records.faults import _NETWORK_KINDS, FaultRecord
 from swarmproof.workloads.ledger.read_client import CONNECT_S, BrokenReader, ReadClient, ReadError, describe
 from swarmproof.workloads.ledger.read_writes import cooperatively
 
 _RECONNECT_S: Final = 0.05
+#: After the server has rejected the login or the subscription.
+_DENIED_S: Final = 0.5
 #: The users wait so long for a function that shows no subscription, such as one that uses another client.
 _CONNECTED_S: Final = 1.0
 #: They wait so long for a login and a streamed response, at most half the run time. Its head may need a first message.
@@ -31,15 +34,22 @@ class _WaitingClient(ReadClient):
     def note_subscription(self) -> None:
         self.subscribed_ns = self.subscribed_ns or time.monotonic_ns()
 
-    def request(self, method: Any, url: Any, *arguments: Any, **options: Any) -> requests.Response:
+    def _http_request(self, method: Any, url: Any, *arguments: Any, **options: Any) -> requests.Response:
         self.is_subscribing = streams = bool(options.get("stream"))
         try:
-            response = super().request(method, url, *arguments, **{"timeout": (CONNECT_S, None)} | options)
+            response = super()._http_request(method, url, *arguments, **{"timeout": (CONNECT_S, None)} | options)
         finally:
             self.is_subscribing = False
         if streams:
             self.note_subscription()
         return response
+
+    def _protocol_method(self, name: str) -> Any:
+        self.is_subscribing = True  # `on_connect` may take a while
+        try:
+            return super()._protocol_method(name)
+        finally:
+            self.is_subscribing = False
 
     def _note_grpc_call(self, *, writes: bool, streams: bool) -> None:
         if streams:
@@ -51,7 +61,7 @@ class Listener:
 
     def __init__(self, listen: Callable[[Any], Iterable[Any]], ledger: Any, environment: Any) -> None:
         self._listen, self._login = listen, ledger.login
-        self._client = _WaitingClient(environment, ledger.host)
+        self._client = _WaitingClient(environment, ledger.host, ledger.user)
         self._received: list[Any] = []
         self._broken = ""
         self._started_ns = 0
@@ -100,7 +110,7 @@ class Listener:
     @observing()
     def _run(self) -> None:
         while True:
-            self._client.error = None
+            self._client.error, is_denied = None, False
             try:
                 if self._login is not None:
                     self._is_logging_in = True
@@ -113,12 +123,14 @@ class Listener:
                     self._client.note_subscription()
                     self._received.append(value)
             except Exception as raised:
-                error = self._client.error or raised if hasattr(raised, "trailing_metadata") else raised  # an RpcError
+                is_call = isinstance(raised, RequestFailure) or hasattr(raised, "trailing_metadata")  # an RpcError
+                error = self._client.error or raised if is_call else raised
                 is_denied = isinstance(error, ReadError) and 400 <= error.status < 500
                 is_cut = isinstance(error, OSError | EOFError | ReadError) or "Closed" in type(error).__name__
                 if is_denied or not is_cut or not self._started_ns:
                     self.doubt = self.doubt or f"listen= raised {describe(error)}"
                 if is_cut and not is_spared():
                     self._cut_at_s.add(time.monotonic_ns() // _NS_PER_S)
+            self._client.close_protocol()  # a second subscription on it would repeat each message
             self.reconnections += 1
-            gevent.sleep(_RECONNECT_S)
+            gevent.sleep(_DENIED_S if is_denied else _RECONNECT_S)

@@ -8,6 +8,7 @@ from typing import Any, Final, NamedTuple
 from urllib.parse import unquote, urljoin, urlsplit
 
 from swarmproof.protocols._grpc import Code
+from swarmproof.records.call_outcomes import Answer, CallOutcome, Delivery
 from swarmproof.records.operations import FAIL, INFO, OK
 from swarmproof.redaction import redact
 from swarmproof.workloads.ledger import _graphql
@@ -53,6 +54,9 @@ class Attempt:
     #: The socket address of the server, if it is known.
     peer: tuple[str, int] | None = None
 
+    #: As its client has stated it, if it does.
+    stated: CallOutcome | None = None
+
     #: These tell operations on one path apart. They may hold credentials, and are never recorded.
     query: str = field(default="", repr=False)
     body: bytes = field(default=b"", repr=False)
@@ -73,7 +77,14 @@ class Attempt:
         self.failed |= self.is_2xx and self.status != 201
 
     @property
+    def code(self) -> str | None:
+        """The code of a TCP or WebSocket server's error."""
+        return None if self.stated is None or self.stated.code is None else str(self.stated.code)
+
+    @property
     def writes(self) -> bool:
+        if self.stated is not None:  # nothing says which methods only read
+            return self.stated.delivery is not Delivery.ONE_WAY or bool(self.refs)
         if self.method == _GRPC:
             return not _GRPC_READING.fullmatch(self.path)
         is_query = 0 < len(self.body) < _MAX_BODY_BYTES and _graphql.only_reads(self.path, self.body)
@@ -107,6 +118,11 @@ class Attempt:
         return self.status is not None and (200 <= self.status < 300 or self.status == _GRPC_OK)
 
     @property
+    def has_result(self) -> bool:
+        """Whether the server reported success, whatever the script made of it."""
+        return self.is_2xx or (self.stated is not None and self.stated.answer is Answer.REPLY)
+
+    @property
     def is_redirect(self) -> bool:
         return self.status is not None and 300 <= self.status < 400
 
@@ -118,6 +134,8 @@ class Attempt:
             return "not observed"
         if self.unsent:
             return "not sent"
+        if self.stated is not None:
+            return _stated_result(self.stated)
         if self.is_redirect and not self.failed and self.status not in _REPEATING and self._destination:
             return f"{self.status} to {self._destination}"
         if self.status is not None:
@@ -125,6 +143,15 @@ class Attempt:
         if self.is_http:
             return "no response"
         return "failed" if self.failed else "ok"
+
+
+def _stated_result(outcome: CallOutcome) -> str:
+    if outcome.answer is None:
+        return "sent without a reply" if outcome.delivery is Delivery.ONE_WAY else "no response"
+    if outcome.answer is Answer.REPLY:
+        return "ok" if outcome.is_accepted else "failed"
+    kind = outcome.answer.name.lower()
+    return kind if outcome.code is None else f"{kind} {redact(str(outcome.code))[:_MAX_SHOWN_PATH]}"
 
 
 def _status_name(status: int) -> str:
@@ -137,8 +164,13 @@ class Statuses(NamedTuple):
     acknowledged: Collection[int]
     refused: Collection[int]
     is_asynchronous: bool
+    #: The same for the error codes of TCP and WebSocket servers, as text.
+    acknowledged_codes: Collection[str] = ()
+    refused_codes: Collection[str] = ()
 
     def acknowledges(self, attempt: Attempt) -> bool:
+        if attempt.code in self.acknowledged_codes:
+            return True
         if attempt.failed or self.refuses(attempt):
             return False
         if not attempt.is_http or attempt.status in self.acknowledged:
@@ -146,7 +178,13 @@ class Statuses(NamedTuple):
         return attempt.is_2xx and (attempt.status != 202 or self.is_asynchronous)
 
     def refuses(self, attempt: Attempt) -> bool:
-        return attempt.unsent or attempt.status in self.refused
+        return attempt.unsent or self.is_refusal(attempt)
+
+    def is_refusal(self, attempt: Attempt) -> bool:
+        """Whether the server's answer means that it has done nothing."""
+        if attempt.stated is None or attempt.code in self.acknowledged_codes:
+            return attempt.status in self.refused
+        return attempt.stated.answer is Answer.REFUSAL or attempt.code in self.refused_codes
 
 
 def _join_hops(attempts: Sequence[Attempt]) -> list[Attempt]:

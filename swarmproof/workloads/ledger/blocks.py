@@ -1,9 +1,10 @@
 """Which `write()` blocks each greenlet works for. Greenlets and executor jobs inherit the blocks that start them."""
 
+import contextlib
 import functools
 import json
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import Future
 from typing import Any, Final
 from urllib.parse import quote, quote_plus
@@ -11,6 +12,7 @@ from urllib.parse import quote, quote_plus
 from gevent import Greenlet, GreenletExit, getcurrent
 
 from swarmproof.records._lineage import Job, Submit, intercept_jobs
+from swarmproof.records.call_outcomes import OBSERVERS, Answer, CallOutcome, Delivery
 from swarmproof.workloads.ledger.attempts import _MAX_BODY_BYTES, Attempt
 
 #: A shorter ref could occur in an unrelated request by chance.
@@ -52,6 +54,37 @@ class Scope:
             block.attempts.append(attempt)
         return attempt
 
+    def add_outcome(self, outcome: CallOutcome) -> None:
+        """Add the attempt that a client has stated."""
+        attempt = self.begin(outcome.request_type, "")
+        attempt.path, attempt.stated, attempt.peer = outcome.name, outcome, outcome.peer
+        attempt.is_http, attempt.reported = False, True
+        attempt.unsent = outcome.delivery is Delivery.NOT_SENT
+        attempt._is_open = outcome.delivery is Delivery.ONE_WAY
+        attempt.failed = not (outcome.answer is Answer.REPLY and outcome.is_accepted)
+        self.add_body(attempt, outcome.request)
+
+    @contextlib.contextmanager
+    def stated_call(self) -> Iterator[None]:
+        """Ignore the traffic and the `request` event of a call whose client states its outcome."""
+        before = self.is_reporting, self.is_covered
+        self.is_reporting = self.is_covered = True
+        try:
+            yield
+        finally:
+            self.is_reporting, self.is_covered = before
+
+    @contextlib.contextmanager
+    def suspended(self) -> Iterator[None]:
+        """Take the current greenlet out of its blocks for a while."""
+        del SCOPES[getcurrent()]
+        try:
+            yield
+        finally:
+            self.blocks[:] = [block for block in self.blocks if not block.is_closed]
+            if self.blocks:
+                SCOPES[getcurrent()] = self
+
     def add_body(self, attempt: Attempt, data: object) -> None:
         """Note a part of a request's body. Streams are left unread."""
         data = data.encode(errors="replace") if isinstance(data, str) else data
@@ -86,7 +119,7 @@ class Scope:
 
 
 #: By greenlet. One lookup here is all that a request outside a block costs.
-SCOPES: Final[dict[Any, Scope]] = {}
+SCOPES: Final[dict[Any, Scope]] = OBSERVERS
 
 #: The blocks whose refs are looked for in the requests of other greenlets, oldest first. A block without any request
 #: stays here after its end, as it may have queued one.
@@ -111,6 +144,7 @@ class Block:
         self.http_package = ""
         #: Called if another greenlet sends the ref after the block has ended.
         self.on_late_request: Callable[[], None] | None = None
+        self.is_closed = False
         self._owner = getcurrent()
         blocks = SCOPES.setdefault(self._owner, Scope([])).blocks
         blocks.append(self)
@@ -132,6 +166,7 @@ class Block:
         _WATCHED.pop(self, None)
 
     def close(self) -> None:
+        self.is_closed = True
         _WATCHED.pop(self, None)
         for greenlet in (self._owner, *self.greenlets):
             scope = SCOPES.get(greenlet)

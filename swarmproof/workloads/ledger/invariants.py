@@ -22,7 +22,7 @@ from swarmproof.redaction import redact
 from swarmproof.workloads.ledger._invariant_client import InvariantClient
 from swarmproof.workloads.ledger._script_state import fingerprints, has_other_effects
 from swarmproof.workloads.ledger._worker_state import WorkerState
-from swarmproof.workloads.ledger.read_client import RECOVERY_S, ReadError, describe, time_limit
+from swarmproof.workloads.ledger.read_client import RECOVERY_S, ReadError, check_user_class, describe, time_limit
 from swarmproof.workloads.ledger.reading import DRAIN_S, LedgerFinalReader
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -44,6 +44,7 @@ class Invariant(NamedTuple):
     host: str | None
     timeout_s: float
     module: dict[str, Any]
+    user: type | None = None
 
 
 _DECLARED: Final[dict[str, Invariant]] = {}
@@ -54,10 +55,20 @@ _WORKER_STATE: Final = WorkerState(lambda: {name: one.function for name, one in 
 def invariant(name: F) -> F: ...
 @overload
 def invariant(
-    name: str | None = None, *, login: Login | None = None, host: str | None = None, timeout: str | float = TIMEOUT_S
+    name: str | None = None,
+    *,
+    login: Login | None = None,
+    host: str | None = None,
+    timeout: str | float = TIMEOUT_S,
+    user: type | None = None,
 ) -> Callable[[F], F]: ...
 def invariant(
-    name: Any = None, *, login: Login | None = None, host: str | None = None, timeout: str | float = TIMEOUT_S
+    name: Any = None,
+    *,
+    login: Login | None = None,
+    host: str | None = None,
+    timeout: str | float = TIMEOUT_S,
+    user: type | None = None,
 ) -> Any:
     """Decorate a function `f(client)` or `f()` to run after the faults are healed and the ledgers are read.
 
@@ -71,7 +82,8 @@ def invariant(
     the function's name. A function that only reads is repeated if new connections get different responses.
 
     `client` is a requests session for the users' host, or for `host`. `login(client)` runs first, and defaults to the
-    login of the first ledger on the same host. Raises TypeError or ValueError for invalid arguments.
+    login of the first ledger on the same host. With TCP or WebSocket users, `client` has the methods of their client,
+    or of the class `user`. Raises TypeError or ValueError for invalid arguments.
     """
     module = sys._getframe(1).f_globals
     timeout_s = parse_duration_s(timeout)
@@ -79,6 +91,7 @@ def invariant(
         raise ValueError("@invariant: timeout= must be more than 0")
     if login is not None and not callable(login):
         raise TypeError("@invariant: login= must be a function of (client)")
+    check_user_class(user)
 
     def declare(function: F) -> F:
         title = getattr(function, "__name__", "") if name is None or name is function else name
@@ -86,7 +99,7 @@ def invariant(
             raise ValueError('@invariant takes a name of one line, such as @invariant("stock is constant")')
         if title in _DECLARED and not is_rerun(_DECLARED[title].module, module):
             raise ValueError(f"there is already an invariant named {title!r}")
-        _DECLARED[title] = Invariant(function, _takes_client(title, function), login, host, timeout_s, module)
+        _DECLARED[title] = Invariant(function, _takes_client(title, function), login, host, timeout_s, module, user)
         READERS.add(InvariantFinalReader)
         return function
 
@@ -139,7 +152,7 @@ class _Evaluation(contextlib.AbstractContextManager["_Evaluation"]):
 
     def __init__(self, one: Invariant, environment: Any) -> None:
         self._one = one
-        self.client = InvariantClient(environment, one.host)
+        self.client = InvariantClient(environment, one.host, one.user)
         self.has_started = False
         self._state: dict[str, str] | None = None
 

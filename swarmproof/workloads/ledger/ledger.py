@@ -18,11 +18,12 @@ from swarmproof.workloads.ledger._edits import Edit
 from swarmproof.workloads.ledger._read_times import follow_requests, read_began
 from swarmproof.workloads.ledger.attempts import _GRPC_OK, Statuses, _status_name
 from swarmproof.workloads.ledger.observers import observe_from_test_start
+from swarmproof.workloads.ledger.read_client import PROTOCOL_SCHEMES, check_user_class
 from swarmproof.workloads.ledger.reading import LedgerFinalReader, register
 from swarmproof.workloads.ledger.write import Write, Writer, _key_text
 
 MAX_NAME_LENGTH: Final = 64
-_SCHEMES: Final = ("http://", "https://", "grpc://", "grpcs://")
+_SCHEMES: Final = ("http://", "https://", "grpc://", "grpcs://", *PROTOCOL_SCHEMES)
 _NO_VALUE: Final[Any] = object()
 
 #: By name, in the order of declaration: a ledger comes after the one that it follows.
@@ -42,11 +43,12 @@ class Ledger:
     `entries(client)`, which gives pairs of a ref or id and its value, or `entry(client, key)`, which returns one value
     or None. `listen(client)` runs throughout the test and yields each ref or id that arrives, as in a notification.
     `client` is a requests session for the users' host, or for `host`; `login(client)` runs first. For a gRPC host,
-    `client.channel` takes generated stubs.
+    `client.channel` takes generated stubs. With TCP or WebSocket users, `client` has the methods of their client,
+    on a connection of its own after `on_connect`; `user` selects one of several classes.
 
     `within` is the time allowed for asynchronous work: seconds, a text such as "30s", or a timedelta. `follows`
-    requires one entry for each entry found in another ledger. `acknowledged` and `refused` list HTTP statuses or
-    `grpc.StatusCode`s that mean that the write was, or certainly was not, applied.
+    requires one entry for each entry found in another ledger. `acknowledged` and `refused` list HTTP statuses,
+    `grpc.StatusCode`s or RPC error codes that mean that the write was, or certainly was not, applied.
 
     Declare each ledger once, at the top level of a module. Raises TypeError or ValueError for invalid arguments.
     """
@@ -66,6 +68,7 @@ class Ledger:
         entries: Callable[[Any], Iterable[Any]] | None = None,
         entry: Callable[[Any, Any], Any] | None = None,
         listen: Callable[[Any], Iterable[Any]] | None = None,
+        user: type | None = None,
     ) -> None:
         self.name = name
         readers = {"read": read, "lookup": lookup, "entries": entries, "entry": entry, "listen": listen}
@@ -77,14 +80,14 @@ class Ledger:
         self._reads_may_be_stale = False
         #: For a `Resource`: what proves its reader, and is told of each read.
         self._driver: Any = None
-        self.host = host
+        self.host, self.user = host, user
         self.follows = follows
         self._module = sys._getframe(1).f_globals
         self._writer: Writer | None = None
         try:
             self.within_s = _seconds(within)
-            self.acknowledged = _statuses("acknowledged", acknowledged)
-            self.refused = _statuses("refused", refused)
+            self.acknowledged, self.acknowledged_codes = _statuses("acknowledged", acknowledged)
+            self.refused, self.refused_codes = _statuses("refused", refused)
             self._validate()
         except (TypeError, ValueError) as error:
             raise type(error)(f"{self!r}: {error}") from None
@@ -142,7 +145,9 @@ class Ledger:
         if self.follows is not None:
             raise TypeError(f"{self!r} has no writes of its own; call {call}() on {self.follows!r}, which it follows")
         if self._writer is None or not self._writer.is_current:
-            statuses = Statuses(self.acknowledged, self.refused, self.within_s is not None)
+            statuses = Statuses(
+                self.acknowledged, self.refused, self.within_s is not None, self.acknowledged_codes, self.refused_codes
+            )
             self._writer = Writer(self.name, statuses, self.within_s)
         if is_edit:
             self._writer._declare_edits(reads_may_be_stale=self._reads_may_be_stale)
@@ -169,13 +174,19 @@ class Ledger:
             raise ValueError('listen= needs the time in which a message must arrive, such as within="3s"')
         _check_function("login", self.login, "client")
         if self.host is not None and not (isinstance(self.host, str) and self.host.startswith(_SCHEMES)):
-            raise ValueError("host= must be a URL that starts with http://, https://, grpc:// or grpcs://")
+            raise ValueError(f"host= must be a URL that starts with one of {', '.join(_SCHEMES)}")
+        check_user_class(self.user)
         if self.follows is not None and not isinstance(self.follows, Ledger):
             raise TypeError(f"follows= takes a Ledger object, not {type(self.follows).__name__}")
-        if self.follows is not None and (self.acknowledged or self.refused):
+        if self.follows is not None and (
+            self.acknowledged or self.refused or self.acknowledged_codes or self.refused_codes
+        ):
             raise ValueError("a ledger with follows= has no writes, so acknowledged= and refused= do not apply")
-        if both := self.acknowledged & self.refused:
-            raise ValueError(f"status {_status_name(min(both))} is in both acknowledged= and refused=")
+        if both := {
+            *map(_status_name, self.acknowledged & self.refused),
+            *self.acknowledged_codes & self.refused_codes,
+        }:
+            raise ValueError(f"status {min(both)} is in both acknowledged= and refused=")
 
 
 def _caller() -> tuple[str, int]:
@@ -195,21 +206,25 @@ def _seconds(within: str | float | timedelta | None) -> float | None:
     return seconds
 
 
-def _statuses(argument: str, given: Any) -> frozenset[int]:
-    statuses = list(given) if isinstance(given, Iterable) and not isinstance(given, str | bytes) else [given]
-    return frozenset(_status(argument, status) for status in statuses)
-
-
-def _status(argument: str, given: Any) -> int:
-    if type(given) is getattr(sys.modules.get("grpc"), "StatusCode", None):
-        if argument == "refused" and given.name == "OK":
-            raise ValueError("refused= cannot have the status OK")
-        return _GRPC_OK + Code[given.name]
-    if not isinstance(given, int) or not 200 <= given <= 599:
-        raise ValueError(
-            f"{argument}= takes HTTP statuses, integers from 200 to 599, or grpc.StatusCode, not {given!r}"
-        )
-    return int(given)
+def _statuses(argument: str, given: Any) -> tuple[frozenset[int], frozenset[str]]:
+    """Return what a list means as HTTP or gRPC statuses, and as the error codes of other protocols."""
+    statuses, codes = set(), set()
+    for item in given if isinstance(given, Iterable) and not isinstance(given, str | bytes) else [given]:
+        if type(item) is getattr(sys.modules.get("grpc"), "StatusCode", None):
+            if argument == "refused" and item.name == "OK":
+                raise ValueError("refused= cannot have the status OK")
+            statuses.add(_GRPC_OK + Code[item.name])
+        elif isinstance(item, int) and not isinstance(item, bool):
+            statuses.update([int(item)] if 200 <= item <= 599 else [])
+            codes.add(str(int(item)))
+        elif isinstance(item, str) and item and not item[0].isdigit():
+            codes.add(str.__str__(item))
+        else:
+            raise ValueError(
+                f"{argument}= takes HTTP statuses as integers, grpc.StatusCode, or error codes as integers or words, "
+                f"not {item!r}"
+            )
+    return frozenset(statuses), frozenset(codes)
 
 
 def _check_function(argument: str, function: Any, *parameters: str) -> None:

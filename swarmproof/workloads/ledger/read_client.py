@@ -26,6 +26,8 @@ CONNECT_S: Final = 5.0
 RECOVERY_S: Final = 20.0
 RETRY_S: Final = 0.5
 
+PROTOCOL_SCHEMES: Final = ("ws://", "wss://", "tcp://", "tls://")
+
 _DENIED: Final = (401, 403, 407)
 _BUSY: Final = (408, 429)
 _MAX_MESSAGE: Final = 400
@@ -66,10 +68,24 @@ def _use_prior_knowledge(session: requests.Session, url: str) -> None:
         session.mount(f"http://{urlsplit(url).netloc.rpartition('@')[2]}/", Http2Adapter())
 
 
-class ReadClient(requests.Session):
-    """A session with a base URL, outside Locust's statistics, in which an error cannot pass for absence."""
+def has_call_client(user_class: Any) -> bool:
+    """Whether its client is a `CallClient`. Importing that class would add command-line options."""
+    return hasattr(getattr(user_class, "client_class", None), "serve_reader")
 
-    def __init__(self, environment: Any, host: str | None = None) -> None:
+
+def check_user_class(user: object) -> None:
+    """Raise TypeError for an invalid `user=`."""
+    if user is not None and not (isinstance(user, type) and has_call_client(user)):
+        raise TypeError("user= takes a TCP or WebSocket user class, such as a subclass of JsonRpcUser")
+
+
+class ReadClient(requests.Session):
+    """A session with a base URL, outside Locust's statistics, in which an error cannot pass for absence.
+
+    It also has the methods of the client of the test's TCP or WebSocket users, or of the class `user`.
+    """
+
+    def __init__(self, environment: Any, host: str | None = None, user: Any = None) -> None:
         super().__init__()
         users = environment.user_classes
         hosts = {str(one).rstrip("/") for one in [host or environment.host] if one}
@@ -78,9 +94,9 @@ class ReadClient(requests.Session):
         self.trust_env = False  # as in Locust's clients
         if host is None and any(getattr(user, "insecure", False) for user in users):
             self.verify = False
-        for user in users:
-            if getattr(user, "http2", False) is True:
-                _use_prior_knowledge(self, str(environment.host or user.host))
+        for user_class in users:
+            if getattr(user_class, "http2", False) is True:
+                _use_prior_knowledge(self, str(environment.host or user_class.host))
         #: The last error, even if the user's code caught it.
         self.error: ReadError | None = None
         self.last_response: requests.Response | None = None
@@ -92,6 +108,38 @@ class ReadClient(requests.Session):
         self.retry_until = 0.0
         self._environment, self._host = environment, host
         self._grpc: Any = None
+        self.protocol_users: list[Any] = [user] if user else list(filter(has_call_client, users))
+        #: The client of one of those, once the script has used it.
+        self.protocol: Any = None
+
+    def __getattr__(self, name: str) -> Any:
+        if name == "last_failure" and self.protocol is not None:
+            return self.protocol.last_failure
+        if name.startswith("_") or not self._users_with(name):
+            raise AttributeError(f"the client has no attribute {name!r}")
+        return self._protocol_method(name)
+
+    def _users_with(self, method: str) -> list[Any]:
+        return [user for user in vars(self).get("protocol_users", ()) if hasattr(user.client_class, method)]
+
+    def _protocol_method(self, name: str) -> Any:
+        if self.protocol is None:
+            from swarmproof.workloads.ledger.protocol_client import open_client
+
+            host = self._host if str(self._host).startswith(PROTOCOL_SCHEMES) else None
+            self.protocol = open_client(self, self._environment, self._users_with(name), host)
+        return getattr(self.protocol, name)
+
+    def note_protocol_call(self) -> None:
+        """A request of the users' protocol has succeeded."""
+        self.active_at = time.monotonic()
+        self.trace.responses += 1
+
+    def close_protocol(self) -> None:
+        """The next call connects again, and runs `on_connect`."""
+        protocol, self.protocol = self.protocol, None
+        if protocol is not None:
+            protocol.connection.close(0)
 
     @functools.cached_property
     def channel(self) -> Any:
@@ -116,10 +164,24 @@ class ReadClient(requests.Session):
 
     def close(self) -> None:
         super().close()
+        self.close_protocol()
         if self._grpc is not None:
             self._grpc.disconnect()
 
-    def request(self, method: Any, url: Any, *arguments: Any, **options: Any) -> requests.Response:
+    def send(self, request: Any, *arguments: Any, **options: Any) -> Any:
+        """Send a prepared HTTP request, or a message of the users' protocol."""
+        if isinstance(request, requests.PreparedRequest) or not self._users_with("send"):
+            return super().send(request, *arguments, **options)
+        return self._protocol_method("send")(request, *arguments, **options)
+
+    def request(self, method: Any, url: Any = None, *arguments: Any, **options: Any) -> Any:
+        """Send an HTTP request if there is a URL, and otherwise a request of the users' protocol."""
+        is_http = url is not None and ("/" in str(url) or self.base_url.startswith("http"))
+        if is_http or not self._users_with("request"):
+            return self._http_request(method, url, *arguments, **options)
+        return self._protocol_method("request")(method, *([] if url is None else [url]), *arguments, **options)
+
+    def _http_request(self, method: Any, url: Any, *arguments: Any, **options: Any) -> requests.Response:
         for locust_only in ("name", "catch_response", "context"):
             options.pop(locust_only, None)
         options.setdefault("timeout", (CONNECT_S, STALL_S))

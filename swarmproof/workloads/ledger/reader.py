@@ -155,7 +155,8 @@ class Reader:
     @contextlib.contextmanager
     def _session(self, limit_s: float) -> Iterator[ReadClient]:
         is_new = self._client is None
-        client = self._client = self._client or ReadClient(self._environment, self.ledger.host)
+        client = self._client = self._client or ReadClient(self._environment, self.ledger.host, self.ledger.user)
+        _check_codes(self.ledger, client)
         began = client.active_at = time.monotonic()
 
         def why_overdue() -> str:
@@ -180,6 +181,8 @@ class Reader:
                 raise ReadError(f"{describe(error)}, after {_exchange(last)}") from error
             raise
         finally:
+            if client.protocol is not None:  # its login ends with the connection
+                self._client = None
             client.close()  # an idle connection would occupy a server thread; cookies and headers remain
 
     def _values(self, client: ReadClient, snapshot: Snapshot) -> Iterator[tuple[str, object]]:
@@ -281,6 +284,13 @@ class Reader:
             f"lookup= returned {redact(repr(answer)):.60} for {key!r}, which was never written; "
             "it must return False, None or 0"
         )
+
+
+def _check_codes(ledger: "Ledger", client: ReadClient) -> None:
+    """Refuse the error codes that no user of this test can get. The users are unknown when a ledger is declared."""
+    codes = (ledger.acknowledged_codes | ledger.refused_codes) - set(map(str, range(200, 600)))
+    if codes and not client.protocol_users:
+        raise BrokenReader(f"{min(codes)} in acknowledged= or refused= is neither an HTTP status nor a grpc.StatusCode")
 
 
 def unwritten_key(like: str) -> str:

@@ -12,6 +12,7 @@ from gevent import GreenletExit, getcurrent
 
 from swarmproof.records._entry_values import Values
 from swarmproof.records._traffic import address_of
+from swarmproof.records.call_outcomes import Delivery
 from swarmproof.records.ledgers import (
     _AMBIGUOUS,
     _BY_SCRIPT,
@@ -312,7 +313,7 @@ class Write:
             return _ONLY_READS
         if is_stopped and writing and writing[-1].status is None:  # it was interrupted, and has not failed
             writing = writing[:-1]
-        is_refused = any(map(statuses.acknowledges, writing)) and writing[-1].status in statuses.refused
+        is_refused = any(map(statuses.acknowledges, writing)) and statuses.is_refusal(writing[-1])
         if outcome([one for one in writing if one.refs], statuses) == OK and outcome(writing, statuses) != OK:
             return _CONTRADICTED if is_refused else PARTIAL
         if outcome(writing, statuses) == OK and _is_ambiguous(writing, statuses):
@@ -328,16 +329,19 @@ class Write:
     def _may_be_confirmed(self, writing: list[Attempt], raised: type[BaseException] | None) -> bool:
         """Whether the server may have confirmed an indeterminate write, so that its absence would be a loss."""
         statuses = self._statuses
-        if any(one.status in statuses.refused for one in writing):
+        if any(map(statuses.is_refusal, writing)):
             return False
         # Unlike a 200, these statuses cannot wrap an error.
         if any(one._is_rejected and one.status in (201, 204) for one in writing):
             return True
         if outcome(writing, statuses) == OK:
-            return raised is not None and self._identifies(writing) and writing[-1].is_2xx
+            return raised is not None and self._identifies(writing) and writing[-1].has_result
         # A success after a failed first step is usually a report of that failure, unless it created something.
         return any(
-            one.is_2xx and statuses.acknowledges(one) and self._identifies([one]) and (not place or one.status == 201)
+            one.has_result
+            and statuses.acknowledges(one)
+            and self._identifies([one])
+            and (not place or one.status == 201)
             for place, one in enumerate(writing)
         )
 
@@ -390,6 +394,10 @@ class Write:
         if not writing and all(map(writer.statuses.acknowledges, block.attempts)):
             writer.warn("a block had no writing request, so it is indeterminate; call ref.acknowledge() if it wrote")
         for attempt in writing:
+            if attempt.stated and attempt.stated.delivery is Delivery.ONE_WAY:
+                writer.warn(
+                    f"{attempt.path} gets no reply, so it is indeterminate; call ref.acknowledge() if it must arrive"
+                )
             if attempt.failed or writer.statuses.acknowledges(attempt) or writer.statuses.refuses(attempt):
                 continue
             if attempt.is_unobserved:

@@ -1,0 +1,190 @@
+"""The client of any protocol whose messages are those of `swarmproof.protocols.calls.messages`."""
+
+import time
+from collections.abc import Callable
+from functools import cached_property
+from time import monotonic_ns
+from typing import Any, Final
+
+from gevent.event import Event
+
+from swarmproof.load.calls.hooks import defines
+from swarmproof.load.calls.pushes import Inbox, Pushes
+from swarmproof.load.client import Client
+from swarmproof.load.connections.opening import CLOSED_BY_SERVER
+from swarmproof.load.connections.transport import Endpoint
+from swarmproof.load.recording._check_answers import error_in
+from swarmproof.load.recording.expectations import ANY, wrong_result
+from swarmproof.load.recording.failures import (
+    ConnectFailed,
+    ConnectionLost,
+    RequestFailure,
+    ServerError,
+    UnexpectedResult,
+)
+from swarmproof.load.recording.requests import Recording
+from swarmproof.protocols.calls.messages import ErrorReply, Push, as_bytes
+from swarmproof.records.request_names import OTHER_MESSAGES
+from swarmproof.records.violations import PAYLOAD
+from swarmproof.stores.store import NotDone
+
+#: A reader's list of everything that a run wrote is one message.
+READER_MESSAGE_BYTES: Final = 512 << 20
+
+
+class CallClient(Client):
+    """Subclasses define `_session` and `_encode`, and methods for scripts on top of `_request` and `post`."""
+
+    paces_reconnects = True
+
+    def __init__(self, user: Any, endpoint: Endpoint) -> None:
+        super().__init__(user, endpoint)
+        self.inbox = Inbox(self)
+        self.connection.on_push = self.inbox.deliver
+        self._has_on_push = defines(user.__class__, "on_push")
+        #: Whether the user's `check(sent, received)` examines each reply.
+        self._has_check = False
+
+    # -- for scripts ---------------------------------------------------------------------------------------------
+
+    def listen(self, seconds: float) -> None:
+        """Connect if necessary and receive pushed messages for `seconds`. A lost connection counts as a failure."""
+        began_ns = monotonic_ns()
+        self.pace.release()
+        if self._open_to_listen():
+            session = self.connection.session
+            self.connection.wait_for(Event(), seconds)
+            self.is_listening_on(session, began_ns)
+
+    def pushes(self, name: str | None = None, *, timeout: float | None = None) -> Pushes:
+        """Connect if necessary, and return an iterator over the payloads of the pushes with this name, or of all.
+
+        It begins with those that arrived during the latest request, and ends after `timeout` seconds. If the
+        connection is lost, it ends and records a failure.
+        """
+        is_open = self._open_to_listen()
+        return self._iterate(Pushes(self, name, timeout), is_open=is_open)
+
+    def _iterate(self, pushes: Pushes, *, is_open: bool) -> Pushes:
+        if is_open:
+            self.inbox.attach(pushes)
+        else:
+            pushes.close()
+        return pushes
+
+    def _open_to_listen(self) -> bool:
+        try:
+            self._open()
+        except ConnectFailed as failure:  # recorded as "connect"
+            if self.connector.is_direct:
+                raise
+            self.pace.refused()
+            self.last_failure = failure
+            return False
+        self.connector.start_requests.note_use()
+        return True
+
+    # -- replies -------------------------------------------------------------------------------------------------
+
+    def _check(self, name: str, reply: Any, expected: Any) -> RequestFailure | None:
+        return self._check_result(name, reply, expected, ANY)
+
+    def _check_result(self, name: str, reply: Any, sent: Any, expect: Any) -> RequestFailure | None:
+        if isinstance(reply, ErrorReply):
+            return ServerError.of(reply)
+        if self._has_check and (failure := self._run_check(name, sent, reply.payload)):
+            return failure
+        if expect is not ANY:
+            return self._compare(name, reply.payload, expect)
+        if not self._has_check:
+            self.recording.note_unchecked(name)
+        return None
+
+    def _run_check(self, name: str, sent: Any, received: Any) -> RequestFailure | None:
+        try:
+            wrong = error_in(self.user.check(sent, received))
+        except (ServerError, NotDone) as error:
+            return _declared(error)
+        return self._violation(PAYLOAD, name, self._example(sent), as_bytes(received), wrong) if wrong else None
+
+    def _example(self, sent: Any) -> bytes:
+        """Return what a violation records of its request. Parameters may be credentials."""
+        return b""
+
+    def _compare(self, name: str, result: Any, expect: Any) -> RequestFailure | None:
+        try:
+            wrong = wrong_result(expect, result)
+        except (ServerError, NotDone) as error:
+            return _declared(error)
+        if wrong is None:
+            return None
+        detail = f"{wrong.text}: {wrong.detail}" if wrong.detail else wrong.text
+        self._violation(PAYLOAD, name, as_bytes(wrong.expected), as_bytes(repr(result)), detail)
+        return UnexpectedResult(f"{name}: {detail}" if self.connector.is_reader else PAYLOAD)
+
+    # -- pushes --------------------------------------------------------------------------------------------------
+
+    @cached_property
+    def push_recording(self) -> Recording:
+        """Pushes say nothing about requests, so the circuit breaker does not see them."""
+        user = self.user
+        recording = Recording(user.environment, self.request_type, self.connection.endpoint.address, user.context)
+        recording.breaker, recording.others = None, OTHER_MESSAGES
+        return recording
+
+    def row_of(self, push: Push) -> str:
+        """Return the name of a push in the statistics, which must differ from those of requests."""
+        return f"push {push.name}"
+
+    def handle_push(self, row: str, push: Push) -> RequestFailure | None:
+        """Show a push to the script, and return why it counts as a failure in its row, if it does."""
+        answer = self.user.on_push(push.name, push.payload) if self._has_on_push else None
+        if push.respond is not None:
+            push.respond(answer)
+        return None
+
+    def age_ns(self, push: Push) -> int | None:
+        """Return how long ago the server sent a push, if the script can tell."""
+        return None
+
+    def is_listening_on(self, session: Any, began_ns: int) -> bool:
+        """Return whether that session is still open. Its loss is a failure, unless the script has closed it."""
+        if self.connection.is_open and self.connection.session is session:
+            return True
+        if not session.is_leaving:
+            self.fail_listening(began_ns, session.ended_by or ConnectionLost(CLOSED_BY_SERVER))
+        return False
+
+    def fail_listening(self, began_ns: int, failure: RequestFailure) -> None:
+        """Record that a wait for pushes has failed. In `on_connect` and in readers, raise that too."""
+        self.last_failure = failure
+        self.push_recording.failed("listen", began_ns, began_ns, monotonic_ns(), failure)
+        if self.connector.is_direct:
+            raise failure
+
+    # -- the connection ------------------------------------------------------------------------------------------
+
+    def set_up(self) -> None:
+        super().set_up()
+        self.inbox.note_setup_end()
+
+    def serve_reader(self, recording: Recording, timeout_s: float) -> None:
+        """Take this client out of the load: its failures raise, and only `recording` hears of its requests."""
+        endpoint = self.connection.endpoint
+        self.recording = self.push_recording = recording
+        self.timeout_s = max(self.timeout_s, timeout_s)
+        limit_bytes = max(endpoint.max_message_bytes, READER_MESSAGE_BYTES)
+        self.connection = self._connection_to(endpoint._replace(max_message_bytes=limit_bytes))
+        self.connection.on_push = self.inbox.deliver
+        self.connector.is_reader = True
+
+
+def age_by(sent_at: Callable[[Any], float | None], payload: Any) -> int | None:
+    """Return the age of a push in nanoseconds, from a script's function that finds its Unix time."""
+    sent_at_s = sent_at(payload)
+    return None if sent_at_s is None else max(0, int(time.time_ns() - sent_at_s * 1e9))
+
+
+def _declared(error: ServerError | NotDone) -> ServerError:
+    """Return the failure that a script's check has raised."""
+    return error if isinstance(error, ServerError) else ServerError(str(error), is_refusal=True)

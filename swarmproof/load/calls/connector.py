@@ -1,0 +1,174 @@
+"""Makes a user's connection ready for its tasks: dials, runs `on_connect`, and paces the reconnects.
+
+Clients test only `connection.is_ready` before a request. It is True while nothing here needs to see that request.
+"""
+
+import contextlib
+from collections.abc import Iterator
+from random import random
+from time import monotonic_ns
+from typing import TYPE_CHECKING, Any, Final
+
+import gevent
+from gevent import getcurrent
+
+from swarmproof.load.calls.hooks import defines
+from swarmproof.load.calls.start_requests import StartRequests
+from swarmproof.load.connections.opening import CLOSED_BY_SERVER, CONNECT_BACKOFF_MAX_S, CONNECT_BACKOFF_S, Opener
+from swarmproof.load.recording.failures import (
+    ConnectFailed,
+    ConnectionLost,
+    RequestFailure,
+    SetupFailed,
+    UserCodeRaised,
+)
+from swarmproof.load.recording.requests import CONNECT, ends_a_user
+from swarmproof.records.call_outcomes import unobserved
+
+if TYPE_CHECKING:
+    from swarmproof.load.client import Client
+
+#: After so long without a connection attempt, the backoff starts again.
+_CALM_S: Final = 3 * CONNECT_BACKOFF_MAX_S
+
+
+class Connector:
+    """Belongs to one user, and is shared by its lanes."""
+
+    __slots__ = (
+        "_backoff_s",
+        "_client",
+        "_dialled_ns",
+        "_opener",
+        "_prepared",
+        "_prepared_ns",
+        "has_on_connect",
+        "is_in_push",
+        "is_reader",
+        "preparing",
+        "start_requests",
+    )
+
+    def __init__(self, client: "Client") -> None:
+        self._client = client
+        self._opener = Opener()
+        self.has_on_connect = defines(client.user.__class__, "on_connect")
+        self.start_requests = StartRequests(type(client.user).__name__)
+        #: The greenlet that is running `on_connect`.
+        self.preparing: Any = None
+        #: The script is handling a push, in the event loop.
+        self.is_in_push = False
+        #: The client serves a ledger's reader or an invariant.
+        self.is_reader = False
+        #: The session for which `on_connect` has completed.
+        self._prepared: Any = None
+        self._dialled_ns = self._prepared_ns = 0
+        self._backoff_s = 0.0
+
+    @property
+    def is_direct(self) -> bool:
+        """Whether the current greenlet's requests ignore the load's schedule, and raise if they fail."""
+        return self.is_reader or self.preparing is getcurrent()
+
+    @property
+    def is_prepared(self) -> bool:
+        connection = self._client.connection
+        return connection.is_open and connection.session is self._prepared
+
+    def open(self) -> None:
+        """Return once the connection can be used. Raises ConnectFailed, or ConnectionLost within `on_connect`."""
+        if self.preparing is getcurrent():
+            if not self._client.connection.is_open:
+                raise ConnectionLost(self._client.connection.session.finished or CLOSED_BY_SERVER)
+            return
+        while not self.is_prepared:
+            with unobserved():
+                self._opener.open(self._connect, 0.0, 0.0, None)
+            if not self._client.connection.is_open:  # if it is, another lane may already be preparing its successor
+                return
+
+    @contextlib.contextmanager
+    def starting(self) -> Iterator[None]:
+        """Surround `on_start`. A script with `on_connect` has declared what a connection needs."""
+        was_collecting = self.start_requests.is_collecting
+        self.start_requests.is_collecting = not self.has_on_connect
+        self.update_readiness()
+        try:
+            yield
+        finally:
+            self.start_requests.is_collecting = was_collecting
+            self.update_readiness()
+
+    def update_readiness(self) -> None:
+        is_watched = self.is_reader or self.start_requests.is_collecting or self.start_requests.missing
+        self._client.connection.is_ready = self.is_prepared and not is_watched
+
+    def note_close(self) -> None:
+        """The script closes a working connection itself, so the next one need not wait."""
+        if self.is_prepared:
+            self._dialled_ns = 0
+
+    def _connect(self, _timeout_s: float) -> None:
+        client = self._client
+        self._back_off()
+        self._prepared = None
+        self._dialled_ns = 0
+        client.connection.open(client.connect_deadline_s, on_attempt=self._on_attempt)
+        began_ns = self._dialled_ns
+        self.start_requests.note_connection()
+        try:
+            if client.has_setup:
+                self._prepare()
+        except RequestFailure as cause:
+            failure = SetupFailed(cause, "on_connect" if self.has_on_connect else "subscribing")
+            recorded = cause if isinstance(cause, UserCodeRaised) else failure
+            began_ns = began_ns or monotonic_ns()
+            client.recording.failed(CONNECT, began_ns, began_ns, monotonic_ns(), recorded)
+            raise failure from None
+        self._prepared, self._prepared_ns = client.connection.session, monotonic_ns()
+        self.update_readiness()
+        if began_ns:
+            client.recording.succeeded(CONNECT, began_ns, began_ns, self._prepared_ns)
+
+    def _on_attempt(self, started_ns: int, ended_ns: int, failure: ConnectFailed | None) -> None:
+        if failure is None:
+            self._dialled_ns = started_ns
+        else:
+            self._client.recording.failed(CONNECT, started_ns, started_ns, ended_ns, failure)
+
+    def _prepare(self) -> None:
+        """Run `on_connect`. Raises RequestFailure, after closing the connection."""
+        client = self._client
+        limit_s = client.connect_deadline_s + client.timeout_s
+        limit = gevent.Timeout(limit_s)
+        self.preparing = getcurrent()
+        try:
+            with limit:
+                client.set_up()
+            self.open()  # the script may have caught the loss of the connection
+        except BaseException as error:
+            client.connection.drop()
+            if error is limit:
+                overdue = f"it did not return within {limit_s:g} s (--connect-deadline plus --timeout)"
+                raise RequestFailure(overdue) from None
+            if isinstance(error, RequestFailure) or ends_a_user(error):
+                raise
+            raise UserCodeRaised(error) from None
+        finally:
+            self.preparing = None
+
+    def _back_off(self) -> None:
+        """Wait longer after each connection in a row that was of no use. `Opener` paces the refused ones."""
+        elapsed_s = (monotonic_ns() - self._dialled_ns) / 1e9
+        if not self._dialled_ns or elapsed_s > _CALM_S or self.is_reader or self._was_useful():
+            self._backoff_s = 0.0
+            return
+        wait_s = self._backoff_s * (0.75 + random() / 2) - elapsed_s
+        self._backoff_s = min(2 * self._backoff_s or CONNECT_BACKOFF_S, CONNECT_BACKOFF_MAX_S)
+        if wait_s > 0:
+            gevent.sleep(wait_s)
+
+    def _was_useful(self) -> bool:
+        if self._prepared is None:
+            return False
+        return not self._client.paces_reconnects or self._client.connection.has_served_since(self._prepared_ns)

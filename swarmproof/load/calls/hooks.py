@@ -1,0 +1,57 @@
+"""The methods that a script defines for its connections."""
+
+import functools
+import inspect
+import logging
+from typing import Any, ClassVar, Final
+
+from swarmproof.load.options import OptionMistake
+
+logger = logging.getLogger(__name__)
+
+
+class ConnectionHooks:
+    """A mixin for users whose client has one connection."""
+
+    #: Older scripts may have a method with a hook's name and other parameters. It is then not called.
+    predates_hooks: ClassVar[bool] = True
+
+    def on_connect(self) -> None:
+        """Override this to log in or subscribe. It runs on every connection, before any other request.
+
+        Its requests wait for their replies. One that fails raises, which closes the connection.
+        """
+
+
+class PushHooks(ConnectionHooks):
+    """A mixin for users whose protocol has pushed messages."""
+
+    def on_push(self, name: str, payload: Any) -> Any:
+        """Override this to see each pushed message. A failed `assert` makes the run invalid.
+
+        It runs in the event loop, so it can send but cannot wait. If the server asked for an answer, return it.
+        """
+
+
+_PARAMETERS: Final = {"on_connect": ("self",), "on_push": ("self", "name", "payload")}
+
+
+@functools.lru_cache(maxsize=256)
+def defines(user_class: type, hook: str) -> bool:
+    """Return whether the script has overridden this hook. Raises OptionMistake if it cannot be called."""
+    if not issubclass(user_class, ConnectionHooks):
+        return False
+    method = getattr(user_class, hook, None)
+    if method is None or method is getattr(PushHooks, hook):
+        return False
+    try:
+        inspect.signature(method).bind(*_PARAMETERS[hook])
+        if not (inspect.iscoroutinefunction(method) or inspect.isgeneratorfunction(method)):
+            return True
+    except TypeError:
+        pass
+    problem = f"{user_class.__name__}.{hook} must be a plain method of ({', '.join(_PARAMETERS[hook])})"
+    if not user_class.predates_hooks:
+        raise OptionMistake(problem)
+    logger.warning("%s, or swarmproof does not call it", problem)
+    return False

@@ -1,0 +1,76 @@
+"""Notices when a new connection lacks the requests of `on_start`, which may have logged in or selected a queue."""
+
+import functools
+from collections.abc import Callable
+from typing import Any, Final
+
+from locust import TaskSet
+
+from swarmproof.protocols.calls.messages import as_bytes
+from swarmproof.records._load_kinds import SETUP_NOT_REPEATED
+from swarmproof.records.recorder import recorder
+
+#: A login comes first; an `on_start` with more requests is filling the server with data.
+_MAX_KEPT: Final = 16
+
+
+class StartRequests:
+    """The requests of one user's `on_start`, each as its name and a hash of its content."""
+
+    __slots__ = ("_sent", "_user_class", "is_collecting", "missing")
+
+    def __init__(self, user_class: str) -> None:
+        self._user_class = user_class
+        self._sent: list[tuple[str, int]] = []
+        #: Those that the current connection has not carried.
+        self.missing: list[tuple[str, int]] = []
+        self.is_collecting = False
+
+    def note_connection(self) -> None:
+        """A new connection has been opened."""
+        self.missing = self._sent[:]
+
+    def note_request(self, name: str, request: Any, *, is_sent: bool) -> None:
+        """A request is about to be sent, or has failed for lack of a connection."""
+        if not (self.is_collecting or self.missing):
+            return
+        key = name, hash(as_bytes(request))
+        if is_sent and key in self.missing:
+            self.missing.remove(key)
+        elif self.is_collecting:
+            if key not in self._sent and len(self._sent) < _MAX_KEPT:
+                self._sent.append(key)
+        elif is_sent:
+            self.note_use()
+
+    def note_use(self) -> None:
+        """The script relies on the connection now."""
+        if self.missing:
+            names = ", ".join(dict.fromkeys(name for name, _ in self.missing))
+            text = (
+                f"{self._user_class} reconnected without repeating the requests of on_start ({names}); "
+                "send what each connection needs in on_connect"
+            )
+            recorder.evidence.observe(SETUP_NOT_REPEATED, self._user_class, text)
+
+
+def watch_task_sets(owner: type) -> None:
+    """Treat the `on_start` of a user's task sets like its own."""
+    for task in getattr(owner, "tasks", None) or ():
+        if isinstance(task, type) and issubclass(task, TaskSet) and "_is_start_watched" not in vars(task):
+            task._is_start_watched = True  # type: ignore[attr-defined]
+            if task.on_start is not TaskSet.on_start:
+                task.on_start = _watched(task.on_start)  # type: ignore[method-assign]
+            watch_task_sets(task)
+
+
+def _watched(on_start: Callable[..., Any]) -> Callable[..., Any]:
+    @functools.wraps(on_start)
+    def watched(task_set: Any, *arguments: Any, **named: Any) -> Any:
+        connector = getattr(getattr(task_set.user, "client", None), "connector", None)
+        if not hasattr(connector, "starting"):  # another kind of user shares the task set
+            return on_start(task_set, *arguments, **named)
+        with connector.starting():  # type: ignore[union-attr]
+            return on_start(task_set, *arguments, **named)
+
+    return watched

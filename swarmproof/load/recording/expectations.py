@@ -1,0 +1,108 @@
+"""Compares a result with what a script passed as `expect=`."""
+
+from collections.abc import Mapping
+from typing import Any, Final, NamedTuple
+
+from swarmproof.load.recording._check_answers import error_in
+from swarmproof.load.recording.failures import ServerError
+from swarmproof.records.violations import PAYLOAD
+from swarmproof.redaction import HIDDEN, redact
+from swarmproof.redaction.names import is_secret
+from swarmproof.stores.store import NotDone
+
+#: The default of `expect=`, since None can be a result.
+ANY: Final[Any] = ...
+#: With the first two, a check says that a result reports an error. The third is a mistake in the check.
+_NO_FINDINGS: Final = (ServerError, NotDone, NameError)
+_MISSING: Final = object()
+# Values are shown in the records, cut.
+_SHOWN_CHARS: Final = 80
+# A value is redacted before it is cut, because a part of a secret may not be recognized. This bounds that work.
+_REDACTED_CHARS: Final = 4096
+
+
+class Wrong(NamedTuple):
+    """`text` is the same for the same mistake, whatever the values: it is the row of the error table."""
+
+    kind: str
+    text: str
+    detail: str = ""
+    expected: str = ""
+
+
+def wrong_result(expect: Any, result: Any) -> Wrong | None:
+    """Compare a call's result with a value, a type, a dict of paths and values, or a function."""
+    if type(expect) is dict and expect:
+        return wrong_fields(expect, result)
+    if isinstance(expect, type):
+        # JSON has one type of number, and True is none.
+        is_right = type(result) is expect or (expect is float and type(result) is int)
+        return None if is_right else Wrong(PAYLOAD, f"the result is {type(result).__name__}, not {expect.__name__}")
+    if callable(expect):
+        return ask(expect, result, _NO_FINDINGS)
+    if type(expect) is tuple and type(result) is list:
+        expect = list(expect)
+    if result == expect and (type(result) is bool) == (type(expect) is bool):
+        return None
+    return Wrong(
+        PAYLOAD, f"the result is {_shown('', result)} instead of {_shown('', expect)}", "", _redacted("", expect)
+    )
+
+
+def wrong_fields(fields: Mapping[str, Any], body: Any) -> Wrong | None:
+    """Compare the members of a decoded body, which `fields` names by their paths."""
+    for key, value in fields.items():
+        found = body[key] if type(body) is dict and key in body else field(body, str(key))
+        if type(found) is type(value) and found == value:
+            continue
+        path = str(key)
+        if found is _MISSING:
+            return Wrong(PAYLOAD, f"{path} is missing", expected=_redacted(path, value))
+        if found != value or isinstance(found, bool) != isinstance(value, bool):
+            detail = f"it is {_shown(path, found)} instead of {_shown(path, value)}"
+            return Wrong(PAYLOAD, f"{path} has an unexpected value", detail, _redacted(path, value))
+    return None
+
+
+def field(body: Any, path: str) -> Any:
+    """What stands at `path` (`user.emails.0`); _MISSING if nothing does. A key may have dots of its own."""
+    if isinstance(body, dict):
+        if path in body:
+            return body[path]
+        for cut in (place for place, character in enumerate(path) if character == "."):
+            if path[:cut] in body:
+                found = field(body[path[:cut]], path[cut + 1 :])
+                if found is not _MISSING:
+                    return found
+    elif isinstance(body, list):
+        index, _, rest = path.partition(".")
+        if index.isdecimal() and int(index) < len(body):
+            return field(body[int(index)], rest) if rest else body[int(index)]
+    return _MISSING
+
+
+def ask(function: Any, response: Any, passed_on: tuple[type[Exception], ...] = ()) -> Wrong | None:
+    """Call a script's check. Its exceptions are findings, except those in `passed_on`."""
+    try:
+        said = function(response)
+    except passed_on:
+        raise
+    except AssertionError as error:
+        return Wrong(PAYLOAD, str(error) or "an assertion failed")
+    except Exception as error:  # the response is not what the function thought
+        return Wrong(PAYLOAD, f"{type(error).__name__} in the check", str(error))
+    return Wrong(PAYLOAD, text) if (text := error_in(said)) else None
+
+
+def _redacted(path: str, value: Any) -> str:
+    """Return the value as text. It is recorded without its name, so only here can the name mark it as a secret."""
+    items = value[:_SHOWN_CHARS] if isinstance(value, list) else [value]
+    texts = [str(item)[:_REDACTED_CHARS] for item in items]
+    if any(is_secret(name, text) for name in {path, *path.split(".")} for text in texts):
+        return HIDDEN
+    return redact(repr(value)[:_REDACTED_CHARS])
+
+
+def _shown(path: str, value: Any) -> str:
+    text = _redacted(path, value)
+    return text if len(text) <= _SHOWN_CHARS else f"{text[:_SHOWN_CHARS]}..."

@@ -1,0 +1,88 @@
+"""What a server's message can be, on TCP and WebSocket alike.
+
+    Reply       the result of a request
+    ErrorReply  the request failed, and may have had an effect
+    Refusal     the request failed, and certainly had no effect
+    Push        it answers no request; StreamEnd is the last one of a subscription
+
+A codec raises ValueError or RemoteProtocolError for a violation of the protocol.
+"""
+
+import struct
+from collections.abc import Callable
+from dataclasses import KW_ONLY, dataclass
+from typing import Any, ClassVar, Final, NamedTuple
+
+#: What a codec raises on bytes that it does not expect. Anything else is a mistake in the codec itself.
+UNREADABLE: Final = (ValueError, LookupError, EOFError, struct.error)
+#: The `request_id` of a push, which equals that of no request.
+NO_REQUEST: Final = object()
+
+
+class Reply(NamedTuple):
+    """One decoded reply, as a codec's `receive_data` returns it.
+
+    `request_id` is the id that `encode` was given for the request, or None to answer the oldest waiting request.
+    `payload` is passed to the user's `check` and returned by `client.request`.
+    """
+
+    request_id: Any
+    payload: Any
+
+
+@dataclass(slots=True)
+class ErrorReply:
+    """A reply that reports an error. Its request fails, and a ledger's write is indeterminate.
+
+    `code` is a number or a word, for `allow_errors=` and a ledger's `refused=`. `payload` holds any details.
+    """
+
+    request_id: Any
+    message: str
+    code: int | str | None = None
+    payload: Any = None
+
+
+@dataclass(slots=True)
+class Refusal(ErrorReply):
+    """An `ErrorReply` after which the request has certainly had no effect, so a ledger's write must not exist."""
+
+
+@dataclass(slots=True)
+class Push:
+    """A message that answers no request. `name` is its kind, such as the name of an event."""
+
+    request_id: ClassVar[Any] = NO_REQUEST
+
+    name: str
+    payload: Any = None
+    _: KW_ONLY
+    #: The subscription that it belongs to, if the protocol has ids for those.
+    stream: Any = None
+    #: Set if it reports an error instead of a value.
+    error: ErrorReply | None = None
+    #: Set if the server waits for an answer. It is called with the result of the user's `on_push`.
+    respond: Callable[[Any], None] | None = None
+
+
+@dataclass(slots=True)
+class StreamEnd(Push):
+    """The server has ended a subscription, with or without an `error`."""
+
+
+Message = Reply | ErrorReply | Push
+
+
+def as_bytes(payload: Any) -> bytes:
+    """Return any payload as bytes, for a record or a search."""
+    if isinstance(payload, str):
+        return payload.encode("utf-8", "surrogatepass")
+    return bytes(payload) if isinstance(payload, (bytes, bytearray, memoryview)) else repr(payload).encode()
+
+
+def error_reply(request_id: Any, error: Any) -> ErrorReply:
+    """Read an error that is an object with a `code` and a `message`, or any other value."""
+    if not isinstance(error, dict):
+        return ErrorReply(request_id, str(error), None, error)
+    code = error.get("code")
+    return ErrorReply(request_id, str(error.get("message", "")), code if type(code) in (int, str) else None, error)

@@ -1,0 +1,60 @@
+"""The client's side of MessagePack-RPC.
+
+[0, id, method, params]     a request
+[1, id, error, result]      its response
+[2, method, params]         a notification
+"""
+
+from functools import partial
+from typing import Any, Final
+
+import msgpack
+
+from swarmproof.protocols.calls.codec import MessageCodec
+from swarmproof.protocols.calls.messages import ErrorReply, Message, Push, Reply, error_reply
+from swarmproof.protocols.errors import RemoteProtocolError
+
+_pack: Final = msgpack.Packer().pack
+
+
+class MsgpackRpcCodec(MessageCodec):
+    """A request is (method, params or None, whether it gets a reply)."""
+
+    is_text = False
+
+    def encode(self, request_id: int, request: tuple[str, Any, bool]) -> bytes:
+        method, params, has_reply = request
+        if params is None:
+            params = ()
+        elif not isinstance(params, list | tuple):
+            raise TypeError(f"the params of {method} must be a list, not {type(params).__name__}")
+        data: bytes = _pack((0, request_id, method, params) if has_reply else (2, method, params))
+        return data
+
+    def decode(self, data: bytes, is_text: bool) -> Message:
+        try:
+            # Servers of the older specification have one type for text and bytes.
+            message = msgpack.unpackb(data, strict_map_key=False, unicode_errors="surrogateescape")
+        except (ValueError, TypeError) as error:
+            raise RemoteProtocolError("the message is not MessagePack", repr(error)) from None
+        match message:
+            case [1, int(request_id), None, result]:
+                return Reply(request_id, result)
+            case [1, int(request_id), [int(code), str(text), *_] as details, _]:
+                return ErrorReply(request_id, text, code, details)
+            case [1, int(request_id), int(code), details]:
+                return ErrorReply(request_id, "" if details is None else str(details), code, details)
+            case [1, int(request_id), details, _]:
+                return error_reply(request_id, details)
+            case [2, str() | bytes() as method, params]:
+                return Push(_text(method), params)
+            case [0, int(request_id), str() | bytes() as method, params]:
+                return Push(_text(method), params, respond=partial(self._respond, request_id))
+        raise RemoteProtocolError("the message is not MessagePack-RPC")
+
+    def _respond(self, request_id: int, result: Any) -> None:
+        self.outbox.append(_pack((1, request_id, None, result)))
+
+
+def _text(method: str | bytes) -> str:
+    return method if isinstance(method, str) else method.decode(errors="replace")

@@ -1,0 +1,114 @@
+"""What the RPC users share: a codec on the transport that the host's scheme selects."""
+
+from collections.abc import Collection
+from typing import Any, ClassVar, Final
+
+from swarmproof.load import options
+from swarmproof.load.calls.client import CallClient, age_by
+from swarmproof.load.calls.hooks import PushHooks
+from swarmproof.load.client import BaseClient
+from swarmproof.load.connections.request_ids import SmallIds
+from swarmproof.load.connections.session import Session
+from swarmproof.load.connections.transport import Endpoint
+from swarmproof.load.recording.expectations import ANY
+from swarmproof.protocols.calls.codec import MessageCodec
+from swarmproof.protocols.calls.framing import Framing
+from swarmproof.protocols.calls.messages import Push
+from swarmproof.protocols.host import Host
+from swarmproof.users.rpc.sessions import StreamRpcSession, WebSocketRpcSession
+from swarmproof.users.websocket.user import WebSocketUser
+
+options.offer("depth", "timeout", "connect_deadline")
+
+_WEBSOCKET_OPTIONS: Final = ("headers", "subprotocols", "compression", "keepalive")
+
+
+class RpcClient(CallClient):
+    """Subclasses define `_codec`, and `_framing` if the protocol also runs without WebSocket."""
+
+    def __init__(self, user: "RpcUser", endpoint: Endpoint) -> None:
+        self.ids = SmallIds()  # type: ignore[misc]
+        super().__init__(user, endpoint)
+        self._has_check = type(user).check is not RpcUser.check
+
+    def _codec(self) -> MessageCodec:
+        raise NotImplementedError
+
+    def _framing(self) -> Framing:
+        raise NotImplementedError
+
+    def _handshake(self) -> Endpoint:
+        """Return the address, headers and subprotocols of the next WebSocket connection."""
+        endpoint = self.connection.endpoint
+        overridden = {name.lower() for name, _ in endpoint.headers}
+        declared = [(name, value) for name, value in self.user.headers.items() if name.lower() not in overridden]
+        return endpoint._replace(headers=(*declared, *endpoint.headers)) if declared else endpoint
+
+    def _session(self) -> Session:
+        if self.user.uses_websocket:
+            return WebSocketRpcSession(self._handshake(), self._codec())
+        return StreamRpcSession(self.connection.endpoint, self._codec(), self._framing())
+
+    def _encode(self, request_id: int, request: Any) -> tuple[int, bytes, Any]:
+        session: Any = self.connection.session
+        return request_id, session.pack(session.codec.encode(request_id, request)), request[:2]
+
+    def age_ns(self, push: Push) -> int | None:
+        return age_by(self.user.sent_at, push.payload)
+
+
+class MethodClient(RpcClient):
+    """`self.client` of a protocol with methods and params, with `call`, `notify`, `listen` and `pushes`."""
+
+    def call(
+        self,
+        method: str,
+        params: Any = None,
+        *,
+        expect: Any = ANY,
+        allow_errors: Collection[int | str] = (),
+        name: str | None = None,
+    ) -> Any:
+        """Call a method and return its result. After a failure it returns None, and `last_failure` says why.
+
+        `expect` is the right result, a type, a dict of paths and values, or a function that checks the result.
+        Errors with a code in `allow_errors` do not count as failures. `name` replaces the method in the statistics.
+        """
+        reply = self._request(name or method, (method, params, True), 0, expect, allow_errors)
+        return None if reply is None else reply.payload
+
+    def notify(self, method: str, params: Any = None, *, name: str | None = None) -> bool:
+        """Send a notification, which gets no reply. Returns whether it could be sent."""
+        return self.post(name or f"notify {method}", (method, params, False))
+
+
+class RpcUser(PushHooks, WebSocketUser):
+    """The base of the RPC users. Scripts may define `on_connect`, `on_push`, `check` and `sent_at`."""
+
+    abstract = True
+    predates_hooks = False
+    default_message_bytes = 16 << 20
+    #: Headers of the WebSocket handshake, read for each connection. `--headers` takes precedence.
+    headers: dict[str, str] = {}  # noqa: RUF012  (each user gets a copy)
+    client_class: ClassVar[type[RpcClient]]
+
+    def _make_client(self, target: Host) -> BaseClient:
+        self.uses_websocket = target.scheme in ("ws", "wss")
+        if isinstance(type(self).headers, dict):
+            self.headers = dict(self.headers)
+        for option in () if self.uses_websocket else _WEBSOCKET_OPTIONS:
+            if options.value(self.environment.parsed_options, option):
+                raise options.OptionMistake(f"--{option} needs a ws:// or wss:// host")
+        return super()._make_client(target)
+
+    def check(self, sent: tuple[str, Any], received: Any) -> str | bool | None:
+        """Override this to check every result. `sent` is the method and its params.
+
+        Return False or a description for a wrong result, which makes the run invalid. If the result reports an
+        error of the application, raise `ServerError`, or `NotDone` if the call certainly had no effect.
+        """
+        return None
+
+    def sent_at(self, payload: Any) -> float | None:
+        """Override this to time pushes: return when the server sent this one, in seconds since the epoch."""
+        return None
