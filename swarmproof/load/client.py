@@ -50,7 +50,7 @@ def wants_kernel_times(user: Any) -> bool:
     return who == "kernel" or (who == "auto" and has_pace)
 
 
-def _hurries(user: Any) -> bool:
+def hurries(user: Any) -> bool:
     """Whether this user runs at full throttle, where requests leave together (`load.timing.departures`)."""
     return user.depth == 1 and open_load.of(user.environment) is None and never_thinks(type(user))
 
@@ -103,6 +103,7 @@ class BaseClient:
     timeout_option: ClassVar[str] = "timeout"
     #: Where the ids of its requests come from.
     ids: ClassVar[IdSpace] = request_ids
+    connection_class: type[Connection] = Connection
 
     def __init__(self, user: Any, endpoint: Endpoint) -> None:
         self.user = user
@@ -116,7 +117,7 @@ class BaseClient:
         self._engines_id: Any = None  # while a reply to a request of the engine is checked: the id of that
 
     def _connection_to(self, endpoint: Endpoint, new_session: Callable[[], Session] | None = None) -> Connection:
-        return Connection(
+        return self.connection_class(
             endpoint,
             new_session or self._session,
             timeout_s=self.timeout_s,

@@ -5,7 +5,7 @@ from contextlib import AbstractContextManager, suppress
 from typing import TYPE_CHECKING, Any, ClassVar, Self
 
 from swarmproof.load import options
-from swarmproof.load.client import BaseClient, _hurries
+from swarmproof.load.client import BaseClient, hurries
 from swarmproof.load.connections.transport import Endpoint
 from swarmproof.load.recording.failures import RequestFailure
 from swarmproof.load.user import ProtocolUser
@@ -57,7 +57,7 @@ class GrpcClient(BaseClient):
             self.timeout_s,
             on_stray=on_stray,
             kernel_times=self._kernel_times,
-            hurries=_hurries(user),
+            hurries=hurries(user),
         )
         self._accounts = LoadAccounts(self)
         self.channel = _channel_class()(self._server, self._accounts)

@@ -19,7 +19,7 @@ from geventhttpclient.client import HTTPClientPool
 from locust.user.users import RestMixin
 
 from swarmproof.load import options
-from swarmproof.load.client import _hurries, wants_kernel_times
+from swarmproof.load.client import hurries, wants_kernel_times
 from swarmproof.load.connections.transport import client_context
 from swarmproof.load.engine.connection import EngineConnection
 from swarmproof.load.engine.loop import engine_of_this_thread
@@ -167,7 +167,7 @@ class FastHttpUser(ProtocolUser, RestMixin[Any]):
             context,
             proxy,
             wants_kernel_times(self),
-            hurries=_hurries(self),
+            hurries=hurries(self),
             http2=bool(self.http2),
         )
 

@@ -11,11 +11,14 @@ from swarmproof.protocols.calls.framing import Framing
 from swarmproof.protocols.calls.messages import Message, as_bytes
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.frames import TRUNCATED
+from swarmproof.protocols.websocket import CLIENT_FRAMES, FIN_BINARY, FIN_TEXT
 from swarmproof.protocols.websocket_events import MESSAGE_TOO_BIG
 from swarmproof.users.websocket.user import WebSocketSession
 
 #: The limit is the client's, so exceeding it is no violation.
 TOO_LARGE: Final = "a message was larger than --max-message-bytes"
+
+_frame: Final = CLIENT_FRAMES.frame
 
 
 class _DecodingSession(Session):
@@ -25,15 +28,15 @@ class _DecodingSession(Session):
     answers_always = False
     names_requests = True
     codec: MessageCodec
-    _fault: RemoteProtocolError | None = None
+    error: RemoteProtocolError | None = None
 
     def _decode(self, data: bytes, is_text: bool) -> Message | None:
-        if self._fault is not None:
+        if self.error is not None:
             return None
         try:
             message = self.codec.decode(data, is_text)
         except RemoteProtocolError as fault:
-            self._fault = fault
+            self.error = fault
             return None
         if self.codec.finished and not self.finished:
             self.finished = servers_words(self.codec.finished)
@@ -59,10 +62,9 @@ class WebSocketRpcSession(_DecodingSession, WebSocketSession):
         super().__init__(endpoint)
         self.codec = codec
         self._is_upgraded = False
-
-    @property
-    def error(self) -> RemoteProtocolError | None:  # type: ignore[override]
-        return None if self.finished is TOO_LARGE else self._fault or self._ws.error
+        self._first_byte = FIN_TEXT if codec.is_text else FIN_BINARY
+        #: Whether the next read can bypass the WebSocket state machine, and the next message too.
+        self._is_plain = False
 
     def _on_opened(self) -> None:
         super()._on_opened()
@@ -72,13 +74,36 @@ class WebSocketRpcSession(_DecodingSession, WebSocketSession):
         return self._decode(payload.encode(), True) if isinstance(payload, str) else self._decode(payload, False)
 
     def receive_data(self, data: bytes) -> Sequence[Any]:
+        if self._is_plain and data[0] == self._first_byte and 4 < (size := len(data)) <= self._ws.max_size:
+            # Most reads are one whole frame, with a length of 7 or 16 bits.
+            length = data[1]
+            start = 2 if length < 126 else 4
+            if length <= 126 and size - start == (length if start == 2 else data[2] << 8 | data[3]):
+                message = self._decode(data[start:], self.codec.is_text)
+                return () if message is None else (message,)
         messages = [message for message in super().receive_data(data) if message is not None]
         self.ready = self._is_upgraded and self.codec.ready
-        if self._ws.error is not None and self._ws.error.reason == MESSAGE_TOO_BIG:
-            self.finished = TOO_LARGE
+        self._note_websocket_state()
         return messages
 
+    def receive_eof(self) -> None:
+        super().receive_eof()
+        self._note_websocket_state()
+
+    def closing(self) -> bytes:
+        self._is_plain = False
+        return super().closing()
+
+    def _note_websocket_state(self) -> None:
+        self._is_plain = self.ready and self._ws.between_messages
+        if self._ws.error is not None and self._ws.error.reason == MESSAGE_TOO_BIG:
+            self.finished = TOO_LARGE
+        else:
+            self.error = self.error or self._ws.error
+
     def pack(self, message: bytes | list[bytes]) -> bytes:
+        if self._is_plain and type(message) is bytes:
+            return _frame(self._first_byte, message)
         self._must_be_open()
         first, *attachments = message if isinstance(message, list) else [message]
         (self._ws.send_text if self.codec.is_text else self._ws.send_binary)(first)
@@ -87,7 +112,7 @@ class WebSocketRpcSession(_DecodingSession, WebSocketSession):
         return b"".join(self._ws.data_to_send())
 
     def output(self) -> bytes:
-        data = super().output()
+        data = super().output() if self._has_chatter else b""
         return data + self._take_outbox() if self.codec.outbox and self._ws.open else data
 
 
@@ -99,10 +124,6 @@ class StreamRpcSession(_DecodingSession):
         self._framing = framing
         self._limit_bytes = endpoint.max_message_bytes
 
-    @property
-    def error(self) -> RemoteProtocolError | None:  # type: ignore[override]
-        return self._fault
-
     def receive_data(self, data: bytes) -> Sequence[Any]:
         messages: list[Message] = []
         try:
@@ -113,14 +134,14 @@ class StreamRpcSession(_DecodingSession):
                 if (message := self._decode(whole, self.codec.is_text)) is not None:
                     messages.append(message)
         except RemoteProtocolError as fault:
-            self._fault = self._fault or fault
+            self.error = self.error or fault
         if len(self._framing.buffer) > self._limit_bytes:
             self.finished = TOO_LARGE
         return messages
 
     def receive_eof(self) -> None:
         if self._framing.buffer:
-            self._fault = RemoteProtocolError(TRUNCATED)
+            self.error = RemoteProtocolError(TRUNCATED)
 
     def pack(self, message: bytes | list[bytes]) -> bytes:
         assert isinstance(message, bytes), "only WebSocket carries attachments"

@@ -6,7 +6,8 @@ from typing import Any, ClassVar, Final
 from swarmproof.load import options
 from swarmproof.load.calls.client import CallClient, age_by
 from swarmproof.load.calls.hooks import PushHooks
-from swarmproof.load.client import BaseClient
+from swarmproof.load.client import BaseClient, hurries
+from swarmproof.load.connections.batched import BatchedConnection
 from swarmproof.load.connections.request_ids import SmallIds
 from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.transport import Endpoint
@@ -28,6 +29,8 @@ class RpcClient(CallClient):
 
     def __init__(self, user: "RpcUser", endpoint: Endpoint) -> None:
         self.ids = SmallIds()  # type: ignore[misc]
+        if hurries(user) and not endpoint.compression:
+            self.connection_class = BatchedConnection
         super().__init__(user, endpoint)
         self._has_check = type(user).check is not RpcUser.check
 

@@ -9,6 +9,8 @@ from swarmproof.protocols.errors import RemoteProtocolError
 
 #: A JavaScript server omits the result of a method that returns `undefined`.
 _WITHOUT_RESULT: Final = frozenset({"jsonrpc", "id", "error"})
+#: Twice as fast as the constructor of a named tuple.
+_new_tuple: Final = tuple.__new__
 
 
 class JsonRpcCodec(MessageCodec):
@@ -27,7 +29,10 @@ class JsonRpcCodec(MessageCodec):
         message = parse_json(data)
         if type(message) is not dict:
             raise RemoteProtocolError("the message is not a JSON object")
-        request_id, error = message.get("id"), message.get("error")
+        request_id = message.get("id")
+        if type(request_id) is int and "result" in message and "error" not in message:
+            return _new_tuple(Reply, (request_id, message["result"]))
+        error = message.get("error")
         if "result" not in message and error is None:
             # rpc-websockets names its events in "notification".
             if isinstance(name := message.get("method", message.get("notification")), str):

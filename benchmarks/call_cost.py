@@ -1,0 +1,174 @@
+"""Measures the CPU time that load tools need for a call to a server that counts its calls. Linux only."""
+
+import argparse
+import json
+import os
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager, suppress
+from dataclasses import dataclass
+from pathlib import Path
+from statistics import median
+from typing import Any, Final
+
+from benchmarks.cores import FIRST
+from benchmarks.http_traffic.measure import Cost
+from benchmarks.http_traffic.nginx import child
+from benchmarks.http_traffic.traffic import InvalidRun
+
+USERS: Final = 20
+WARM_UP_CALLS: Final = 2_000
+_TIMEOUT_S: Final = 120
+_SAMPLER: Final = Path(__file__).resolve().with_name("http_traffic") / "sampler.py"
+
+
+def wait_for(condition: Callable[[], bool], process: "subprocess.Popen[bytes]") -> None:
+    """Wait while the process runs. Raises InvalidRun."""
+    deadline = time.monotonic() + _TIMEOUT_S
+    while process.poll() is None and time.monotonic() < deadline:
+        with suppress(OSError):
+            if condition():
+                return
+        time.sleep(0.1)
+    raise InvalidRun("the server did not start, or did not get the expected calls")
+
+
+def copy_peers(peers: Path, folder: Path) -> None:
+    """Put the tools' scripts into the folder that they run in."""
+    for file in peers.iterdir():
+        shutil.copy(file, folder / file.name.removesuffix(".template"))
+
+
+@contextmanager
+def load(
+    tool: str, folder: Path, port: int, users: int, *, profile: bool = False
+) -> Iterator["subprocess.Popen[bytes]"]:
+    """Run a tool on the first core. An InvalidRun in the block gets the end of the tool's log."""
+    if tool == "k6":
+        command = ["k6", "run", "--no-usage-report", "--quiet", "--address=", "k6.js"]
+    else:
+        files = f"locustfile.py,{_SAMPLER}" if profile else "locustfile.py"
+        command = [
+            sys.executable,
+            "-m",
+            "locust",
+            "-f",
+            files,
+            "--headless",
+            "--only-summary",
+            "--json-file",
+            "summary",
+        ]
+        command += [f"-u{users}", "-r1000", "-t600"]
+    # Nothing else is inherited: proxies and LOCUST_ or K6_ settings would change what is measured.
+    variables = {"PATH": os.environ["PATH"], "HOME": str(folder), "ADDRESS": f"127.0.0.1:{port}"}
+    variables |= {"TOOL": tool, "USERS": str(users)}
+    (folder / "summary.json").unlink(missing_ok=True)
+    log = folder / "tool.log"
+    with (
+        log.open("wb") as output,
+        child(command, FIRST, cwd=folder, env=variables, stdout=output, stderr=output) as process,
+    ):
+        try:
+            yield process
+        except (InvalidRun, subprocess.TimeoutExpired) as problem:
+            raise InvalidRun(f"{tool}: {problem}\n{log.read_text(errors='replace')[-3_000:]}") from None
+
+
+def stop(process: "subprocess.Popen[bytes]", folder: Path) -> int:
+    """End a tool and return the requests that it has counted. Raises InvalidRun if one has failed."""
+    process.terminate()
+    process.wait(_TIMEOUT_S)
+    if not (summary := folder / "summary.json").exists():
+        raise InvalidRun(f"exit code {process.returncode}")
+    entries: list[dict[str, Any]] = json.loads(summary.read_bytes())
+    # k6 exits with 105 after a signal, and swarmproof with 2 if it has saturated its core.
+    if (failures := sum(entry["num_failures"] for entry in entries)) or process.returncode not in (0, 2, 105):
+        raise InvalidRun(f"{failures} failures, and exit code {process.returncode}")
+    return sum(entry["num_requests"] for entry in entries if entry.get("name") != "connect")
+
+
+@dataclass
+class Benchmark:
+    """`serve` starts the `program` and yields its port, and `handled(port)` returns its count of calls."""
+
+    titles: dict[str, str]
+    program: str
+    serve: Callable[[], AbstractContextManager[int]]
+    handled: Callable[[int], int]
+    prepare: Callable[[Path], None]
+
+    def cost(self, tool: str, folder: Path, seconds: float, *, profile: bool = False) -> Cost:
+        """Measure one run after its warm-up. Raises InvalidRun."""
+        with self.serve() as port, load(tool, folder, port, USERS, profile=profile) as process:
+            wait_for(lambda: self.handled(port) >= WARM_UP_CALLS, process)
+            measured = self._window(port, process, seconds, profile=profile)
+            # Each user may have had one call in flight at the end. Stock Locust counts it as a success.
+            if abs((calls := stop(process, folder)) - self.handled(port)) > USERS:
+                raise InvalidRun(f"it counted {calls} calls, and the server {self.handled(port)}")
+        if profile:
+            print((folder / "profile.txt").read_text(encoding="utf-8"), file=sys.stderr)
+        return measured
+
+    def _window(self, port: int, process: "subprocess.Popen[bytes]", seconds: float, *, profile: bool) -> Cost:
+        clock = ~process.pid << 3 | 2  # Linux's clock_getcpuclockid
+        if profile:
+            process.send_signal(signal.SIGUSR1)
+        before, cpu_s, start = self.handled(port), time.clock_gettime(clock), time.monotonic()
+        time.sleep(seconds)
+        calls = self.handled(port) - before
+        if not calls:
+            raise InvalidRun("the load has stopped")
+        measured = Cost((time.clock_gettime(clock) - cpu_s) / calls * 1e6, calls / (time.monotonic() - start))
+        if profile:
+            process.send_signal(signal.SIGUSR2)
+        return measured
+
+    def table(self, results: dict[str, list[Cost]]) -> str:
+        """The median of each tool's rounds, their range, and the ratio to k6."""
+        medians = {tool: median(one.cpu_us for one in costs) for tool, costs in results.items()}
+        lines = ["| tool | µs of CPU per call | range | calls a second | x k6 |", "|---|--:|--:|--:|--:|"]
+        for tool, costs in results.items():
+            spread = f"{min(costs).cpu_us:.0f} to {max(costs).cpu_us:.0f}"
+            ratio = f"{medians[tool] / medians['k6']:.2f}" if "k6" in medians else ""
+            rate = median(one.per_second for one in costs)
+            lines.append(f"| {self.titles[tool]} | {medians[tool]:.0f} | {spread} | {rate:,.0f} | {ratio} |")
+        return "\n".join(lines)
+
+    def parser(self, description: str) -> argparse.ArgumentParser:
+        parser = argparse.ArgumentParser(description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
+        parser.add_argument("--tools", nargs="+", choices=list(self.titles), default=list(self.titles))
+        parser.add_argument("--seconds", type=float, default=2, help="length of the measured window (default: 2)")
+        parser.add_argument("--rounds", type=int, default=3, help="runs of each tool (default: 3)")
+        parser.add_argument("--profile", action="store_true", help="print where swarmproof spends its CPU time")
+        return parser
+
+    def run(self, parser: argparse.ArgumentParser) -> None:
+        """Measure the tools in alternating order, and print the table."""
+        arguments = parser.parse_args()
+        if arguments.rounds < 1 or not 0 < arguments.seconds <= 60:
+            parser.error("--rounds must be at least 1, and --seconds above 0 and at most 60")
+        for program in {self.program, *({"k6"} & set(arguments.tools))}:
+            if not shutil.which(program):
+                parser.error(f"{program} was not found on PATH")
+        signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the temporary folders are removed
+        results: dict[str, list[Cost]] = {tool: [] for tool in arguments.tools}
+        with tempfile.TemporaryDirectory(prefix="calls-") as name:
+            self.prepare(Path(name))
+            for number in range(1, arguments.rounds + 1):
+                for tool in results if number % 2 else reversed(results):
+                    try:
+                        one = self.cost(
+                            tool, Path(name), arguments.seconds, profile=arguments.profile and tool == "swarmproof"
+                        )
+                    except InvalidRun as problem:
+                        print(problem, file=sys.stderr)
+                        sys.exit(2)
+                    results[tool].append(one)
+                    print(f"round {number}, {tool}: {one.cpu_us:.1f} µs, {one.per_second:,.0f}/s", file=sys.stderr)
+        print(self.table(results))
