@@ -10,12 +10,12 @@ from collections.abc import Callable, Mapping
 from importlib import import_module
 from typing import Any
 
-from swarmproof.aliases.table import ADAPTED, ARGUMENTS, ATTRIBUTES, METHODS, NAMES, OVERRIDABLE
+from swarmproof.aliases.table import ADAPTED, ARGUMENTS, ATTRIBUTES, INSERTED_FIELDS, METHODS, NAMES, OVERRIDABLE
 
 
 def _has_aliases(name: str) -> bool:
     key = name.removeprefix("swarmproof.")
-    return any(key in table for table in (NAMES, ATTRIBUTES, METHODS, ADAPTED, OVERRIDABLE, ARGUMENTS))
+    return any(key in table for table in (NAMES, ATTRIBUTES, METHODS, ADAPTED, OVERRIDABLE, ARGUMENTS, INSERTED_FIELDS))
 
 
 def keep_released_names(name: str) -> None:
@@ -38,6 +38,8 @@ def keep_released_names(name: str) -> None:
         owner, _, function = path.rpartition(".")
         holder = getattr(module, owner) if owner else module
         setattr(holder, function, _with_old_keywords(getattr(holder, function), renamed))
+    for owner, inserted in INSERTED_FIELDS.get(key, {}).items():
+        import_module("swarmproof.aliases.field_order").accept_both_orders(getattr(module, owner), inserted)
 
 
 def _moved(key: str, otherwise: Callable[[str], Any] | None, name: str) -> Any:

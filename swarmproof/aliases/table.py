@@ -190,6 +190,7 @@ NAMES: Final[dict[str, Renamed]] = {
     "targets.leader_watch": {"RaftWatch": ":ClusterWatch"},
     "stores.schemes": {"STORE_SCHEMES": "aliases.systems"},
     "targets.clocks": {"IN_GO": "aliases.systems"},
+    "systems.compose.network.filters": {"marked": "network._interception"},
     "systems.etcd.target": {"VERSION_WITHIN_S": "runtime.versions:ANSWER_WITHIN_S"},
     "systems.redis.store": {"CONNECT_WITHIN_S": "systems.redis.connection", "SENTINELS": "systems.redis.sentinels"},
     "network.links": {"LinkBoard": ":LinkControl"},
@@ -221,7 +222,6 @@ _TURNS: Final = {"exchange": "connection", "places": "slots"}
 ATTRIBUTES: Final[dict[str, dict[str, Renamed]]] = {
     "faults.fault": {"Injection": {**_BOARD, "links_board": "required_links"}},
     "fleet._final_reads.phase": {"FinalReader": {"audit": "phase"}},
-    "fleet._recording.user_records": {"Loading": {"reckon": "tick", "hand_on": "flush"}},
     "judge.run_events": {"RunEvents": {"appends": "packed"}},
     "judge.history": {"History": _HISTORY},
     "judge.order.lineage": {"Lineage": {"add_nodes": "add_versions", "node_key": "version_key"}},
@@ -249,6 +249,7 @@ ADAPTED: Final[dict[str, Renamed]] = {"faults.fault": {"Fault": "aliases.faults:
 #: Members of a class that subclasses define.
 OVERRIDABLE: Final[dict[str, dict[str, Renamed]]] = {
     "faults.fault": {"Fault": {"begin": "inject", "strike": "inject_one", "heals_from_strike": "heals_from_injection"}},
+    "fleet._recording.user_records": {"Loading": {"reckon": "tick", "hand_on": "flush"}},
     "load.connections.session": {"Session": {"judge": "error_source"}},
     "targets.store_connection": {"StoreConnection": {"status": "node_status"}},
     "load.user": {"ProtocolUser": {"exchange_class": "engine_connection_class"}},
@@ -265,6 +266,8 @@ ARGUMENTS: Final[dict[str, dict[str, Renamed]]] = {
     "faults.preconditions": {"check_live": _BOARD},
     "running.building": {"build_targets": {"around": "context"}},
     "fleet._final_reads.phase": {"FinalReader.__init__": {"audit": "phase"}},
+    "workloads.ledger.invariants": {"InvariantFinalReader.__init__": {"audit": "phase"}},
+    "workloads.ledger.reading": {"LedgerFinalReader.__init__": {"audit": "phase"}},
     "workloads.ledger.proof": {"Proof.__init__": {"audit": "phase"}},
     "fleet._startup.locustfile": {"apply_plan": {"told": "context"}},
     "fleet._startup.settings": {"Settings.__init__": {"whose": "source"}},
@@ -279,4 +282,12 @@ ARGUMENTS: Final[dict[str, dict[str, Renamed]]] = {
         for method in ("first", "freed", "stopped")
     },
     "targets.base": {"Context.__new__": _BOARD},
+}
+
+#: Fields that 0.2.0 inserted between those of a released dataclass.
+INSERTED_FIELDS: Final[dict[str, dict[str, tuple[str, ...]]]] = {
+    "search.capacity.goal": {"Goal": ("unit",)},
+    "search.capacity.step": {"Step": ("requests_per_s", "task_s", "partly_measured")},
+    "users.kv.reading": {"Reading": ("_leaders",)},
+    "workloads.ledger.read_trace": {"Trace": ("has_turned_page", "_url")},
 }

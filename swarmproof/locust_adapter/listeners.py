@@ -54,8 +54,8 @@ def listener_frame(frame: FrameType | None) -> FrameType | None:
 
 def report_listener_errors(
     report: Callable[[BaseException], None],
-    defer_exit: Callable[[SystemExit, EventHook], bool],
-    must_finish: Callable[[EventHook], bool],
+    defer_exit: Callable[[SystemExit, EventHook], bool] = lambda _exit, _hook: False,
+    must_finish: Callable[[EventHook], bool] = lambda _hook: False,
 ) -> None:
     """Replace `EventHook.fire`, which has no hook for errors. Its log line and exit code are kept.
 

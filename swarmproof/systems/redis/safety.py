@@ -44,7 +44,7 @@ _allowances: dict[tuple[str, int], _Allowance] = {}
 _evicted_at_first: dict[tuple[str, object], int] = {}
 
 
-def reserve_memory(client: Any, size: int, mark: str) -> None:
+def reserve_memory(client: Any, size: int, mark: str = "") -> None:
     """Call before a write of `size` bytes. Raises Withheld unless the server is known to have room for it."""
     address, needed = address_of(client), 2 * size + KEY_OVERHEAD_BYTES  # APPEND allocates double
     left, until = _allowances.get(address, (0, 0))
