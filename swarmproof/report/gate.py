@@ -20,6 +20,8 @@ from swarmproof.exit_codes import EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.judge._rules import FAILED_REQUESTS, NOTED
 from swarmproof.judge.checks._limit_names import (
     find_metric,
+    is_last_word,
+    name_note,
     why_ambiguous,
     why_hangs_may_fail,
     why_merged,
@@ -151,7 +153,7 @@ def judge_changes(changes: Sequence[Change], base: Contents, run: Contents) -> l
             why = _why_flattered(change, base, run, is_limited=bool(limited & {None, change.operation}))
         if why and found.outcome != FAILED:
             found = replace(found, outcome=UNKNOWN, text=f"{found.text}; {why}")
-        outcomes.append(found)
+        outcomes.append(replace(found, text=found.text + name_note(run.latency, change.operation)))
     return outcomes
 
 
@@ -210,6 +212,8 @@ def _judge(change: Change, base: Contents, run: Contents) -> Outcome:
             raise GateError(f"{change.text!r}: neither run has that operation; choose from {known}")
         lacking = "base" if names[0] is None else "run"
         return Outcome(change.text, UNKNOWN, f"{change.text}: the {lacking} has no such operation")
+    if names[0] != names[1] and any(is_last_word(store, operation) for store in stores):
+        return Outcome(change.text, UNKNOWN, f"{change.text}: the base has {names[0]}, but the run has {names[1]}")
     whole = [
         _figure(
             change.metric,

@@ -29,10 +29,41 @@ def _matching(operations: Sequence[str], wanted: str) -> list[str]:
     return found
 
 
+def _ending_with(operations: Sequence[str], wanted: str) -> list[str]:
+    """Return the requests whose last word is `wanted`, unless one has that whole name."""
+    if _matching(operations, wanted):
+        return []
+    words = (wanted, wanted.removeprefix(REQUEST_PREFIX).strip())
+    return [name for name in operations if name.strip() and name.split()[-1] in words]
+
+
 def find_operation(operations: Sequence[str], wanted: str) -> str | None:
-    """By its full name, or by its name without the method when that names one operation only."""
-    found = _matching(operations, wanted)
+    """By its full name, else by its name without the method, else by its last word. Only one may match."""
+    found = _matching(operations, wanted) or _ending_with(operations, wanted)
     return found[0] if len(found) == 1 else None
+
+
+def find_request(store: LatencyStore, wanted: str | None) -> str | None:
+    """As `find_operation`, for a name that may be that of a metric or group, which outranks a last word."""
+    return None if not wanted or find_metric(store, wanted) else find_operation(store.operations(), wanted)
+
+
+def is_last_word(store: LatencyStore, wanted: str | None) -> bool:
+    """Whether the name is no whole name in `store`, but the last word of some request."""
+    return bool(wanted and not find_metric(store, wanted) and _ending_with(store.operations(), wanted))
+
+
+def name_note(store: LatencyStore, wanted: str | None) -> str:
+    """Say in parentheses how a name was read, if it is the last word of a request; else return ""."""
+    found = _ending_with(store.operations(), wanted) if wanted else []
+    if not found:
+        return ""
+    if info := find_metric(store, wanted):
+        kind = "group" if info.kind == GROUP else "metric"
+        return "" if found[1:] else f" ({{{wanted}}} is read as the {kind}, not as the request {{{found[0]}}})"
+    if found[1:]:
+        return f" ({len(found)} names end with that word: write a whole one, such as {{{found[0]}}})"
+    return f" ({{{wanted}}} is read as {{{found[0]}}})"
 
 
 def why_ambiguous(operations: Sequence[str], wanted: str) -> str:
@@ -57,7 +88,7 @@ def find_metric(store: LatencyStore, wanted: str | None) -> MetricInfo | None:
     if wanted is None:
         return None
     info = store.metrics.get(bare_name(wanted) if wanted.startswith(METRIC_PREFIX) else wanted)
-    is_shadowed = info is not None and info.kind in BUILT_IN and find_operation(store.operations(), wanted)
+    is_shadowed = info is not None and info.kind in BUILT_IN and len(_matching(store.operations(), wanted)) == 1
     return None if is_shadowed else info
 
 

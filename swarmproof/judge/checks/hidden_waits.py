@@ -3,8 +3,8 @@
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, Protocol
 
-from swarmproof.judge.checks._limit_names import find_metric
-from swarmproof.judge.checks.limits import BEFORE, PERCENTILES, Limit, Stretch, _times, find_operation
+from swarmproof.judge.checks._limit_names import find_metric, find_request
+from swarmproof.judge.checks.limits import BEFORE, PERCENTILES, Limit, Stretch, _times
 from swarmproof.judge.verdict import plural
 from swarmproof.records._distribution import Distribution
 from swarmproof.records._load_info import LoadInfo
@@ -44,7 +44,7 @@ def why_undecided(case: Measured, limit: Limit) -> str:
     is_upper_limit = limit.metric in (*PERCENTILES, "mean", "max") and limit.sign in ("<", "<=")
     if store is None or not is_upper_limit or limit.phase == BEFORE:
         return ""
-    wanted = limit.operation and find_operation(store.operations(), limit.operation)
+    wanted = find_request(store, limit.operation)
     if info := find_metric(store, limit.operation):
         if info.kind == GROUP:
             return _why_group_is_undecided(case, store, limit, info)
@@ -121,7 +121,7 @@ def hidden_wait(case: "Case", limit: Limit, store: LatencyStore, stretches: Sequ
         slow = every.above(long_s)
         total, count, sum_s, longest_s = every.count, slow.count, slow.sum, slow.maximum
     else:
-        name = find_operation(store.operations(), limit.operation) if limit.operation else None
+        name = find_request(store, limit.operation)
         samples = _times(store, name, stretches)
         waits = samples.above(long_s * 1e6)
         total, count, sum_s, longest_s = samples.total, waits.total, waits.sum_us / 1e6, waits.max_us / 1e6

@@ -17,7 +17,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
 
-from swarmproof.judge.checks._limit_names import find_metric, why_ambiguous, why_unusable
+from swarmproof.judge.checks._limit_names import find_metric, name_note, why_ambiguous, why_unusable
 from swarmproof.judge.checks._limit_names import find_operation as find_operation  # noqa: PLC0414  (a released name)
 from swarmproof.records._during import Period, filled_seconds, joined, times_during, touched_seconds, values_during
 from swarmproof.records._metric_store import Values
@@ -112,11 +112,12 @@ class Limit:
         return max(measured) if self._is_upper else min(measured)
 
     def show(self, measured: float, store: LatencyStore | None = None) -> str:
-        """Describe the measured value beside the limit. `store` tells whether it is that of a metric."""
+        """Describe the measured value beside the limit. `store` shows what its name refers to."""
         value = f"{self._rounded(measured)}{self.unit or ''}"
         is_time = self.metric not in _NOT_TIMES and not (store and find_metric(store, self.operation))
         seconds = " (in seconds)" if self.unit is None and is_time else ""
-        return f"{self.left} is {value}, the limit is {self.right}{seconds}"
+        note = name_note(store, self.operation) if store else ""
+        return f"{self.left} is {value}, the limit is {self.right}{seconds}{note}"
 
     def _rounded(self, measured: float) -> str:
         """Return four digits in the limit's unit, or as many as show on which side of the limit the value is."""

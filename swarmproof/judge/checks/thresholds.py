@@ -12,7 +12,15 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 from swarmproof.judge._rules import WEAK_THRESHOLD
-from swarmproof.judge.checks._limit_names import bare_name, find_metric, why_hangs_may_fail, why_merged
+from swarmproof.judge.checks._limit_names import (
+    bare_name,
+    find_metric,
+    find_request,
+    is_last_word,
+    name_note,
+    why_hangs_may_fail,
+    why_merged,
+)
 from swarmproof.judge.checks._stream_limits import why_streams_are_missing
 from swarmproof.judge.checks._weak_limits import allows_any_share, why_weak
 from swarmproof.judge.checks.hidden_waits import hidden_wait, why_undecided
@@ -85,7 +93,8 @@ def check(case: "Case") -> Check:
     if aborted := case.info.load.aborted:
         evidence["aborted"] = aborted
         missed.append(f"the run was aborted because {aborted}")
-    verdict, reason = VALID, f"{len(limits)} of {len(limits)} thresholds passed"
+    notes = dict.fromkeys(_name_note(case, limit) for _, limit in limits if isinstance(limit, Limit))
+    verdict, reason = VALID, f"{len(limits)} of {len(limits)} thresholds passed{''.join(notes)}"
     if missed:
         number = sum(result["holds"] is False for result in results) or 1
         verdict, reason = MISSED, f"{number} of {len(results)} thresholds failed: {'; '.join(missed)}"
@@ -115,9 +124,9 @@ def _why_unknown(case: "Case", limit: Limit, *, holds: bool) -> str:
 
 def limited_failures(case: "Case") -> set[str | None]:
     """Return the request names whose failures a threshold limits after the warm-up; None stands for all names."""
-    operations = case.latency.operations() if case.latency else []
+    store = case.latency or LatencyStore()
     return {
-        None if one.operation is None else find_operation(operations, one.operation) or one.operation
+        None if one.operation is None else find_request(store, one.operation) or one.operation
         for one in _stored_limits(case.info.all_thresholds)
         if isinstance(one, Limit) and one.metric == "fail_ratio" and one.phase is None and not allows_any_share(one)
     }
@@ -144,9 +153,17 @@ def _evaluate(case: "Case", limit: Limit) -> tuple[float | None, bool, str]:
     measured = _measure(case, limit)
     remark = _left_out(case, limit) + _incomplete(case, limit)
     if measured is None:
-        return None, False, f"{limit.left} was not measured{remark}{_who_measures(case, limit)}"
+        return (
+            None,
+            False,
+            f"{limit.left} was not measured{_name_note(case, limit)}{remark}{_who_measures(case, limit)}",
+        )
     holds = limit.holds(measured)
     return measured, holds, limit.show(measured, case.latency) + remark + (_cut_short(case, limit) if holds else "")
+
+
+def _name_note(case: "Case", limit: Limit) -> str:
+    return name_note(case.latency, limit.operation) if case.latency else ""
 
 
 def _cut_short(case: "Case", limit: Limit) -> str:
@@ -225,6 +242,12 @@ def _measure(case: "Case", limit: Limit) -> float | None:
     if (samples := _samples(case, limit)) is None:
         return None
     store, stretches = samples
+    if (
+        is_last_word(store, limit.operation)
+        and case.latency
+        and find_request(store, limit.operation) != find_request(case.latency, limit.operation)
+    ):
+        return None  # it may mean something that occurred only in the warm-up
     if limit.phase == DURING:
         whole = _whole(store)
         return _measure_during(store, limit, periods_of(case.faults, whole[1]), whole)

@@ -8,7 +8,8 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Final, NamedTuple
 
-from swarmproof.judge.checks.limits import Limit, _why_inapplicable, find_operation, measure
+from swarmproof.judge.checks._limit_names import find_request
+from swarmproof.judge.checks.limits import Limit, _why_inapplicable, measure
 from swarmproof.outages.affected import is_connection_attempt
 from swarmproof.records.evidence import _TASK_US, _TASKS_ENDED, _TASKS_STARTED
 from swarmproof.records.histogram import Histogram, merge
@@ -110,7 +111,7 @@ class Window:
         own: dict[str, list[Limit]] = {}
         for limit in goal.limits:
             if limit.operation and limit.metric.endswith("_ratio"):
-                own.setdefault(find_operation(self.store.operations(), limit.operation) or "", []).append(limit)
+                own.setdefault(find_request(self.store, limit.operation) or "", []).append(limit)
         apart = [name for name in self._requests if name in own or name in goal.tolerated]
         general = [one for one in goal.limits if one.operation is None and one.metric.endswith("_ratio")]
         others = [name for name in self._requests if name not in apart]

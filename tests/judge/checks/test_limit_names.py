@@ -15,6 +15,9 @@ START = 1000 * S
 #: Name, count, milliseconds, outcome.
 REQUESTS = (
     ("GET view cart", 10, 5, OK),
+    ("GET list all orders", 10, 600, OK),
+    ("GET view books", 10, 5, OK),
+    ("GET sell books", 10, 5, OK),
     ("GET cached search", 10, 6, OK),
     ("GET search", 10, 600, OK),
     ("GET /items", 10, 7, OK),
@@ -45,7 +48,11 @@ def thresholds(root: Path, written: str) -> Check:
 @pytest.mark.parametrize(
     ("name", "verdict", "measured_s"),
     [
-        ("cart", MISSED, None),
+        ("cart", VALID, 0.005),
+        ("request:cart", VALID, 0.005),
+        ("art", MISSED, None),
+        ("orders", MISSED, 0.6),
+        ("books", MISSED, None),
         ("view cart", VALID, 0.005),
         ("GET view cart", VALID, 0.005),
         ("request:view cart", VALID, 0.005),
@@ -73,3 +80,9 @@ def test_a_time_that_failed_requests_may_have_lowered_is_marked(tmp_path: Path) 
     check = thresholds(tmp_path, "max{/pay} < 1s; p50{/pay} < 1s; max{search} < 1s")
     assert check.verdict == VALID
     assert ["lower bound" in result["text"] for result in check.evidence["results"]] == [True, False, False]
+
+
+def test_the_result_names_the_request_that_a_last_word_selected(tmp_path: Path) -> None:
+    check = thresholds(tmp_path, "p95{cart} < 300ms")
+    assert "GET view cart" in check.reason
+    assert "GET view cart" in check.evidence["results"][0]["text"]

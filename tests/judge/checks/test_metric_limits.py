@@ -7,6 +7,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from swarmproof.judge.case import Case
+from swarmproof.judge.checks import thresholds
 from swarmproof.judge.checks.hidden_waits import why_undecided
 from swarmproof.judge.checks.limits import (
     Limit,
@@ -17,6 +19,7 @@ from swarmproof.judge.checks.limits import (
     read_limit,
     split_limit,
 )
+from swarmproof.judge.history import read_history
 from swarmproof.plan.errors import PlanError
 from swarmproof.records._distribution import Distribution
 from swarmproof.records._during import Period
@@ -228,3 +231,26 @@ def test_no_limit_passes_on_a_name_that_redaction_may_have_merged() -> None:
     assert [gate.judge_changes([change], base, one)[0].outcome for one in (base, worse)] == [gate.UNKNOWN, gate.FAILED]
     with pytest.raises(PlanError):
         _limits([], ["p99{key ***} < 1s"])
+
+
+def test_a_group_outranks_the_last_word_of_a_request() -> None:
+    store = add(run("POST start checkout"), "checkout", [2.0], (TIME, GROUP, COMPLETE))
+    table = {"max{checkout}": "< 1s", "fail_ratio{checkout}": "< 5%"}
+    case = Case(read_history([]), latency=store, facts={"thresholds": table})
+    seconds, holds, text = thresholds.evaluate(case, "max{checkout}", "< 1s")
+    assert (seconds, holds, "POST start checkout" in text) == (2.0, False, True)
+    assert thresholds.limited_failures(case) == {"checkout"}
+
+
+def test_a_last_word_does_not_replace_a_request_of_the_warm_up() -> None:
+    store = run("POST login", "GET after login", "GET view books")
+    store._measured = run("GET after login", "GET view books")
+    case = Case(read_history([]), latency=store)
+    assert [thresholds.evaluate(case, f"max{{{name}}}", "< 1s")[1] for name in ("login", "books")] == [False, True]
+
+
+@pytest.mark.parametrize(("name", "expected"), [("GET view books", gate.KEPT), ("GET sell books", gate.UNKNOWN)])
+def test_a_last_word_compares_only_the_same_request(name: str, expected: str) -> None:
+    runs = [Contents(RunDirectory(Path("run")), latency=run(*[request] * 20)) for request in ("GET view books", name)]
+    (found,) = gate.judge_changes([gate.read_change("p50{books} > +10%")], *runs)
+    assert found.outcome == expected
