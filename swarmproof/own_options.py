@@ -71,3 +71,8 @@ def own_name(options: Any, name: str) -> str:
 
 def own_option(options: Any, name: str, default: Any = "") -> Any:
     return getattr(options, own_name(options, name), default)
+
+
+def is_planned(options: Any) -> bool:
+    """Whether a supervisor started the Locust that has these options, and will do the final reads and judge."""
+    return bool(getattr(options, "run_planned", False))

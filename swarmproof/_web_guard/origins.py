@@ -8,6 +8,7 @@ origin; only `Host` shows that. Programs send none of the first three headers.
 import ipaddress
 import json
 import logging
+import re
 import socket
 from collections.abc import Callable, Iterable
 from typing import Any, Final, NamedTuple
@@ -35,6 +36,7 @@ _HEADERS: Final = (("X-Frame-Options", "SAMEORIGIN"), ("Cross-Origin-Resource-Po
 #: The sender chooses the text of its headers, and can repeat a request without end.
 _MAX_QUOTED_CHARS: Final = 100
 _MAX_WARNINGS: Final = 10
+_HOST_NAME: Final = re.compile(r"[a-z0-9][a-z0-9_.-]{0,252}")
 
 
 class _Address(NamedTuple):
@@ -59,7 +61,7 @@ def add_options(parser: Any) -> None:
         OPTION,
         default="",
         metavar="NAMES",
-        help="additional host names for the web UI, separated by commas, such as that of a reverse proxy",
+        help="additional host names for the web UI and the metrics ports, separated by commas",
         env_var="SWARMPROOF_WEB_ALLOWED_HOSTS",
         include_in_web_ui=False,
     )
@@ -109,9 +111,11 @@ def _host_problem(request: Request, options: Any) -> str:
             return ""
     elif not _names_a_page(request):
         return ""
+    # The sender chooses the name, and the reader may paste the option into a shell.
+    argument = name if _HOST_NAME.fullmatch(name) else "NAME"
     return (
-        f"the web UI was opened as {name[:_MAX_QUOTED_CHARS]!r}, which is not a name of this machine; open it as "
-        f"localhost or by its address, or allow the name with {OPTION}"
+        f"the host name {name[:_MAX_QUOTED_CHARS]!r} is not allowed; use localhost or an IP address, or if the name "
+        f"is yours, start the load generator with {OPTION} {argument}"
     )
 
 
@@ -138,12 +142,21 @@ def _origin_problem(request: Request, options: Any) -> str:
     )
 
 
+def is_from_page(request: Request) -> bool:
+    """Whether a page in a browser sent the request. Some scripts send one of the two signs."""
+    return _names_a_page(request) and _has_browser_agent(request)
+
+
+def _has_browser_agent(request: Request) -> bool:
+    return request.headers.get("User-Agent", "").startswith("Mozilla/")
+
+
 def _names_a_page(request: Request) -> bool:
     return any(name in request.headers for name in ("Origin", "Referer", "Sec-Fetch-Site"))
 
 
 def _may_be_browser(request: Request) -> bool:
-    return _names_a_page(request) or request.headers.get("User-Agent", "").startswith("Mozilla/")
+    return _names_a_page(request) or _has_browser_agent(request)
 
 
 def _is_navigation(request: Request) -> bool:

@@ -12,6 +12,7 @@ from typing import Any
 
 import psutil
 import pytest
+import requests
 
 from swarmproof.fleet._distributed.loopback_targets import loopback_ports
 from swarmproof.plan.main_job import TARGET_OF_OPTION, Job, plan_text
@@ -170,7 +171,8 @@ def test_two_tests_in_the_web_ui(locust: Locust, run: RunDirectory, processes: i
     process = locust(f"--web-port {ui.port} --processes {processes}")
     wait_until(lambda: ui.ask("swarmproof/live"), "the web UI", WITHIN_S)
     wait_until(lambda: len(ui.ask("stats/requests").get("workers", ())) == processes, "the workers", WITHIN_S)
-    assert not ui.ask("swarm", user_count=20, spawn_rate=20, host="kv://127.0.0.1:1")["success"]
+    form = {"user_count": 20, "spawn_rate": 20, "host": "kv://127.0.0.1:1"}
+    assert requests.post(f"http://127.0.0.1:{ui.port}/swarm", form, timeout=60).status_code == 400
     assert ui.ask("swarm", user_count=20, spawn_rate=20, run_time="10m")["success"]
     wait_for_load(run)
     ui.ask("stop", by="hand")

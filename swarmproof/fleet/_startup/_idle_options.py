@@ -1,14 +1,14 @@
 """Refuses options that would have no effect on this test, such as a mistyped tag. A plain load test only warns."""
 
-import difflib
 import logging
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from importlib import import_module
 from typing import Any
 
 from swarmproof.fleet._conclusion.claims import needs_verdict
 from swarmproof.fleet._startup.launch import is_planned
 from swarmproof.fleet._startup.settings import ERROR_PREFIX
+from swarmproof.locust_adapter.tags import unknown_tags
 from swarmproof.own_options import own_option
 
 logger = logging.getLogger("swarmproof.fleet")
@@ -28,26 +28,9 @@ def refuse_idle_options(environment: Any, **_: Any) -> None:
 def idle_options(environment: Any) -> Iterator[str]:
     """Yield one sentence for each option that was given and cannot have an effect."""
     parsed = environment.parsed_options
-    classes = [*environment.user_classes, *(environment.available_user_classes or {}).values()]
     for flag, given in (("--tags", parsed.tags), ("--exclude-tags", parsed.exclude_tags)):
-        known = sorted(_tags(classes)) if given else []
-        for tag in (tag for tag in given or () if tag not in known):
-            hint = "".join(f"did you mean {one}? " for one in difflib.get_close_matches(tag, known, 1))
-            yield f"{flag}: no task has the tag {tag!r}; {hint}the tags are: {', '.join(known) or 'none'}"
+        yield from (f"{flag}: {sentence}" for sentence in unknown_tags(environment, given or ()))
     if own_option(parsed, "metrics_host", "127.0.0.1") != "127.0.0.1" and own_option(parsed, "metrics_port") == "":
         yield "--metrics-host has no effect without --metrics-port"
     if parsed.headless:  # the start form can still change the host and the options
         yield from import_module("swarmproof.load.options")._without_effect(environment)  # `load` is built on `fleet`
-
-
-def _tags(classes: Iterable[Any]) -> set[str]:
-    """Return the tags of all tasks, also those in task sets, which may refer to each other."""
-    tags: set[str] = set()
-    seen: set[int] = set()
-    waiting = list(classes)
-    while waiting:
-        if id(one := waiting.pop()) not in seen:
-            seen.add(id(one))
-            tags.update(getattr(one, "locust_tag_set", ()))
-            waiting += getattr(one, "tasks", ())
-    return tags

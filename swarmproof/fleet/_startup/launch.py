@@ -2,8 +2,9 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Final
 
+from swarmproof.own_options import is_planned as is_planned  # noqa: PLC0414  (a released name)
 from swarmproof.runtime._loopback import LOOPBACK
 from swarmproof.runtime.errors import TargetError
 from swarmproof.runtime.ports import is_free
@@ -61,8 +62,3 @@ def _check_address(option: str, host: str, port: int) -> None:
             f"cannot listen on {host}:{port}: it is in use, or not an address of this machine; "
             f"choose another with {option}-host and {option}-port"
         )
-
-
-def is_planned(options: Any) -> bool:
-    """Whether a supervisor started the Locust that has these options, and will do the final reads and judge."""
-    return bool(getattr(options, "run_planned", False))

@@ -4,7 +4,7 @@ import importlib
 import os
 from typing import Any
 
-from locust import User, constant, events, task
+from locust import User, constant, events, tag, task
 
 if name := os.environ.get("IMPORTS"):
     getattr(importlib.import_module("swarmproof"), name)
@@ -38,6 +38,8 @@ def add_routes(environment: Any, web_ui: Any, **_: Any) -> None:
             "state": environment.runner.state,
             "users": environment.runner.user_count,
             "requests": environment.stats.total.num_requests,
+            "environment": [environment.stop_timeout, environment.reset_stats],
+            "tasks": [task.__name__ for task in Ticker.tasks],
             "changes": len(changes),
             "weight": Ticker.weight,
         }
@@ -46,6 +48,11 @@ def add_routes(environment: Any, web_ui: Any, **_: Any) -> None:
 class Ticker(User):
     host = "http://127.0.0.1"
     wait_time = constant(0.1)
+
+    @tag("second")
+    @task
+    def tock(self) -> None:
+        self.tick()
 
     @task
     def tick(self) -> None:

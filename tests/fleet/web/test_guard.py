@@ -157,7 +157,8 @@ def metrics_port() -> int:
 
 @pytest.fixture(scope="module")
 def ui(tmp_path_factory: pytest.TempPathFactory, metrics_port: int) -> Iterator[Ui]:
-    with guarded_ui(tmp_path_factory.mktemp("ui"), *LOCUST, "--class-picker", f"--metrics-port={metrics_port}") as ui:
+    options = ("--class-picker", f"--metrics-port={metrics_port}", "--web-allowed-hosts=load.example")
+    with guarded_ui(tmp_path_factory.mktemp("ui"), *LOCUST, *options) as ui:
         yield ui
 
 
@@ -199,19 +200,63 @@ def test_the_metrics_port_is_guarded(ui: Ui, metrics_port: int) -> None:
     assert codes == [200, 200, 403, 403]
 
 
+def test_a_refused_host_name_comes_with_the_option_that_allows_it(ui: Ui, metrics_port: int) -> None:
+    wait_until(lambda: listens(metrics_port), "the metrics port")
+    for port in (ui.port, metrics_port):
+        refused, allowed = (
+            requests.get(f"http://127.0.0.1:{port}/metrics", headers={"Host": f"{name}:{port}"}, timeout=60)
+            for name in ("other.example", "load.example")
+        )
+        assert (refused.status_code, allowed.status_code) == (403, 200)
+        assert "--web-allowed-hosts other.example" in refused.json()["message"]
+    assert problem(request_of("GET a;b.example /", {}), OPTIONS).endswith("--web-allowed-hosts NAME")
+
+
+def test_a_refused_start_changes_nothing_and_is_a_400_except_for_the_form(ui: Ui, tmp_path: Path) -> None:
+    before = ui.inspect()
+    (ui.folder / "link").symlink_to(tmp_path)
+    folders = ({"run_dir": path} for path in (str(tmp_path / "run"), "link/run", ".git", ".", "output.txt", "a\0"))
+    for fields in (*folders, {"stop_timeout": "nan"}, {"stop_timeout": "-1"}, {"run_time": "soon"}, {"typo": "1"}):
+        for headers, status in (({}, 400), (BROWSER | {"Origin": ui.origin}, 200)):
+            reply = ui.send("POST", "/swarm", data=START | {"reset_stats": "true"} | fields, headers=headers)
+            assert (reply.status_code, reply.json()["success"]) == (status, False), fields
+    assert ui.inspect() == before
+
+
+def test_a_script_sets_harmless_options(tmp_path: Path) -> None:
+    form = START | {"stop_timeout": "2", "reset_stats": "true", "run_dir": "here", "tags": "second"}
+    with guarded_ui(tmp_path, *LOCUST) as ui:
+        reply = ui.send("POST", "/swarm", data=form | {"only_summary": "true"}).json()
+        assert (reply["success"], reply.get("without_effect")) == (True, ["only_summary"])
+        wait_until(lambda: ui.inspect()["requests"], "requests")
+        assert (ui.inspect()["environment"], ui.inspect()["tasks"]) == ([2, True], ["tock"])
+        assert (tmp_path / "here" / "latency").is_dir()
+        edits = ({"user_count": "2"}, {"reset_stats": "false"}, {"run_dir": "there"}, {"exclude_tags": "second"})
+        assert [ui.send("POST", "/swarm", data=form | edit).status_code for edit in edits] == [200, 400, 400, 400]
+
+
+@pytest.mark.extended
+def test_a_plan_keeps_its_directory_and_stop_timeout(tmp_path: Path) -> None:
+    with guarded_ui(tmp_path, *RUN) as ui:
+        reply = ui.send("POST", "/swarm", data=START | {"stop_timeout": "900", "run_dir": "here"}).json()
+        assert (reply["success"], reply.get("without_effect")) == (True, ["stop_timeout", "run_dir"])
+        wait_until(lambda: ui.inspect()["requests"], "requests")
+        assert (ui.inspect()["environment"][0], (tmp_path / "here").exists()) == (0, False)
+
+
 def shown_options(ui: Ui) -> dict[str, Any]:
     page = ui.send("GET", "/").text.partition("window.templateArgs = ")[2]
     options: dict[str, Any] = json.JSONDecoder().raw_decode(page)[0]["extra_options"]
     return options
 
 
-def test_swarm_sets_no_option_that_the_form_does_not_show(ui: Ui) -> None:
+def test_swarm_refuses_other_options_and_invalid_values(ui: Ui) -> None:
     before = ui.inspect()["options"]
     hidden = before.keys() - shown_options(ui).keys() - {"host", "spawn_rate", "run_time", "profile", "user_classes"}
     assert {"junit_xml", "run_dir", "html_file", "csv_prefix", "web_allowed_hosts", "program"} <= hidden
-    for name in (*hidden, "swarmproof_junit_xml", "junitXml"):
-        reply = ui.send("POST", "/swarm", data=START | {"colour": "blue", name: "notes.txt"}).json()
-        assert (reply["success"], name in reply["message"]) == (False, True)
+    for name in (*hidden - {"loglevel"}, "swarmproof_junit_xml", "junitXml"):
+        reply = ui.send("POST", "/swarm", data=START | {"colour": "blue", name: "../notes.txt"})
+        assert (reply.status_code, reply.json()["success"], name in reply.json()["message"]) == (400, False, True)
     for host in ("postgres://db/?sslkeylogfile=notes.txt", "postgres://db/?ssl%6beylogfile=notes.txt"):
         assert not ui.send("POST", "/swarm", data=START | {"host": host}).json()["success"]
     assert (ui.inspect()["options"], ui.inspect()["state"]) == (before, "ready")

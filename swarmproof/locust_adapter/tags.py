@@ -1,0 +1,32 @@
+"""The tags of a locustfile's tasks."""
+
+import difflib
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Any
+
+
+def are_tasks_filtered(environment: Any) -> bool:
+    """Whether Locust has selected the tasks by their tags. It does so once, when the first test starts."""
+    return bool(getattr(environment, "_tasks_filtered", False))
+
+
+def unknown_tags(environment: Any, given: Sequence[str]) -> Iterator[str]:
+    """Yield one sentence for each given tag that no task has."""
+    classes = [*environment.user_classes, *(environment.available_user_classes or {}).values()]
+    known = sorted(_tags(classes)) if given else []
+    for tag in (tag for tag in given if tag not in known):
+        hint = "".join(f"did you mean {similar}? " for similar in difflib.get_close_matches(tag, known, 1))
+        yield f"no task has the tag {tag!r}; {hint}the tags are: {', '.join(known) or 'none'}"
+
+
+def _tags(classes: Iterable[Any]) -> set[str]:
+    """Return the tags of all tasks, also those in task sets, which may refer to each other."""
+    tags: set[str] = set()
+    seen: set[int] = set()
+    waiting = list(classes)
+    while waiting:
+        if id(item := waiting.pop()) not in seen:
+            seen.add(id(item))
+            tags.update(getattr(item, "locust_tag_set", ()))
+            waiting += getattr(item, "tasks", ())
+    return tags
