@@ -27,6 +27,7 @@ def check(
         str | None,
         typer.Option(metavar="CLAIM", help="Consistency model to check: sequential, 'snapshot isolation' ..."),
     ] = None,
+    no_store: Annotated[bool, typer.Option("--no-store", help="Leave the run's verdict.json as it is.")] = False,
 ) -> None:
     """Check a stored run or a history file.
 
@@ -44,7 +45,10 @@ def check(
         raise typer.BadParameter(f"{claims!r} must be one of: {', '.join(known_claims())}", param_hint="--claims")
     printer = Printer(quiet=quiet)
     with progress_bar([path], printer):
-        raise typer.Exit(check_path(path, printer, as_json=as_json, model=model, initial=initial, claims=claim))
+        code = check_path(
+            path, printer, as_json=as_json, model=model, initial=initial, claims=claim, store=not no_store
+        )
+    raise typer.Exit(code)
 
 
 def report(

@@ -1,5 +1,6 @@
 """From a run directory, or a bare history, to a verdict."""
 
+import logging
 import time
 from collections.abc import Callable, Iterable
 from pathlib import Path
@@ -27,7 +28,17 @@ from swarmproof.judge.checks import (
     user_code,
     values,
 )
-from swarmproof.judge.claims import KEYS, LINEARIZABLE, NO_LOST_WRITES, AnyClaim, Claim, conclude, stated_in
+from swarmproof.judge.claims import (
+    KEYS,
+    LINEARIZABLE,
+    NO_LOST_WRITES,
+    AnyClaim,
+    Claim,
+    claim_for,
+    conclude,
+    stated_in,
+    why_uncheckable,
+)
 from swarmproof.judge.gaps import softened, with_damaged_history
 from swarmproof.judge.history import read_history
 from swarmproof.judge.order.linearizability import Limits
@@ -38,6 +49,8 @@ from swarmproof.records.jsonl import JsonLines
 from swarmproof.records.ledgers import LEDGER
 from swarmproof.records.operations import HistoryError, Operation
 from swarmproof.records.run_directory import COUNTEREXAMPLE_JSON, VERDICT_JSON, RunDirectory
+
+logger = logging.getLogger(__name__)
 
 #: The checks of a history of keys, in the order of the report. None: it has nothing to say of this case.
 _OF_KEYS: Final[tuple[Callable[[Case], Check | None], ...]] = (
@@ -72,7 +85,8 @@ def judge(
     `claims` replaces the plan's claim: "linearizable", "sequential" or "no lost writes" for keys, or an isolation level
     such as "snapshot isolation" for transactions. `limits` bounds the search for an order of the operations. With
     `write`, the result is saved as verdict.json, and any counterexample as counterexample.json. That is not done with
-    `limits` or with another claim than the run's, because reports present the saved result as that of the run.
+    `limits`, or with a claim that no workload of the run has. The result for another claim lists the run's claim as
+    not checked, and saving it logs a warning.
 
     Missing or damaged records rule out "valid"; the check `records` names them. Raises RunDirectoryError if there is no
     such run, HistoryError if its history cannot be checked at all, and OSError if the result cannot be written.
@@ -80,15 +94,22 @@ def judge(
     started = time.monotonic()
     run = run if isinstance(run, RunDirectory) else RunDirectory.open(run)
     verdict = verdict_of(Case.of_run(run, limits, claims))
+    replaced = replaced_claims(run, verdict) if claims else []
+    verdict.omissions[:0] = [f"the run's claim {claim!r}: it was replaced by {claims!r}" for claim in replaced]
     verdict.judged_in_s = time.monotonic() - started
-    if write and limits is None and _is_claim_of(run, claims):
+    is_checkable = not why_uncheckable(claims, [checked.workload for checked in verdict.claimed])
+    if write and limits is None and is_checkable:
         write_verdict(run, verdict)
+        if replaced:
+            logger.warning("%s now has the result for %r; write=False prevents that", run.file(VERDICT_JSON), claims)
     return verdict
 
 
-def _is_claim_of(run: RunDirectory, claim: AnyClaim | None) -> bool:
-    """Whether a check with this claim gives the run's result, and may therefore be stored."""
-    return claim is None or claim == stated_in(open_salvaged(run)[1].to_json())
+def replaced_claims(run: RunDirectory, verdict: Verdict) -> list[str]:
+    """Return the claims of the run in whose place `verdict` has checked another one."""
+    stated = stated_in(open_salvaged(run)[1].to_json())
+    pairs = ((claim_for(checked.workload, stated), checked.claim) for checked in verdict.claimed)
+    return sorted({original for original, checked in pairs if original != checked})
 
 
 def write_verdict(run: RunDirectory, verdict: Verdict) -> None:

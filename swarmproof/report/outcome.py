@@ -9,7 +9,7 @@ from swarmproof.judge import Verdict, judge
 from swarmproof.judge.claims import why_uncheckable
 from swarmproof.judge.exports import write_export
 from swarmproof.judge.files import judge_file
-from swarmproof.judge.judging import _is_claim_of, write_verdict
+from swarmproof.judge.judging import replaced_claims, write_verdict
 from swarmproof.records._formats import check_run_formats
 from swarmproof.records.run_directory import (
     JUNIT_XML,
@@ -69,14 +69,15 @@ def check_path(
     model: str | None = None,
     initial: str | None = None,
     claims: str | None = None,
+    store: bool = True,
 ) -> int:
     """Check a run directory or a history file, print the result and return the exit code.
 
-    `as_json` prints the text of verdict.json. `claims` replaces the plan's consistency model; the result for another
-    claim than the run's is not stored. A directory that cannot be written, such as an archive, is still checked.
+    `as_json` prints the text of verdict.json. `claims` replaces the plan's consistency model. With `store`, the result
+    replaces the run's verdict.json. A directory that cannot be written, such as an archive, is still checked.
     Errors: HistoryError, RunDirectoryError.
     """
-    unwritten: list[str] = []
+    warnings: list[str] = []
     if path.is_dir():
         if given := [flag for flag, value in (("--model", model), ("--initial", initial)) if value is not None]:
             raise RunDirectoryError(
@@ -86,10 +87,16 @@ def check_path(
         verdict = judge(run, write=False, claims=claims)
         if why := why_uncheckable(claims, [one.workload for one in verdict.claimed]):
             raise RunDirectoryError(f"{path}: {why}")
-        if _is_claim_of(run, claims):
-            unwritten = written_or_why(run, lambda: _replace_verdict(run, verdict), VERDICT_JSON)
-        elif not as_json:  # scripts may read both output streams as JSON
-            unwritten = [f"the run did not claim {claims!r}, so its stored verdict and reports are unchanged"]
+        if store and claims and replaced_claims(run, verdict):
+            # The reports stay, so that a weaker claim cannot hide a violation from a CI job that collects them.
+            warnings = written_or_why(run, lambda: write_verdict(run, verdict), VERDICT_JSON)
+            if not warnings and not as_json:  # scripts may read both output streams as JSON
+                warnings = [
+                    f"{VERDICT_JSON} now has the result for {claims!r}, which the run did not claim, and the reports "
+                    "are unchanged; a check without --claims restores it, and --no-store only prints the result"
+                ]
+        elif store:
+            warnings = written_or_why(run, lambda: _replace_verdict(run, verdict), VERDICT_JSON)
     elif path.exists():
         verdict = judge_file(path, model=model, initial=initial, claims=claims)
     else:
@@ -98,7 +105,7 @@ def check_path(
         print(json.dumps(verdict.to_json(), indent=1))
     else:
         show_verdict(verdict, printer)
-    for sentence in unwritten:
+    for sentence in warnings:
         printer.warn(sentence)
     return verdict.exit_code
 

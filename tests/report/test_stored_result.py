@@ -27,19 +27,32 @@ def run_with_stale_read(folder: Path, claim: str) -> RunDirectory:
     return write_run(folder, history, facts={"claims": claim})
 
 
-def test_another_claim_leaves_the_stored_result_alone(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_another_claim_replaces_the_verdict_but_no_report(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     run = run_with_stale_read(tmp_path, "linearizable")
     assert judge(run).verdict == INVALID
     write_reports(run)
-    files = [run.file(name) for name in ("verdict.json", "counterexample.json", "junit.xml", "report.html")]
-    before = [file.read_bytes() for file in files]
+    reports = {name: run.file(name).read_bytes() for name in ("junit.xml", "report.html")}
     assert check_path(run.path, Printer(), as_json=True, claims="no lost writes") == 0
-    printed = capsys.readouterr()
-    assert json.loads(printed.out)["verdict"] == VALID
-    assert not printed.err
-    assert judge(run, claims="no lost writes").verdict == VALID
+    printed, stored = capsys.readouterr(), run.read_json("verdict.json")
+    assert (json.loads(printed.out), printed.err, stored["verdict"]) == (stored, "", VALID)
+    assert "linearizable" in stored["not_checked"][0]
+    assert not run.file("counterexample.json").exists()
+    assert {name: run.file(name).read_bytes() for name in reports} == reports
+
+    assert check_path(run.path, Printer()) == run.read_json("verdict.json")["exit_code"] == 1
+    assert run.file("counterexample.json").exists()
+    assert judge(run, claims="no lost writes").verdict == run.read_json("verdict.json")["verdict"] == VALID
+
+
+def test_a_check_can_leave_the_stored_result_alone(tmp_path: Path) -> None:
+    run = run_with_stale_read(tmp_path, "linearizable")
+    judge(run)
+    before = run.file("verdict.json").read_bytes()
+    assert check_path(run.path, Printer(), claims="no lost writes", store=False) == 0
+    assert judge(run, claims="no lost writes", write=False).verdict == VALID
+    judge(run, claims="serializable")
     judge(run, limits=Limits())
-    assert [file.read_bytes() for file in files] == before
+    assert run.file("verdict.json").read_bytes() == before
 
 
 def test_the_claim_of_the_run_is_stored(tmp_path: Path) -> None:
