@@ -81,6 +81,7 @@ def override(plan: Plan, given: Overrides) -> Plan:
     try:
         changed.load._check_options()
         changed._check_tolerances()
+        changed.check_memory_limits()
     except ValueError as error:
         raise PlanError(str(error)) from error
     try:

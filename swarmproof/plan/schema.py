@@ -26,7 +26,7 @@ from swarmproof.faults.commands import COMMAND
 from swarmproof.faults.schedule import FaultMistake, FaultSpec
 from swarmproof.judge._rules import parse_tolerance
 from swarmproof.judge._tolerance_subjects import OF_SERVICES, unknown_subjects
-from swarmproof.judge.checks.limits import Limit, _table, read_limit, split_limit
+from swarmproof.judge.checks.limits import MEMORY, Limit, _table, read_limit, split_limit
 from swarmproof.judge.claims import ESTABLISHED_BY, KEYS, LINEARIZABLE, AnyClaim, known_claims, why_uncheckable
 from swarmproof.plan._redacted import read_values
 from swarmproof.plan._services import Services
@@ -40,7 +40,7 @@ from swarmproof.records._run_info import EvidenceBounds
 from swarmproof.records.workloads import installed
 from swarmproof.redaction import remember
 from swarmproof.runtime.guard import _needs_privileges
-from swarmproof.stores.systems import SYSTEMS
+from swarmproof.stores.systems import _EXTERNAL, SYSTEMS
 from swarmproof.targets.references import Reference
 from swarmproof.targets.tables import STRICT, TABLES, PathText, Port, TargetTable
 
@@ -187,6 +187,7 @@ class Plan(BaseModel):
                 raise ValueError(f"two targets are called {name!r}; give one of them another `name`")
         self.check_references()
         self._check_tolerances()
+        self.check_memory_limits()
         self._check_commands()
         aims = self._services.aims
         aims.check_names()
@@ -220,6 +221,19 @@ class Plan(BaseModel):
         }
         for clause in unknown_subjects(map(parse_tolerance, self.tolerate), OF_SERVICES, known):
             raise PlacedError(clause, ("tolerate",))
+
+    def check_memory_limits(self) -> None:
+        """Raise PlacedError for a memory threshold that names no service of which the run takes samples."""
+        for limit in (limit for limit in self._limits if limit.metric == MEMORY):
+            known = dict.fromkeys(
+                name
+                for table in self.target
+                if _EXTERNAL not in table.capabilities and (members := table.names_among(self.target))
+                for name in (table.name or table.kind, *members, *table.companions)
+            )
+            if limit.operation not in known:
+                others = f"choose from {', '.join(known)}" if known else "it needs a [[target]] that does"
+                raise PlacedError(f"{limit.left}: the plan starts no such service; {others}", ("thresholds",))
 
     def _check_commands(self) -> None:
         commands = [

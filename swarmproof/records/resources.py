@@ -2,7 +2,7 @@
 
 import json
 import math
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple
 
@@ -33,6 +33,10 @@ class Sample(NamedTuple):
     from_ns: int
     to_ns: int
     services: dict[str, Reading]
+
+    def is_within(self, start_ns: int, end_ns: int | None) -> bool:
+        middle_ns = (self.from_ns + self.to_ns) // 2
+        return start_ns <= middle_ns <= (end_ns or middle_ns)
 
 
 def append_samples(run: RunDirectory, samples: Iterable[Sample]) -> None:
@@ -114,8 +118,14 @@ class ResourceReader:
 
         Errors: RunDirectoryError for a newer format.
         """
+        for sample in self.new_samples():
+            self._add(sample, end_ns)
+        return self._services
+
+    def new_samples(self) -> Iterator[Sample]:
+        """The samples that have not been read yet. Errors: RunDirectoryError for a newer format."""
         if not self._path.exists():
-            return self._services
+            return
         with self._path.open("rb") as file:
             file.seek(self._offset)
             for line in file:
@@ -125,17 +135,15 @@ class ResourceReader:
                 try:
                     values = json.loads(line)
                     RESOURCES_FORMAT.check(values, self._path)
-                    self._add(_parse(values), end_ns)
+                    yield _parse(values)
                 except (ValueError, TypeError, KeyError, AttributeError, RecursionError):
                     self.damaged_lines += 1
-        return self._services
 
     def _add(self, sample: Sample, end_ns: int | None) -> None:
-        middle_ns = (sample.from_ns + sample.to_ns) // 2
         for name, reading in sample.services.items():
             usage = self._services.setdefault(name, ServiceUsage())
             usage.restarts_s += [(at - self.start_ns) / 1e9 for at in reading.starts_ns if at >= self.start_ns]
-            if self.start_ns <= middle_ns <= (end_ns or middle_ns):
+            if sample.is_within(self.start_ns, end_ns):
                 usage.add((sample.to_ns - self.start_ns) / 1e9, (sample.to_ns - sample.from_ns) / 1e9, reading)
 
 

@@ -69,7 +69,7 @@ def _end_ns(fault: FaultRecord) -> int | None:
 
 
 class Sampler:
-    """Records one test at a time. A write error is only reported with `say`: no verdict depends on these files."""
+    """Records one test at a time. A write error is only reported with `say`: the checks notice the gap."""
 
     def __init__(self, has_load: Callable[[], bool], say: Callable[[str], None]) -> None:
         self._has_load = has_load

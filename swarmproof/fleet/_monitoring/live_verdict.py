@@ -6,7 +6,15 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from swarmproof.fleet._monitoring.live_run import Live
-from swarmproof.judge.checks.limits import RECOVERY, Limit, ThresholdError, _stored_limits, _why_inapplicable, measure
+from swarmproof.judge.checks.limits import (
+    MEMORY,
+    RECOVERY,
+    Limit,
+    ThresholdError,
+    _stored_limits,
+    _why_inapplicable,
+    measure,
+)
 from swarmproof.judge.checks.thresholds import limits_of
 from swarmproof.judge.claims import LINEARIZABLE, claim_in
 from swarmproof.judge.verdict import INVALID, MISSED, UNKNOWN, VALID, grouped
@@ -138,7 +146,7 @@ def _thresholds(live: Live) -> Iterator[tuple[str, str, str]]:
 
 def _measured(live: Live, limit: Limit) -> float | None:
     """What the limit measures so far; None for what is only known at the end. Of a window only the newest counts."""
-    if limit.metric == RECOVERY:
+    if limit.metric in (RECOVERY, MEMORY):
         return None
     store = live.store.measured()
     seconds = store.seconds() or range(*store.metrics.extent or (0, 0))

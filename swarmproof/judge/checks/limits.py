@@ -5,7 +5,7 @@
     fail_ratio over 10s < 1%                     every sliding window of ten seconds; the worst one counts
     fail_ratio over 10s < 5% abort               and end the run as soon as it is missed
     mean{tokens per second} > 20                 a metric or group, in place of a request name
-    recovery < 3s · rate > 1000
+    recovery < 3s · rate > 1000 · memory{app} < 50MB
 
 Left of the sign stands what is measured, right of it the limit. `Plan.thresholds` and run.json store the list of limits
 as a table of these two parts (`_table`), which every release reads in full.
@@ -53,7 +53,8 @@ PERCENTILES: Final = {
     "p10": 10.0,
 }
 RECOVERY: Final = "recovery"
-METRICS: Final = (*PERCENTILES, "mean", "max", "min", "rate", "fail_ratio", "unknown_ratio", RECOVERY)
+MEMORY: Final = "memory"
+METRICS: Final = (*PERCENTILES, "mean", "max", "min", "rate", "fail_ratio", "unknown_ratio", RECOVERY, MEMORY)
 _RATIOS: Final = ("fail_ratio", "unknown_ratio")
 _NOT_TIMES: Final = ("rate", *_RATIOS)
 
@@ -70,6 +71,9 @@ _WHOLE = re.compile(r"\s*(\S.*?)\s*([<>]=?)\s*([^<>\s][^<>]*?)\s*", re.DOTALL)
 _AFTER_NAME = re.compile(r"\}[^{}<>]*[<>]=?\s*[-+0-9.][^{}<>]*$")
 _UNITS: Final[dict[str | None, float]] = {None: 1.0, "%": 0.01, "/s": 1.0}
 _UNITS.update(UNITS_S.items())
+_UNITS_BYTES: Final = {"B": 1, "kB": 1e3, "KB": 1e3, "MB": 1e6, "GB": 1e9, "KiB": 2**10, "MiB": 2**20, "GiB": 2**30}
+_UNITS.update(_UNITS_BYTES.items())
+_SIZE = re.compile(rf"(?P<number>[0-9]{{1,15}}(?:\.[0-9]+)?)\s*(?P<unit>{'|'.join(_UNITS_BYTES)})")
 
 
 class ThresholdError(ValueError):
@@ -78,7 +82,7 @@ class ThresholdError(ValueError):
 
 @dataclass(frozen=True, slots=True)
 class Limit:
-    """One threshold. `value` in seconds, or a share of 1, or a number per second; `unit` as it was written."""
+    """One threshold. `value` in seconds or bytes, a share of 1 or a number per second; `unit` as it was written."""
 
     left: str
     right: str
@@ -165,7 +169,7 @@ def _misfit(limit: Limit) -> str:
 
 def _why_inapplicable(store: LatencyStore, limit: Limit) -> str:
     """Return why a limit does not fit what its name turned out to be in this run, with a remedy; "" if it fits."""
-    if limit.operation is None:
+    if limit.operation is None or limit.metric == MEMORY:
         return ""
     if (info := find_metric(store, limit.operation)) is None:
         is_request = find_operation(store.operations(), limit.operation) is not None
@@ -195,6 +199,8 @@ def _parse(left: str, right: str) -> Limit:
     metric = subject["metric"]
     if metric not in METRICS:
         raise ThresholdError(f"there is no metric {metric}; there are {', '.join(METRICS)}")
+    if metric == MEMORY:
+        return _memory_limit(subject, bound)
     value, unit = _amount(bound["amount"], left, is_time=metric not in _NOT_TIMES)
     if value < 0 and (metric in _NOT_TIMES or not subject["operation"]):
         raise ThresholdError(f'cannot read the limit "{right}" of {left}: only that of a metric can be negative')
@@ -218,6 +224,20 @@ def _parse(left: str, right: str) -> Limit:
         unit,
         bool(bound["abort"]),
     )
+
+
+def _memory_limit(subject: re.Match[str], bound: re.Match[str]) -> Limit:
+    """The limit's `operation` is the name of a service. Errors: ThresholdError."""
+    left, right, service = subject[0].strip(), bound[0].strip(), (subject["operation"] or "").strip()
+    if not service:
+        raise ThresholdError("memory needs the name of a service, such as 'memory{app} < 50MB'")
+    if subject["phase"] or subject["window"] or bound["abort"]:
+        raise ThresholdError("memory is the peak of the whole load: it has no phase or window, and cannot abort")
+    if not (size := _SIZE.fullmatch(bound["amount"])):
+        units = ", ".join(_UNITS_BYTES)
+        raise ThresholdError(f'cannot read the limit "{right}" of {left}: write a size such as "< 50MB", in {units}')
+    size_bytes = float(size["number"]) * _UNITS[size["unit"]]
+    return Limit(left, right, MEMORY, service, None, None, bound["sign"], size_bytes, size["unit"], aborts=False)
 
 
 def _amount(text: str, left: str, *, is_time: bool) -> tuple[float, str | None]:

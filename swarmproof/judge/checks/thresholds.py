@@ -30,6 +30,7 @@ from swarmproof.judge.checks.limits import (
     AFTER,
     BEFORE,
     DURING,
+    MEMORY,
     PERCENTILES,
     RECOVERY,
     Limit,
@@ -42,6 +43,7 @@ from swarmproof.judge.checks.limits import (
     find_operation,
     measure,
 )
+from swarmproof.judge.checks.memory_limits import evaluate_memory
 from swarmproof.judge.verdict import MISSED, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, plural
 from swarmproof.records._during import joined, periods_of, touched_seconds
 from swarmproof.records._observations import Observation
@@ -74,6 +76,14 @@ def check(case: "Case") -> Check:
     results: list[dict[str, Any]] = []
     weak: list[Observation] = []
     for written, limit in limits:
+        if isinstance(limit, Limit) and limit.metric == MEMORY:
+            memory = evaluate_memory(case, limit)
+            results.append(
+                {"limit": written, "measured": memory.peak_bytes, "holds": memory.holds, "text": memory.text}
+            )
+            if not memory.holds:
+                (undecided if memory.holds is None else missed).append(memory.text)
+            continue
         measured, holds, text = _evaluate(case, limit) if isinstance(limit, Limit) else (None, False, str(limit))
         results.append({"limit": written, "measured": measured, "holds": holds, "text": text})
         if isinstance(limit, Limit) and (why := _why_unknown(case, limit, holds=holds)):
@@ -140,6 +150,9 @@ def limits_of(facts: dict[str, Any]) -> dict[str, str]:
 def evaluate(case: "Case", left: str, right: str) -> tuple[float | None, bool, str]:
     """The measured value, whether it keeps the limit, and one line of text. Errors: ThresholdError."""
     limit = _parse(left, right)
+    if limit.metric == MEMORY:
+        memory = evaluate_memory(case, limit)
+        return memory.peak_bytes, bool(memory.holds), memory.text
     measured, holds, text = _evaluate(case, limit)
     why = _why_recovery_is_unknown(case, limit) if holds and limit.metric == RECOVERY else why_merged(limit.operation)
     if holds and why:
@@ -163,7 +176,7 @@ def _evaluate(case: "Case", limit: Limit) -> tuple[float | None, bool, str]:
 
 
 def _name_note(case: "Case", limit: Limit) -> str:
-    return name_note(case.latency, limit.operation) if case.latency else ""
+    return name_note(case.latency, limit.operation) if case.latency and limit.metric != MEMORY else ""
 
 
 def _cut_short(case: "Case", limit: Limit) -> str:

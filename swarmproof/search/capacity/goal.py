@@ -10,7 +10,7 @@ from swarmproof.faults.schedule import FaultSpec, parse_fault
 from swarmproof.fleet._startup.plan_options import key_of
 from swarmproof.judge._rules import parse_tolerance
 from swarmproof.judge.checks._limit_names import METRIC_PREFIX, why_merged
-from swarmproof.judge.checks.limits import Limit, read_limit
+from swarmproof.judge.checks.limits import MEMORY, Limit, read_limit
 from swarmproof.plan.errors import PlanError
 from swarmproof.plan.overrides import Overrides, _typed_limits, override, parsed
 from swarmproof.records.offered import REQUESTS, TASKS
@@ -135,7 +135,7 @@ def _limits(of_plan: Sequence[Limit], given: Sequence[str]) -> tuple[tuple[Limit
             if limit in typed:
                 raise PlanError(f"--threshold '{limit}' needs a unit: {limit.value:g}ms or {limit.value:g}s{hint}")
             notes.append(f"the plan's threshold '{limit}' has no unit, so it allows {limit.value:g} seconds{hint}")
-        if not limit.needs_a_fault and limit.metric != "rate" and (limit._is_upper or is_number):
+        if not limit.needs_a_fault and limit.metric not in ("rate", MEMORY) and (limit._is_upper or is_number):
             if why := why_merged(limit.operation):
                 raise PlanError(f"the threshold '{limit}' can never pass: {why}")
             limits.append(limit)
