@@ -18,6 +18,7 @@ from swarmproof.running._resolved import NO_RUN_TIME, ResolvedPlan
 from swarmproof.running._session import Session
 from swarmproof.running.dry_run import _print_plan
 from swarmproof.running.own_clusters import prepare_own_clusters
+from swarmproof.running.performance_report import print_performance_report
 from swarmproof.running.supervisor import Supervisor
 from swarmproof.running.web_session import WebSession
 from swarmproof.runtime.ending import undisturbed
@@ -113,6 +114,10 @@ def _start(
         session_class = WebSession if request.web else Session
         session = session_class(request, supervisor, resolved.schedule, resolved.scenario, printer, pods=pods)
         yield session
+        if isinstance(session, WebSession):
+            session.print_performance_report()
+        else:
+            print_performance_report(directory, printer)
     finally:
         with undisturbed():
             try:

@@ -17,6 +17,7 @@ from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
 from swarmproof.report._junit_file import WorstTest
 from swarmproof.running._session import LOOK_AGAIN_S, Session
 from swarmproof.running.live import LiveProgress
+from swarmproof.running.performance_report import print_performance_report
 from swarmproof.running.run_facts import facts_at_start
 
 #: Locust writes a line of progress every second during a test. After this long without one, the test has ended.
@@ -38,6 +39,7 @@ class WebSession(Session):
         super().__init__(*arguments, **named)
         self._lock = threading.Lock()
         self._worst = WorstTest()
+        self._reported: RunDirectory | None = None
         self._judged = threading.Event()  # while it is set, only `next_run` changes the test's state
         self._supervisor.next_run = self.next_run
 
@@ -72,9 +74,15 @@ class WebSession(Session):
             return _worst(self._worst.exit_code, EXIT_HARNESS)
         return self._worst.exit_code
 
+    def print_performance_report(self) -> None:
+        """Print each test's report once. With workers, it is written some seconds after the test."""
+        if (run := self._run) is not self._reported and print_performance_report(run, self._printer):
+            self._reported = run
+
     def _follow(self, live: LiveProgress) -> None:
         while self._locust_is_running():
             if self._judged.is_set():
+                self.print_performance_report()
                 continue
             self._read_progress(live)
             progress = self._supervisor.progress

@@ -3,7 +3,8 @@
 `--f00d-metrics-port 9400` serves /metrics from the start of the test to the end of the process; each test begins with
 empty metrics. `--performance-report FILE` prints the report and writes its JSON when the test ends. In a fleet
 the workers serve their own metrics, worker i at the port plus i, and send their samples to the master, which reports
-each test some seconds after its end, when the last of them have come.
+each test some seconds after its end, when the last of them have come. Under `swarmproof run` the report goes into the
+run directory, from which the supervisor prints it; a load of F00D users alone then needs no option.
 """
 
 import logging
@@ -20,8 +21,16 @@ from prometheus_client.exposition import CONTENT_TYPE_LATEST, generate_latest
 
 from swarmproof._web_guard.origins import guarded
 from swarmproof.load import options
-from swarmproof.records.performance_report import Samples, console_block, performance_report, write_report
+from swarmproof.own_options import is_planned
+from swarmproof.records.performance_report import (
+    RUN_REPORT_JSON,
+    Samples,
+    console_block,
+    performance_report,
+    write_report,
+)
 from swarmproof.users.f00d import metrics as f00d_metrics
+from swarmproof.users.f00d.user import F00DUser
 
 logger = logging.getLogger(__name__)
 
@@ -65,12 +74,13 @@ class _Reporting:
         self._server: MetricsServer | None = None
         self._fleet = Samples()  # the master's, of all workers
         self._reports_at: Any = None  # the master's, while the workers' last samples are on their way
+        self._supervisor_file: Path | None = None
 
     def on_test_start(self, **_: Any) -> None:
         self._report_now()
         f00d_metrics.start_anew()
         self._fleet = Samples()
-        f00d_metrics.samples.collect = bool(self._report_path())
+        f00d_metrics.samples.collect = self._is_wanted()
         if self._server is None and not isinstance(self._environment.runner, MasterRunner):
             self._serve()
 
@@ -102,6 +112,9 @@ class _Reporting:
 
     def on_test_stop(self, **_: Any) -> None:
         runner = self._environment.runner
+        if is_planned(self._environment.parsed_options) and not isinstance(runner, WorkerRunner):
+            run = self._environment.swarmproof.run
+            self._supervisor_file = run and run.file(RUN_REPORT_JSON)
         if isinstance(runner, MasterRunner):  # the workers' last samples come after this
             self._reports_at = gevent.spawn_later(LAST_SAMPLES_WITHIN_S, self._report_now)
         elif not isinstance(runner, WorkerRunner):
@@ -125,16 +138,22 @@ class _Reporting:
         path: str = options.value(self._environment.parsed_options, "performance_report")
         return path
 
+    def _is_wanted(self) -> bool:
+        is_only_f00d = all(issubclass(user, F00DUser) for user in self._environment.user_classes)
+        return bool(self._report_path()) or (is_only_f00d and is_planned(self._environment.parsed_options))
+
     def _report(self) -> None:
-        path = self._report_path()
-        if not path:
+        if not self._is_wanted():
             return
         report = performance_report(self._fleet)
-        print(f"\n{console_block(report)}\n", file=sys.stderr, flush=True)  # as Locust's own tables at the end
-        try:
-            write_report(report, Path(path))
-        except OSError as error:
-            logger.error("cannot write %s: %s; name another file with --performance-report", path, error.strerror)
+        if self._supervisor_file is None:
+            print(f"\n{console_block(report)}\n", file=sys.stderr, flush=True)  # as Locust's own tables at the end
+        for path in (self._supervisor_file, self._report_path()):
+            try:
+                if path:
+                    write_report(report, Path(path))
+            except OSError as error:
+                logger.error("cannot write %s: %s; name another file with --performance-report", path, error.strerror)
 
 
 @events.init.add_listener  # type: ignore[untyped-decorator]
