@@ -27,7 +27,8 @@ from swarmproof.plan._redacted import check_store_password, doubtful_values
 from swarmproof.plan.errors import PlanError
 from swarmproof.plan.for_locustfile import text_for_locustfile
 from swarmproof.plan.overrides import Overrides, override
-from swarmproof.plan.schema import Plan, built_in_plans, load_plan, parse_plan
+from swarmproof.plan.replaced_server import replaces_server, without_server
+from swarmproof.plan.schema import Plan, built_in_plans, load_plan, parse_plan, plan_files
 from swarmproof.plan.toml import dump_toml
 from swarmproof.records._metric_store import MetricInfo
 from swarmproof.records.latency import Summary
@@ -58,7 +59,7 @@ def run_in_process(
 
     `launch` and `session` are fields of Launch and RunRequest. `opened` is `open_plan(plan)`, if the caller has it.
     """
-    name, checked, text, beside = opened or open_plan(plan)
+    name, checked, text, beside = for_host(plan, opened or open_plan(plan), options.get("host"))
     overrides = Overrides._make(map(options.get, Overrides._fields))
     if options.get("keep_data"):
         overrides = overrides._replace(options=[*(overrides.options or []), "keep_data=true"])
@@ -87,6 +88,17 @@ def open_plan(name: str | dict[str, Any]) -> _OpenedPlan:
     short_name, plan, text = _read_plan(name)
     file = plan_file(name)
     return short_name, plan, text, plan.folder_from(file.parent if file else None)
+
+
+def for_host(source: str | dict[str, Any], opened: _OpenedPlan, host: str | None) -> _OpenedPlan:
+    """Return a built-in plan without the server that `host` replaces, and warn of its faults; any other as it is."""
+    name, plan, text, folder = opened
+    if not host or source != name or plan_file(source) or name not in plan_files() or not replaces_server(plan, host):
+        return opened
+    text, warnings = without_server(name, plan, text)
+    for warning in warnings:
+        Printer().warn(warning)
+    return name, parse_plan(text, f"plan {name} with --host"), text, folder
 
 
 def plan_file(name: str | dict[str, Any]) -> Path | None:

@@ -16,7 +16,10 @@ Markdown = Annotated[
     Path | None, typer.Option("--markdown", metavar="FILE", help="Also write a Markdown summary, for CI.")
 ]
 Host = Annotated[
-    str | None, typer.Option("--host", "-H", metavar="URL", help="Address to test; overrides the plan's host.")
+    str | None,
+    typer.Option(
+        "--host", "-H", metavar="URL", help="Address to test; replaces the plan's host, or a built-in plan's server."
+    ),
 ]
 Workers = Annotated[int | None, typer.Option(min=0, help="Locust worker processes; 0 = one process.")]
 Kubernetes = Annotated[

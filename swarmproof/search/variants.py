@@ -7,7 +7,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from swarmproof.api.execution import _OpenedPlan, open_plan, plan_file
+from swarmproof.api.execution import _OpenedPlan, for_host, open_plan, plan_file
 from swarmproof.api.options import as_json
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.schedule import FaultSpec
@@ -45,7 +45,7 @@ class BasePlan:
         opened: _OpenedPlan | None = None,
     ) -> "BasePlan":
         """Open any plan that `swarmproof run` takes, unless it is `opened`, and apply overrides. Raises PlanError."""
-        name, written, text, folder = opened or open_plan(source)
+        name, written, text, folder = for_host(source, opened or open_plan(source), overrides.host)
         plan = override(written, overrides)
         file = plan_file(source)
         values = with_changes(read_values(text, source, file and file.parent), dump(written), dump(plan))
