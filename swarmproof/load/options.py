@@ -349,7 +349,9 @@ def _without_effect(environment: Any) -> Iterator[str]:
         elif name == "tls_ca":
             schemes = [_scheme(user, environment) for user in users if _may_read(user, name)]
             if set(schemes) <= set(_SCHEMES_WITHOUT_TLS):
-                remedy = "use a wss:// host, or leave it out" if "ws" in schemes else "leave it out"
+                takes_tls = any("tls" in getattr(user, "schemes", ()) for user in users)
+                secure = "wss" if "ws" in schemes else "tls" if takes_tls else ""
+                remedy = f"use a {secure}:// host, or leave it out" if secure else "leave it out"
                 yield f"{flag} has no effect, because {'ws' if 'ws' in schemes else schemes[0]}:// has no TLS; {remedy}"
 
 

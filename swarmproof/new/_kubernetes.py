@@ -85,10 +85,11 @@ def texts_for(source: Path, locustfile: Path | None, output: Path) -> dict[Path,
     service, port = min(ports, key=rank)
     workload = definition.workloads[definition.behind(service, port)[0]]
     script = locustfile or folder / plan.USUAL_LOCUSTFILE
+    url = f"{'https' if port in compose._HTTPS_PORTS else 'http'}://{{{service}:{port}}}"
     text = _PLAN.format(
         manifests=", ".join(toml_text(os.path.relpath(one.resolve(), folder.resolve())) for one in paths),
         locustfile=toml_text(plan.seen_from(folder, script)),
-        host=toml_text(f"{'https' if port in compose._HTTPS_PORTS else 'http'}://{{{service}:{port}}}"),
+        host=toml_text(plan.url_for_classes(url, script)),
         target=toml_text(workload.member_names[0]),
         limits=plan.LIMITS[True],
     )

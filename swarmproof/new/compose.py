@@ -11,6 +11,7 @@ from swarmproof.new import plan
 from swarmproof.new._run_time import run_time_line
 from swarmproof.new.protocol import NewFilesError
 from swarmproof.plan.for_locustfile import toml_text
+from swarmproof.protocols._host_forms import without_tls
 from swarmproof.systems.compose import _selection
 from swarmproof.systems.compose.cli import USUAL_NAMES, Model, read_model
 from swarmproof.systems.compose.definition import COMPLETED, Definition, _has_job_name, _NotIsolatable, _replicas
@@ -104,6 +105,8 @@ def _draft(file: Path, locustfile: Path | None, host: str | None, output: Path) 
         port, url = choose_host(services, host or own_host or "", must_match=bool(host))
     except ValueError as error:
         raise NewFilesError(f"{file}: {error}") from error
+    if locustfile and "://" not in (host or ""):
+        url = plan.url_for_classes(url, locustfile)
     if locustfile is None and not url.startswith("http"):
         raise NewFilesError(f"{file}: {port.service}:{port.inner} does not look like HTTP; give a locustfile for it")
     service, found = toml_text(port.service), find_file(folder)
@@ -200,7 +203,7 @@ def choose_host(services: Model, hint: str, *, must_match: bool) -> tuple[_Port,
         raise ValueError(f"{problem}; use --host http://SERVICE:PORT with one of {', '.join(services)}")
     else:
         port = min(ports, key=lambda port: _rank(port, services))
-        scheme = "https" if port.inner in _HTTPS_PORTS else {"https": "http", "wss": "ws"}.get(url.scheme, url.scheme)
+        scheme = "https" if port.inner in _HTTPS_PORTS else without_tls(url.scheme)
         scheme = scheme if "://" in hint or _is_http(port, services) else "tcp"
     return port, f"{scheme}://{{{port.service}:{port.inner}}}{url.path.rstrip('/')}"
 

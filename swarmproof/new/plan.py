@@ -6,9 +6,10 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from swarmproof.new._run_time import run_time_line
+from swarmproof.new.class_schemes import schemes_in
 from swarmproof.new.protocol import NewFilesError
 from swarmproof.plan.for_locustfile import LOCUSTFILE_SUFFIX, toml_text
-from swarmproof.protocols._host_forms import HostForm, Node
+from swarmproof.protocols._host_forms import HostForm, Node, with_scheme
 from swarmproof.runtime._loopback import LOOPBACK, LOOPBACK_NAMES, port_of
 
 DEFAULT_PORT: Final = 8000
@@ -64,7 +65,7 @@ users = 20
 [thresholds]
 {limits}
 """
-_NO_HOST: Final = "# No host: the classes keep theirs, with the server's address and port filled in."
+_NO_HOST: Final = "# No host: each class gets the server's address and port, in the form that it needs."
 LIMITS: Final = {
     True: '"p99 before faults" = "< 500ms"\n"fail_ratio after faults" = "< 1%"',
     False: 'p99 = "< 500ms"\nfail_ratio = "< 1%"',
@@ -133,22 +134,25 @@ def _find_server(locustfile: Path, command: str | None, given: str | None) -> _S
     ):
         raise NewFilesError(f"{text} is not an address such as http://127.0.0.1:8000 or localhost:50051")
     own_port = _port_of(form, attributes.get("port")) if form else None
+    scheme, *other_schemes = schemes_in(locustfile) or ["http"]
     is_told = "{port}" in (command or "")  # the server listens wherever the plan says
     if given or not command:
         port = own_port
         if command and not re.search(rf"(?<!\d){port}(?!\d)", command):
             port = _port_in(command, _OWN_PORTS) or port  # the host is a proxy in front of the command
-        host = text if given or (form and form.scheme) else None if text else f"http://{LOOPBACK}:{DEFAULT_PORT}"
-        return _Server(host, port or DEFAULT_PORT, not (port or is_told))
+        host = text if given or (form and form.scheme) else None if text else f"{scheme}://{LOOPBACK}:{DEFAULT_PORT}"
+        return _Server(host if given or not other_schemes else None, port or DEFAULT_PORT, not (port or is_told))
     is_here = form is not None and form.nodes[0].name.strip("[]") in THIS_MACHINE
     if form and form.scheme and not is_here:
         own_port = None  # 443 of a staging server says nothing about the command
     port = _port_in(command) or own_port
     target = HostForm("http", "", (Node(LOOPBACK, port or DEFAULT_PORT),), "")
-    if form and form.scheme:
+    if other_schemes:
+        host = None  # the run gives each class its scheme
+    elif form and form.scheme:
         host = text if port and port == own_port else str(form._replace(rest=form.rest.rstrip("/")).at(target))
     else:
-        host = None if text else str(target)  # only the run can also set the `port` of a class
+        host = None if text else str(target._replace(scheme=scheme))  # only the run can set the `port` of a class
     return _Server(host, port or DEFAULT_PORT, not (port or is_told))
 
 
@@ -175,6 +179,14 @@ def host_in(locustfile: Path) -> str | None:
     return None if host is None else str(host)
 
 
+def url_for_classes(url: str, locustfile: Path) -> str:
+    """A service's URL with the scheme of the user classes; without one if they differ, so that the run decides."""
+    schemes = schemes_in(locustfile)
+    if len(schemes) > 1 and url.startswith(("http://", "ws://", "tcp://", "grpc://")):
+        return url.partition("://")[2]
+    return with_scheme(url, schemes)
+
+
 def _attributes_in(locustfile: Path) -> dict[str, object]:
     """The literal attributes of the first class that has a `host`. Errors: NewFilesError."""
     try:
@@ -198,9 +210,7 @@ def _attributes_in(locustfile: Path) -> dict[str, object]:
                     found[name] = value.value if isinstance(value, ast.Constant) else None
         if isinstance(found.get("host"), str):
             return found
-    imports = (one for one in ast.walk(tree) if isinstance(one, ast.ImportFrom) and one.module == "swarmproof")
-    is_grpc = any(alias.name == "GrpcUser" for one in imports for alias in one.names)
-    return {"host": f"grpc://{LOOPBACK}:{_GRPC_PORT}"} if is_grpc else {}
+    return {"host": f"grpc://{LOOPBACK}:{_GRPC_PORT}"} if schemes_in(locustfile) == ["grpc"] else {}
 
 
 def _port_in(command: str, patterns: tuple[str, ...] = _PORTS) -> int | None:

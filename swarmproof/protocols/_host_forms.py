@@ -6,6 +6,7 @@ localhost                             a name alone, as for MQTT: the port is a s
 """
 
 import re
+from collections.abc import Sequence
 from typing import Final, NamedTuple, Self
 
 _NODE: Final = r"(?:[\w.-]+|\[[0-9A-Fa-f:.]+\])(?::[0-9]{1,5})?"
@@ -14,7 +15,7 @@ _HOST: Final = re.compile(
     rf"(?:(?P<scheme>[A-Za-z][\w+.-]*)://(?P<before>/|[^/?#]*@)?)?(?P<nodes>{_NODE}(?:,{_NODE})*)(?P<rest>[/?#].*)?"
 )
 _BARE_IPV6: Final = re.compile(r"[0-9A-Fa-f]*:[0-9A-Fa-f]*:[0-9A-Fa-f:.]*")
-_WITHOUT_TLS: Final = {"https": "http", "wss": "ws", "grpcs": "grpc"}
+_WITHOUT_TLS: Final = {"https": "http", "wss": "ws", "grpcs": "grpc", "tls": "tcp"}
 _WITH_TLS: Final = {plain: secure for secure, plain in _WITHOUT_TLS.items()}
 #: The schemes that a command's address gets by default. They do not say which protocol its clients speak.
 _GENERIC: Final = ("tcp", "http", "https")
@@ -65,12 +66,29 @@ class HostForm(NamedTuple):
             return self._replace(nodes=(Node(target.nodes[0].name.strip("[]"), None),))
         if not self.scheme:
             return self._replace(nodes=target.nodes if len(self.nodes) > 1 else target.nodes[:1])
-        scheme = _WITHOUT_TLS.get(self.scheme, self.scheme)  # a command speaks TLS only if its plan says so
-        if target.scheme == "https":
+        scheme = without_tls(self.scheme)  # a command speaks TLS only if its plan says so
+        if target.scheme == "https" or (target.scheme == "tls" and scheme in _WITH_TLS):
             scheme = _WITH_TLS.get(scheme, scheme)
         elif target.scheme not in _GENERIC:
-            if _WITHOUT_TLS.get(target.scheme, target.scheme) != scheme or target.scheme not in _BARE:
+            if without_tls(target.scheme) != scheme or target.scheme not in _BARE:
                 return target  # a store's URL is complete, with its user and database
             scheme = target.scheme
         rest = target.rest if target.rest.strip("/") else self.rest
         return HostForm(scheme, target.before or self.before, target.nodes, rest)
+
+
+def without_tls(scheme: str) -> str:
+    return _WITHOUT_TLS.get(scheme, scheme)
+
+
+def with_scheme(address: str, schemes: Sequence[str]) -> str:
+    """Return a target's address with the first of a client's `schemes`, and with TLS if the address has it.
+
+    An address whose scheme names another protocol, or one of the client's, stays as it is. tcp:// does not count as
+    one of the client's, because every command has it by default.
+    """
+    scheme, _, rest = address.partition("://") if "://" in address else ("tcp", "", address)
+    plain = without_tls(schemes[0]) if schemes else ""
+    if plain not in _WITH_TLS or scheme not in (*_GENERIC, "tls") or (scheme != "tcp" and scheme in schemes):
+        return address
+    return f"{_WITH_TLS[plain] if scheme in _WITHOUT_TLS or plain not in schemes else plain}://{rest}"

@@ -4,10 +4,14 @@ import socket
 from collections.abc import Sequence
 from pathlib import Path
 
+from swarmproof.fleet._startup.jobs import STATED_TCP_VARIABLE
 from swarmproof.launcher.locust_process import Load
 from swarmproof.launcher.scenarios import is_built_in
 from swarmproof.network.linked_hosts import through_links
 from swarmproof.plan.outside import addresses_in
+from swarmproof.plan.schema import Plan
+from swarmproof.protocols._host_forms import with_scheme
+from swarmproof.protocols.default_schemes import SCHEME_OF_SCENARIO
 from swarmproof.records._traffic import is_loopback_host
 from swarmproof.running._request import RunRequest
 from swarmproof.running._resolved import ResolvedPlan
@@ -28,6 +32,11 @@ def describe_load(request: RunRequest, scenario: Path, targets: Sequence[Target]
     if not is_built_in(scenario) and load.host is None and "host" in hosts:
         known = (one for target in targets for one in (target.address, *target._routed_addresses()))
         addresses = [hosts.pop("host"), *filter(None, known)]  # a command may have no port
+    elif not is_built_in(scenario) and "host" in hosts and _leaves_scheme_open(request.plan):
+        addresses = [hosts["host"]]
+    env = environment_for(load.env, targets)
+    if addresses and _states_tcp(request.plan, targets, addresses[0]):
+        env[STATED_TCP_VARIABLE] = "1"
     return Load(
         scenario,
         users=load.users,
@@ -45,7 +54,7 @@ def describe_load(request: RunRequest, scenario: Path, targets: Sequence[Target]
         _is_host_fixed=any(target._why_missed_by(None) is not None for target in targets),
         launch=request.launch,
         options=load.locust_options,
-        env=environment_for(load.env, targets),
+        env=env,
         files=resolved.locustfiles,
     )
 
@@ -58,9 +67,25 @@ def choose_hosts(resolved: ResolvedPlan, targets: Sequence[Target]) -> dict[str,
     if not graph.references(load.host or "", ("load", "host")):
         _check_literal_host(load.host, targets)
     host = load.host and expand(load.host, {target.name: target for target in targets})
-    if is_built_in(scenario):
-        return hosts_for(scenario.stem, targets, host, load.options)
-    return hosts_for_own(scenario, targets, host, load.options, defines=lambda: resolved.defines)
+    if not is_built_in(scenario):
+        return hosts_for_own(scenario, targets, host, load.options, defines=lambda: resolved.defines)
+    hosts = hosts_for(scenario.stem, targets, host, load.options)
+    if scenario.stem in SCHEME_OF_SCENARIO and _leaves_scheme_open(resolved.plan):
+        hosts["host"] = with_scheme(hosts["host"], [SCHEME_OF_SCENARIO[scenario.stem]])
+    return hosts
+
+
+def _leaves_scheme_open(plan: Plan) -> bool:
+    """Whether the load has no host, or one that begins with a reference, such as `{app.url}` or `{web:8080}/rpc`."""
+    return plan.load.host is None or plan.load.host.startswith("{")
+
+
+def _states_tcp(plan: Plan, targets: Sequence[Target], address: str) -> bool:
+    """Whether the load's address has tcp:// from a key of its target, and not by default."""
+    names = {plan._services.graph.owner(reference) for reference in plan.check_references()}
+    names |= {target.name for target in targets if target.address == address}
+    tables = [table for table in plan.target if (table.name or table.kind) in names]
+    return address.startswith("tcp://") and any(table.model_fields_set & {"host", "url"} for table in tables)
 
 
 def _check_literal_host(host: str | None, targets: Sequence[Target]) -> None:

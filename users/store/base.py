@@ -46,6 +46,7 @@ class StoreBaseUser(KvUser):
 
     abstract = True
     host = None
+    schemes = ()  # it takes any
     #: The timeout of one request to one node, and of connecting to it, in seconds.
     attempt_timeout_s: ClassVar[float] = ATTEMPT_TIMEOUT_S
     #: This user's instance of the workload that `--workload` selects.

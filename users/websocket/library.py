@@ -145,6 +145,7 @@ class WebSocketClientUser(User):
     """An abstract user for scripts that use `websocket-client`. `self.client.connect()` opens a recorded connection."""
 
     abstract = True
+    schemes = ("ws", "wss")
 
     def __init__(self, environment: Any) -> None:
         super().__init__(environment)

@@ -1,7 +1,8 @@
 """Points a locustfile's user classes at the plan's targets.
 
 A class keeps its host if a target listens there or the plan has none. Otherwise it gets the first target's address,
-written in the form of its own host. A host that is only a name goes together with the class's `port`.
+written in the form of its own host, or with the first of its `schemes`. A host that is only a name goes together with
+the class's `port`.
 """
 
 import inspect
@@ -14,8 +15,9 @@ from typing import Any, NamedTuple
 
 from locust import FastHttpUser, HttpUser
 
+from swarmproof.fleet._startup.jobs import STATED_TCP_VARIABLE
 from swarmproof.network.linked_hosts import through_links
-from swarmproof.protocols._host_forms import HostForm, Node
+from swarmproof.protocols._host_forms import HostForm, Node, with_scheme
 from swarmproof.runtime._loopback import LOOPBACK, LOOPBACK_NAMES, port_of
 
 
@@ -55,10 +57,21 @@ def point_at_targets(
             say(f"{user_class.__name__}: {old} is replaced by {new}, which leads to the plan's target")
         if addresses and not environment.host and _lacks_port(user_class, old):
             say(_check_port_is_known(user_class, addresses))
+    if addresses and environment.host and environment.host == addresses[0]:
+        _adapt_given_host(environment)
     hosts = {user_class.host for user_class in environment.user_classes}
     if len(hosts) == 1 and not environment.host:
         (environment.host,) = hosts
         environment.parsed_options.host = environment.host
+
+
+def _adapt_given_host(environment: Any) -> None:
+    """Give each class its scheme for a host that is a target's address, such as `{app.url}`."""
+    hosts = {user: _with_scheme_for(user, environment.host, user.host) for user in environment.user_classes}
+    if set(hosts.values()) - {environment.host}:
+        environment.host = environment.parsed_options.host = None
+        for user_class, host in hosts.items():
+            user_class.host = host
 
 
 def separate_ports(environment: Any) -> dict[str, int | str]:
@@ -98,8 +111,8 @@ def _choose(user_class: type, own: _Address, addresses: Sequence[str], links: Ma
         if form.is_name_only and not own.port and _place(form.nodes[0])[0] == _place(first)[0]:
             return own
         moved = form.at(target if form.scheme else target._replace(nodes=_nodes(target)))
-        return _Address(_with_scheme_for(user_class, str(moved)), own.port and first.port)
-    return _Address(_with_scheme_for(user_class, addresses[0]))
+        return _Address(_with_scheme_for(user_class, str(moved), own.host), own.port and first.port)
+    return _Address(_with_scheme_for(user_class, addresses[0], own.host))
 
 
 def _nodes(form: HostForm) -> tuple[Node, ...]:
@@ -127,12 +140,13 @@ def _lacks_port(user_class: type, address: _Address) -> bool:
     return not address.port and _is_name_only(user_class, address.host)
 
 
-def _with_scheme_for(user_class: type, address: str) -> str:
-    """The address of a command is tcp:// unless its plan says more."""
-    if "grpc" in getattr(user_class, "schemes", ()) and (target := HostForm.parse(address)) and target.scheme:
-        return str(HostForm("grpc", "", (), "").at(target))
-    takes_http = is_http(user_class) or "http" in getattr(user_class, "schemes", ())
-    return f"http://{address.removeprefix('tcp://')}" if takes_http and address.startswith("tcp://") else address
+def _with_scheme_for(user_class: type, address: str, own_host: str | None) -> str:
+    """The address of a command is tcp:// or http:// unless its plan says more, whatever protocol it speaks."""
+    schemes = ("http", "https") if is_http(user_class) else getattr(user_class, "schemes", ())
+    if os.environ.get(STATED_TCP_VARIABLE) and "tcp" in schemes:
+        return address
+    preferred = str(own_host).partition("://")[0]
+    return with_scheme(address, sorted(schemes, key=lambda scheme: scheme != preferred))
 
 
 def _check_port_is_known(user_class: type, addresses: Sequence[str]) -> str:

@@ -20,6 +20,8 @@ POD_VARIABLE: Final = "SWARMPROOF_WORKER_POD"
 COPY_VARIABLE: Final = "SWARMPROOF_PROJECT_COPY"
 #: Set for the local processes of a run whose workers are in pods: the arguments of `reach_through`, as JSON.
 GATEWAY_VARIABLE: Final = "SWARMPROOF_GATEWAY"
+#: Set if the plan itself gives the load's target a tcp:// address, which is otherwise only a default.
+STATED_TCP_VARIABLE: Final = "SWARMPROOF_STATED_TCP"
 
 
 class PlanContext(NamedTuple):

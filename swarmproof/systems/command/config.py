@@ -36,7 +36,7 @@ class CommandTable(DataTable):
     port: Port | None = None
     """The port that `{port}` stands for; a free one by default."""
     host: str | None = None
-    """The address for clients. Default: its port on loopback, with `http://` if `ready` uses HTTP, else `tcp://`."""
+    """The address for clients. Default: its loopback port, with a [scheme](connection-urls.md#default-schemes)."""
     env: Environment = Field({})
     """Additional environment variables. `{port}`, `{data}` and references such as `{NAME.url}` are replaced."""
     cwd: PathText | None = None
