@@ -19,6 +19,7 @@ from gevent import getcurrent
 
 from swarmproof.load import options
 from swarmproof.load.calls.connector import Connector
+from swarmproof.load.calls.hooks import defines
 from swarmproof.load.calls.outcomes import outcome_of
 from swarmproof.load.calls.start_requests import watch_task_sets
 from swarmproof.load.connections.base import BaseConnection
@@ -160,6 +161,7 @@ class Client(BaseClient):
         super().__init__(user, endpoint)
         self.connection: BaseConnection = self._connection_to(endpoint)
         self.connector = Connector(self)
+        self._has_on_push = defines(user.__class__, "on_push")
         #: Why the latest request returned no result, or None if it did.
         self.last_failure: RequestFailure | None = None
 

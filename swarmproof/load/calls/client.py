@@ -8,7 +8,6 @@ from typing import Any, Final
 
 from gevent.event import Event
 
-from swarmproof.load.calls.hooks import defines
 from swarmproof.load.calls.pushes import Inbox, Pushes
 from swarmproof.load.client import Client
 from swarmproof.load.connections.opening import CLOSED_BY_SERVER
@@ -41,7 +40,6 @@ class CallClient(Client):
         super().__init__(user, endpoint)
         self.inbox = Inbox(self)
         self.connection.on_push = self.inbox.deliver
-        self._has_on_push = defines(user.__class__, "on_push")
         #: Whether the user's `check(sent, received)` examines each reply.
         self._has_check = False
 

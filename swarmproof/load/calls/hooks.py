@@ -39,10 +39,11 @@ _PARAMETERS: Final = {"on_connect": ("self",), "on_push": ("self", "name", "payl
 @functools.lru_cache(maxsize=256)
 def defines(user_class: type, hook: str) -> bool:
     """Return whether the script has overridden this hook. Raises OptionMistake if it cannot be called."""
-    if not issubclass(user_class, ConnectionHooks):
-        return False
     method = getattr(user_class, hook, None)
     if method is None or method is getattr(PushHooks, hook):
+        return False
+    if not issubclass(user_class, ConnectionHooks) or (hook == "on_push" and not issubclass(user_class, PushHooks)):
+        logger.warning("swarmproof does not call %s.%s: this kind of user has no such hook", user_class.__name__, hook)
         return False
     try:
         inspect.signature(method).bind(*_PARAMETERS[hook])

@@ -96,6 +96,7 @@ class BaseConnection:
         "_tls",
         "_unsent",
         "_wait",
+        "_was_answered",
         "_writing",
         "endpoint",
         "is_open",
@@ -135,6 +136,7 @@ class BaseConnection:
         self._opener = Opener()
         self._gone = Event()
         self._gone.set()
+        self._was_answered = False
         self._reset()
 
     def _reset(self) -> None:
@@ -173,6 +175,11 @@ class BaseConnection:
             return len(self._sock.recv(size_bytes, socket.MSG_PEEK)) == size_bytes
         except OSError:
             return False
+
+    @property
+    def has_answered(self) -> bool:
+        """Whether the server has answered a request, in this session or an earlier one."""
+        return self._was_answered or bool(self._answered_call_ns)
 
     def has_served_since(self, at_ns: int) -> bool:
         """Whether the latest session answered a request sent since then, and had no unreadable message."""
@@ -235,6 +242,7 @@ class BaseConnection:
 
     def _start(self, raw: "_socket.socket", tls: TlsFilter | None, session: Session) -> None:
         """This socket is connected, and its session ready: requests may go."""
+        self._was_answered = self.has_answered
         self._reset()
         hub = get_hub()
         self._loop = hub.loop

@@ -55,6 +55,8 @@ class Recording:
 
     #: The row for names beyond the limit.
     others = OTHER_NAMES
+    #: Returns the failure to show instead of a request's, for a client that has advice to add.
+    explain: Callable[[RequestFailure], RequestFailure] | None = None
 
     def __init__(self, environment: Any, request_type: str, url: str, context: Callable[[], dict[str, Any]]) -> None:
         self.request_type = request_type
@@ -168,7 +170,7 @@ class Recording:
             response_length=0,
             response=None,
             context=self._context(),
-            exception=failure,
+            exception=failure if self.explain is None else self.explain(failure),
             start_time=Recorded(_EPOCH_OFFSET_S + call_ns / _NS_PER_S),
             url=self._url,
         )
