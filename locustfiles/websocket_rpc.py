@@ -12,6 +12,7 @@ class WebSocketRpc(WebSocketRpcUser):
     """One WebSocket, `--depth` calls in flight on it."""
 
     wait_time = constant(0)
+    requires_error_test = False
 
     @task(10)
     def echo(self) -> None:

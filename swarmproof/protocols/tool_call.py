@@ -153,6 +153,13 @@ class Refused(NamedTuple):
     error: ToolError
 
 
+class Event(NamedTuple):
+    """A server's message with an op that the reference server does not have."""
+
+    op: str
+    message: dict[str, Any]
+
+
 ClientMessage = Hello | CallTool | ListTools | OtherOp
 ServerMessage = HelloAck | Progress | StreamChunk | StreamComplete | CallResult | ToolList | Refused
 
@@ -281,7 +288,7 @@ def decode_client_message(text: str | bytes) -> ClientMessage:
 
 
 def salvage_request_id(text: str | bytes) -> str | None:
-    """The request id of a client's message that could not be read otherwise, if it has one."""
+    """The request id of a message that could not be read otherwise, if it has one."""
     try:
         return _optional_id(_load(text))
     except RemoteProtocolError:
@@ -314,6 +321,26 @@ def decode_server_message(text: str | bytes) -> ServerMessage:
     if op == "error":
         return Refused(_optional_id(message), _read_error(message))
     raise RemoteProtocolError(UNKNOWN_OP)
+
+
+def decode_extended_message(text: str | bytes) -> ServerMessage | Event:
+    """As `decode_server_message`, but a server may add ops and error codes, and leave out a result's `ok`."""
+    message = _load(text)
+    op = message["op"]
+    if op == "error":
+        return Refused(_optional_id(message), _read_error(message, any_code=True))
+    if op == "call_tool_res":
+        if message.get("error") is None:
+            return _read_result({"ok": True} | {name: value for name, value in message.items() if name != "error"})
+        if message.get("outputs") or message.get("ok"):
+            raise RemoteProtocolError(BOTH)
+        return CallResult(_request_id(message), None, _read_error(message, any_code=True))
+    try:
+        return decode_server_message(text)
+    except RemoteProtocolError as fault:
+        if fault.reason != UNKNOWN_OP:
+            raise
+        return Event(op, message)
 
 
 def _load(text: str | bytes) -> dict[str, Any]:
@@ -367,12 +394,12 @@ def _read_result(message: dict[str, Any]) -> CallResult:
     return CallResult(request_id, outputs, None)
 
 
-def _read_error(message: dict[str, Any]) -> ToolError:
+def _read_error(message: dict[str, Any], *, any_code: bool = False) -> ToolError:
     error = message.get("error")
     if not isinstance(error, dict):
         raise RemoteProtocolError(BAD_MEMBER, "error")
     code, details = _text(error, "code"), error.get("details")
-    if code not in ERROR_CODES:
+    if code not in ERROR_CODES and not any_code:
         raise RemoteProtocolError(BAD_CODE)
     if details is not None and not isinstance(details, dict):
         raise RemoteProtocolError(BAD_MEMBER, "details")

@@ -10,8 +10,6 @@ import gevent
 import pytest
 from websockets.sync.server import ServerConnection, serve
 
-from swarmproof.records.recorder import recorder
-from swarmproof.records.violations import NOTIFICATION
 from swarmproof.users.websocket.echo import WebSocketEchoUser
 from swarmproof.users.websocket.rpc import WebSocketRpcUser
 from swarmproof.users.websocket.tools import WebSocketToolsUser
@@ -126,20 +124,19 @@ class EchoAndAdd(WebSocketRpcUser):
 
 @pytest.mark.parametrize("options", [{}, {"engine": True}, {"engine": True, "depth": 4}], ids=str)
 def test_what_an_rpc_server_says_by_itself_is_counted_and_nobodys_fault(options: dict[str, Any]) -> None:
-    before = recorder.violations.counts[NOTIFICATION, "rpc unasked reply"]
     with serving(answer_rpc_and_speak) as host, in_process(EchoAndAdd, host, dialect="jsonrpc", **options) as both:
         user, told = both
         if options:
             life = gevent.spawn(user.run)
             with gevent.Timeout(DEADLINE_S):
-                while recorder.violations.counts[NOTIFICATION, "rpc unasked reply"] < before + 10:
+                while told.good["push tick"] < 10:
                     gevent.sleep(0.005)
             life.kill()
         else:
             assert [user.client.add(number, 1) for number in range(50)] == list(range(1, 51))
         assert not told.bad
         assert not user.environment.stats.errors
-    assert recorder.violations.counts[NOTIFICATION, "rpc unasked reply"] >= before + 10
+    assert told.good["push tick"] >= 10
 
 
 def know_nothing(connection: ServerConnection) -> None:

@@ -9,6 +9,7 @@ import random
 from typing import Any, ClassVar, Final, NamedTuple
 
 from swarmproof.load import options
+from swarmproof.load.calls.hooks import ConnectionHooks
 from swarmproof.load.client import Client, first_difference
 from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.transport import Endpoint
@@ -126,7 +127,7 @@ class CompressedEchoEngineConnection(EngineConnection):
         return Request("echo text" if kind is str else "echo binary", kind, client._size_bytes, intended_ns)
 
 
-class WebSocketEchoUser(WebSocketUser):
+class WebSocketEchoUser(ConnectionHooks, WebSocketUser):
     """An abstract user for a WebSocket echo server. Tasks call `self.echo()`, or `self.client.text` and `binary`."""
 
     abstract = True

@@ -1,102 +1,90 @@
 """Users of an RPC server over WebSocket, in both dialects.
 
-Every reply is checked: its id, its shape in the dialect (exactly one of result and error in strict JSON-RPC; all
-three members in the first dialect), and its content: `echo` gives its params back, `add` the sum, `get_time` a
-plausible time, and `error_test` must be an error with the right code.
+Every reply's id and shape are checked. `call` checks a result against `expect=`. The client's `echo`, `add`, `get_time`
+and `error_test`, which the built-in scenario and the engine use, also check what the reference server promises.
 """
 
 import random
+from collections.abc import Collection
 from typing import Any, ClassVar, Final, NamedTuple, cast
 
 import orjson
 
 from swarmproof.load import options
+from swarmproof.load.calls.client import CallClient
+from swarmproof.load.calls.hooks import PushHooks
+from swarmproof.load.calls.silence import SilenceHint
 from swarmproof.load.client import Client
-from swarmproof.load.connections import request_ids
 from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.transport import Endpoint
 from swarmproof.load.engine.connection import EngineConnection
 from swarmproof.load.engine.state import Request
-from swarmproof.load.recording.failures import RequestFailure, ServerRefused
+from swarmproof.load.recording.expectations import ANY
+from swarmproof.load.recording.failures import RequestFailure, ServerError
 from swarmproof.load.recording.servers_words import servers_words
-from swarmproof.protocols.errors import RemoteProtocolError
+from swarmproof.protocols.calls.messages import ErrorReply, Push, Reply, as_bytes, error_reply
 from swarmproof.protocols.rpc import (
     INTERNAL_ERROR,
     METHOD_NOT_FOUND,
     Dialect,
     RpcReply,
-    decode_reply,
     encode_request,
-    is_request,
 )
 from swarmproof.records.violations import PAYLOAD, SHAPE
 from swarmproof.users.websocket.rpc_checks import MAX_CLOCK_DIFFERENCE_S as MAX_CLOCK_DIFFERENCE_S  # noqa: PLC0414
 from swarmproof.users.websocket.rpc_checks import is_correct, wrong_result
 from swarmproof.users.websocket.rpc_engine import WebSocketRpcEngineConnection
-from swarmproof.users.websocket.user import WebSocketSession, WebSocketUser
+from swarmproof.users.websocket.rpc_session import DialectsSeen, OtherDialect, RpcAnswer, RpcSession
+from swarmproof.users.websocket.user import WebSocketUser
 
 # Summands small enough for any server's integers.
 _MAX_SUMMAND: Final = 1_000_000_000
-# The id of what answers no request: none of ours is empty.
-NO_ANSWER: Final = ""
 # Codes that may stand in the failure table; a server could invent any number.
 _KNOWN_CODES: Final = frozenset({-32700, -32600, -32601, -32602, -32603})
 
 options.offer("payload_bytes", "depth", "dialect", "timeout", "connect_deadline", "engine")
 
 
-class RpcAnswer(NamedTuple):
-    """One text message of the server: a reply, or why it is none (`reply` None, the `fault` set).
+class _Call(NamedTuple):
+    """A call whose method's name says nothing about the right result."""
 
-    What the server says by itself has neither, and the id NO_ANSWER.
-    """
-
-    request_id: str | None
-    reply: RpcReply | None
-    fault: RemoteProtocolError | None
-    text: str | bytes
+    method: str
+    params: Any
 
 
-class RpcSession(WebSocketSession):
-    """Messages as RPC replies. A malformed one still belongs to a request: the framing around it is whole."""
-
-    def __init__(self, endpoint: Endpoint, dialect: Dialect) -> None:
-        super().__init__(endpoint)
-        self._dialect: Dialect = dialect
-
-    def read(self, payload: str | bytes) -> RpcAnswer:
-        try:
-            reply = decode_reply(payload, self._dialect)
-        except RemoteProtocolError as fault:
-            if is_request(payload):
-                return RpcAnswer(NO_ANSWER, None, None, payload)
-            return RpcAnswer(_salvaged_id(payload), None, fault, payload)
-        if type(reply) is not RpcReply:
-            return RpcAnswer(None, None, RemoteProtocolError("reply is a batch nobody asked for"), payload)
-        request_id = reply.id
-        # An id of another type than we send is an id that we never sent; null is what a server answers to a
-        # request that it could not read.
-        return RpcAnswer(request_id if request_id is None else str(request_id), reply, None, payload)
-
-    def speaks_unasked(self, reply: RpcAnswer) -> bool:
-        return reply.request_id == NO_ANSWER
-
-    def identify(self, request_id: Any) -> int | None:
-        return request_ids.from_hex(request_id)
-
-    def example(self, reply: RpcAnswer) -> bytes:
-        return reply.text.encode() if isinstance(reply.text, str) else reply.text
+class _SlowCall(_Call):
+    """One that may outlast the timeout, so that the lack of its reply is no violation."""
 
 
-class WebSocketRpcClient(Client):
+class WebSocketRpcClient(CallClient):
     """`self.client` of a `WebSocketRpcUser`. Each call checks its reply, and returns None after recording a failure."""
 
     request_type = "rpc"
 
     def __init__(self, user: Any, endpoint: Endpoint) -> None:
-        self._endpoint = endpoint
         self.dialect: Dialect = options.value(user.environment.parsed_options, "dialect")
+        self.dialects_seen = DialectsSeen()
+        # Such a subclass expects all calls to pass through `perform` and `is_right`.
+        self._is_customized = self.has_own_checks or type(self).perform is not WebSocketRpcClient.perform
         super().__init__(user, endpoint)
+        self.recording.explain = SilenceHint(self, "--dialect")
+
+    def call(
+        self,
+        method: str,
+        params: Any = None,
+        *,
+        expect: Any = ANY,
+        allow_errors: Collection[int | str] = (),
+        name: str | None = None,
+    ) -> Any:
+        """Call a method and return its result. After a failure it returns None, and `last_failure` says why.
+
+        `expect` is the right result, a type, a dict of paths and values, or a function that checks the result.
+        Errors with a code in `allow_errors` do not count as failures. `name` replaces the method in the statistics.
+        """
+        answer = self._request(name or method, _SlowCall(method, params), 0, expect, allow_errors)
+        return None if answer is None else answer.reply.result
 
     def echo(self, params: dict[str, Any]) -> Any | None:
         """Call `echo` and check that `params` come back. Returns the result, or None on failure."""
@@ -114,25 +102,40 @@ class WebSocketRpcClient(Client):
 
     def error_test(self) -> int | None:
         """Call `error_test`, which must be answered with an error. Returns its code, or None on failure."""
-        answer = self.perform("error_test", {})
+        answer = self._call_reference("error_test", {})
         return None if answer is None else cast(int, answer.reply.error["code"])
 
     def _result(self, method: str, params: dict[str, Any]) -> Any | None:
-        answer = self.perform(method, params)
+        answer = self._call_reference(method, params)
         return None if answer is None else answer.reply.result
 
+    def _call_reference(self, method: str, params: Any) -> Any | None:
+        return self.perform(method, params) if self._is_customized else self._request(method, (method, params))
+
     def perform(self, name: str, request: Any, length: int = 0) -> Any | None:
-        """Call the method `name` with the params `request`. Returns the checked `RpcAnswer`, or None on failure."""
-        return super().perform(name, (name, request), length)
+        """Call the method `name` with the params `request`. Returns the `RpcAnswer`, or None on failure.
+
+        Any result is accepted, unless a subclass overrides this method or `is_right`.
+        """
+        return self._request(name, (name, request) if self._is_customized else _Call(name, request), length)
+
+    def handle_push(self, row: str, push: Push) -> RequestFailure | None:
+        """Answer the server's requests only if the script has an `on_push`."""
+        return super().handle_push(row, push) if self._has_on_push else None
 
     def _session(self) -> Session:
-        return RpcSession(self._endpoint, self.dialect)
+        return RpcSession(self.connection.endpoint, self.dialect, self.dialects_seen)
 
     def _encode(self, request_id: int, request: tuple[str, Any]) -> tuple[str, bytes, Any]:
         method, params = request
         wire_id = f"{request_id:016x}"
         session: Any = self.connection.session
-        return wire_id, session.frame(encode_request(wire_id, method, params, self.dialect)), params
+        data = session.frame(encode_request(wire_id, method, params, self.dialect))
+        if not isinstance(request, _Call):
+            return wire_id, data, params
+        session.answers_always &= not isinstance(request, _SlowCall)
+        session.names_requests = True  # a script's params may get an error without an id
+        return wire_id, data, request
 
     @property
     def has_own_checks(self) -> bool:
@@ -141,33 +144,54 @@ class WebSocketRpcClient(Client):
         return own.is_right is not stock.is_right or own._check is not stock._check
 
     def is_right(self, name: str, answer: RpcAnswer, params: Any) -> bool:
-        """Whether `answer` is the correct reply to the method `name` with `params`. Override it for other methods."""
+        """Whether `answer` is the correct reply to the method `name` with `params`. `call` does not use it."""
         reply = answer.reply
         return reply is not None and reply.id is not None and is_correct(name, params, reply)
 
-    def _check(self, name: str, answer: RpcAnswer, params: Any) -> RequestFailure | None:
+    def _check(self, name: str, answer: Any, params: Any) -> RequestFailure | None:
+        if isinstance(params, _Call) or type(answer) is ErrorReply:
+            return self._check_result(name, answer, params, ANY)
         if self.is_right(name, answer, params):
             return None
+        if failure := self._check_shape(name, answer):
+            return failure
         reply = answer.reply
-        if reply is None or reply.id is None:
-            reason = answer.fault.reason if answer.fault is not None else "reply has no id"
-            detail = str(answer.fault) if answer.fault is not None else "id null"
-            return self._violation(SHAPE, name, b"", _bytes(answer.text), detail, text=f"{SHAPE}: {reason}")
         if name == "error_test":
             return self._check_error_test(reply, answer)
         if reply.error is not None:
-            return ServerRefused(_error_text(reply.error))
+            cast(RpcSession, self.connection.session).lacks_methods |= reply.error["code"] == METHOD_NOT_FOUND
+            return _server_error(reply.error)
         wrong = wrong_result(name, params, reply.result)
-        return self._violation(PAYLOAD, name, orjson.dumps(params), _bytes(answer.text), wrong)
+        return self._violation(PAYLOAD, name, orjson.dumps(params), as_bytes(answer.text), wrong)
 
-    def _check_error_test(self, reply: RpcReply, answer: RpcAnswer) -> RequestFailure:
+    def _check_result(self, name: str, answer: Any, sent: Any, expect: Any) -> RequestFailure | None:
+        if isinstance(answer, RpcAnswer):
+            if failure := self._check_shape(name, answer):
+                return failure
+            reply = cast(RpcReply, answer.reply)
+            answer = Reply(reply.id, reply.result) if reply.error is None else error_reply(reply.id, reply.error)
+        return super()._check_result(name, answer, sent, expect)
+
+    def _check_shape(self, name: str, answer: RpcAnswer) -> RequestFailure | None:
+        if answer.reply is not None and answer.reply.id is not None:
+            return None
+        if isinstance(answer.fault, OtherDialect):
+            return RequestFailure(answer.fault.reason)
+        reason = answer.fault.reason if answer.fault is not None else "reply has no id"
+        detail = str(answer.fault) if answer.fault is not None else "id null"
+        return self._violation(SHAPE, name, b"", as_bytes(answer.text), detail, text=f"{SHAPE}: {reason}")
+
+    def _check_error_test(self, reply: RpcReply, answer: RpcAnswer) -> RequestFailure | None:
         if reply.error is not None and reply.error["code"] == METHOD_NOT_FOUND:
-            return ServerRefused(_error_text(reply.error))
+            # A server that knows no method at all must not appear to serve this one.
+            lacks_others = cast(RpcSession, self.connection.session).lacks_methods
+            is_required = lacks_others or getattr(self.user, "requires_error_test", True)
+            return _server_error(reply.error) if is_required else None
         if reply.error is None:
             detail = "a result where an error was expected"
         else:
             detail = f"code {reply.error['code']} instead of {INTERNAL_ERROR}"
-        return self._violation(PAYLOAD, "error_test", b"", _bytes(answer.text), detail)
+        return self._violation(PAYLOAD, "error_test", b"", as_bytes(answer.text), detail)
 
 
 class CompressedRpcEngineConnection(EngineConnection):
@@ -182,8 +206,8 @@ class CompressedRpcEngineConnection(EngineConnection):
         return Request(method, (method, params), 0, intended_ns)
 
 
-class WebSocketRpcUser(WebSocketUser):
-    """An abstract user for RPC over WebSocket. Tasks call `self.client.echo`, `add`, `get_time` or `error_test`."""
+class WebSocketRpcUser(PushHooks, WebSocketUser):
+    """An abstract user for RPC over WebSocket. Tasks use `self.client.call(method, params, expect=...)`."""
 
     abstract = True
     client_class: ClassVar[type[Client]] = WebSocketRpcClient
@@ -193,6 +217,8 @@ class WebSocketRpcUser(WebSocketUser):
     overhead_bytes = 256
     #: Calls in engine mode, with their weights; the tasks are not run then.
     engine_mix: ClassVar[dict[str, int]] = {"echo": 10, "add": 10, "get_time": 2, "error_test": 1}
+    #: With False, "Method not found" is also a right answer to `client.error_test`.
+    requires_error_test: ClassVar[bool] = True
 
     def configure(self, parsed_options: Any) -> None:
         self._payload_bytes: int = self.payload_bytes(parsed_options)
@@ -218,23 +244,15 @@ class WebSocketRpcUser(WebSocketUser):
         return random.randrange(-_MAX_SUMMAND, _MAX_SUMMAND), random.randrange(-_MAX_SUMMAND, _MAX_SUMMAND)
 
 
+def _server_error(error: dict[str, Any]) -> ServerError:
+    failure = ServerError.of(error_reply(None, error))
+    failure.text = _error_text(error)
+    return failure
+
+
 def _error_text(error: dict[str, Any]) -> str:
     code, said = error["code"], servers_words(error["message"], "")
     name = f"rpc error {code}" if code in _KNOWN_CODES else "rpc error"
     if code == METHOD_NOT_FOUND:
         return f"{name}: the server has no such method"
     return f"{name}: {said}" if said else name
-
-
-def _salvaged_id(payload: str | bytes) -> str | None:
-    """The id of a reply that is malformed otherwise, so that its own request fails and no other."""
-    try:
-        message = orjson.loads(payload)
-    except ValueError:
-        return None
-    request_id = message.get("id") if isinstance(message, dict) else None
-    return request_id if isinstance(request_id, str) else None
-
-
-def _bytes(text: str | bytes) -> bytes:
-    return text.encode("utf-8", "surrogatepass") if isinstance(text, str) else text

@@ -1,4 +1,4 @@
-"""What each RPC method must answer, for tasks and for the engine."""
+"""What the methods of the reference server must answer, for tasks and for the engine."""
 
 import time
 from typing import Any, Final

@@ -257,6 +257,8 @@ class WebSocketRpcEngineConnection(StreamConnection):
 
     def unmake(self, due: bytes, notes: Any) -> list[Request]:
         self._is_plain = self.at_boundary()  # the parser may know of a reply that has begun
+        seen = self.client.dialects_seen
+        seen.chosen |= self.has_answered and not seen.other  # the session has not seen the streamed replies
         requests = []
         for method, digits, values, _, _ in notes:
             request = self._request(method, values, 0)
@@ -326,6 +328,7 @@ class WebSocketRpcEngineConnection(StreamConnection):
             others.append(text)
         now_ns = self._now()
         if good:
+            self.client.dialects_seen.chosen = True
             self._count(good, now_ns)
             self._answered_call_ns = good[-1].call_ns
             if self._instant:
@@ -368,7 +371,7 @@ class WebSocketRpcEngineConnection(StreamConnection):
             if self.session.error is not None:
                 self._break_malformed(self.session.error)
                 return b""
-        return self._outgoing()
+        return self.session.output() + self._outgoing()
 
 
 def _params(method: str, values: tuple[Any, ...]) -> dict[str, Any]:

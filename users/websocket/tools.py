@@ -1,7 +1,7 @@
 """Users of a tool-call server over WebSocket: hello, calls with progress and streams, list_tools, pings.
 
-Every message is checked: its shape, the request it belongs to, and what it says. A stream must be complete and in
-order, progress must be what was asked for, and each call ends with exactly one result. The hello is part of opening
+Every message's shape and request are checked, and each call ends with exactly one result. `call_tool` checks it against
+`expect=`; the methods for the reference server's tools also check progress and streams. The hello is part of opening
 the connection; after a disconnect the same session is opened again, with backoff.
 
 The token is in the variable SWARMPROOF_TOKEN, or in the file that --token-file names; it is in no record.
@@ -9,45 +9,38 @@ The token is in the variable SWARMPROOF_TOKEN, or in the file that --token-file 
 
 import os
 import random
+from collections.abc import Collection
 from pathlib import Path
 from typing import Any, ClassVar, Final, NamedTuple
 
 from swarmproof.load import options
+from swarmproof.load.calls.client import CallClient
+from swarmproof.load.calls.hooks import PushHooks
 from swarmproof.load.client import Client
-from swarmproof.load.connections import request_ids
 from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.transport import Endpoint
-from swarmproof.load.recording.failures import RequestFailure, ServerRefused
+from swarmproof.load.recording.expectations import ANY
+from swarmproof.load.recording.failures import RequestFailure, ServerError
+from swarmproof.load.recording.servers_words import servers_words
+from swarmproof.protocols.calls.messages import ErrorReply, Reply, as_bytes
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.tool_call import (
     MAX_CALL_BYTES,
     MAX_FRAME_BYTES,
     TOOL_EXECUTION_ERROR,
     CallResult,
-    HelloAck,
-    Progress,
     Refused,
-    StreamChunk,
-    StreamComplete,
+    ToolError,
     ToolList,
-    decode_server_message,
     encode_call,
-    encode_hello,
     encode_list_tools,
 )
-from swarmproof.protocols.websocket import Binary, Closed, Opened, Pong, Text
 from swarmproof.records.violations import PAYLOAD, SHAPE
-from swarmproof.users.websocket.user import WebSocketSession, WebSocketUser
+from swarmproof.users.websocket.tools_session import OUT_OF_TURN, PING_BYTES, Gathered, ToolSession
+from swarmproof.users.websocket.tools_session import ToolAnswer as ToolAnswer  # noqa: PLC0414
+from swarmproof.users.websocket.user import WebSocketUser
 
-PING_BYTES: Final = 8
 TOKEN_VARIABLE: Final = "SWARMPROOF_TOKEN"
-# Calls whose streams are gathered at a time: more than any depth; those that timed out are forgotten first.
-MAX_GATHERED: Final = 20_000
-# Of one call. Its result is checked against the count, so dropping what exceeds this fails the call.
-MAX_STREAM_CHARS: Final = 32 * 1024 * 1024
-HELLO_REFUSED: Final = "hello refused"
-SECOND_HELLO_ACK: Final = "second hello_ack"
-OUT_OF_TURN: Final = "message out of turn"
 
 options.OPTIONS["token_file"] = {
     "default": "",
@@ -55,113 +48,6 @@ options.OPTIONS["token_file"] = {
     "help": f"file with the token to send in hello (default: the variable {TOKEN_VARIABLE})",
 }
 options.offer("payload_bytes", "depth", "timeout", "connect_deadline", "token_file", "engine")
-
-
-class Gathered:
-    """What a call has been sent before its result."""
-
-    __slots__ = ("chars", "chunks", "completed", "progress")
-
-    def __init__(self) -> None:
-        self.progress: list[str] = []
-        self.chunks: list[str] = []
-        self.chars = 0
-        self.completed = 0
-
-
-class ToolAnswer(NamedTuple):
-    """One reply: the end of a call, a tool list, a pong, or a message that none of them is (`fault`)."""
-
-    request_id: str | None
-    result: CallResult | ToolList | Refused | None
-    fault: RemoteProtocolError | None
-    gathered: Gathered | None
-    text: str | bytes
-
-
-class ToolSession(WebSocketSession):
-    """WebSocket, then hello; after that, texts as replies. Progress and chunks are gathered for their call."""
-
-    def __init__(self, endpoint: Endpoint, session_id: str, token: str) -> None:
-        super().__init__(endpoint)
-        self.session_id = session_id
-        self._token = token
-        self._refusal: RemoteProtocolError | None = None
-        self._gathered: dict[str, Gathered] = {}
-
-    @property
-    def error(self) -> RemoteProtocolError | None:  # type: ignore[override]
-        return self._ws.error or self._refusal
-
-    def expect(self, request_id: str) -> None:
-        """A call goes out: what comes for it is gathered."""
-        self._gathered[request_id] = Gathered()
-        if len(self._gathered) > MAX_GATHERED:
-            del self._gathered[next(iter(self._gathered))]
-
-    def receive_data(self, data: bytes) -> list[ToolAnswer]:
-        replies: list[ToolAnswer] = []
-        for event in self._receive(data):
-            if isinstance(event, Text):
-                answer = self._hear(event.data)
-                if answer is not None:
-                    replies.append(answer)
-                continue
-            self._has_chatter = True
-            if isinstance(event, Opened):
-                self._on_opened()
-                self._ws.send_text(encode_hello(self.session_id, self._token))
-            elif isinstance(event, Pong):
-                if not self._take_pong(event) and len(event.data) == PING_BYTES:
-                    replies.append(ToolAnswer(event.data.hex(), None, None, None, event.data))
-            elif isinstance(event, Binary):
-                fault = RemoteProtocolError("binary message in a text dialect")
-                replies.append(ToolAnswer(None, None, fault, None, event.data))
-            elif isinstance(event, Closed) and not self.finished:
-                self.finished = f"websocket closed by server with code {event.code}"
-        return replies
-
-    def _hear(self, text: str) -> ToolAnswer | None:
-        try:
-            message = decode_server_message(text)
-        except RemoteProtocolError as fault:
-            return ToolAnswer(None, None, fault, None, text)
-        if isinstance(message, HelloAck):
-            if self.ready:
-                # Under a name that no call has: it answers none, not even the oldest.
-                out_of_turn = RemoteProtocolError(OUT_OF_TURN, "a second hello_ack")
-                return ToolAnswer(SECOND_HELLO_ACK, None, out_of_turn, None, text)
-            if message.ok:
-                self.session_id = message.session_id
-                self.ready = True
-            else:
-                self._refusal = RemoteProtocolError(HELLO_REFUSED, message.error)
-            return None
-        if isinstance(message, Progress | StreamChunk | StreamComplete):
-            gathered = self._gathered.get(message.request_id)
-            if gathered is None:  # a call that is over, or none of ours
-                return ToolAnswer(message.request_id, None, RemoteProtocolError(OUT_OF_TURN), None, text)
-            self._gather(gathered, message)
-            return None
-        request_id = message.request_id
-        return ToolAnswer(request_id, message, None, self._gathered.pop(request_id or "", None), text)
-
-    @staticmethod
-    def _gather(gathered: Gathered, message: Progress | StreamChunk | StreamComplete) -> None:
-        if isinstance(message, StreamComplete):
-            gathered.completed += 1
-            return
-        said = message.message if isinstance(message, Progress) else message.chunk
-        gathered.chars += len(said)
-        if gathered.chars > MAX_STREAM_CHARS:
-            return
-        (gathered.progress if isinstance(message, Progress) else gathered.chunks).append(said)
-
-    def identify(self, request_id: Any) -> int | None:
-        return request_ids.from_hex(request_id)
-
-    def example(self, reply: ToolAnswer) -> bytes:
-        return reply.text.encode() if isinstance(reply.text, str) else reply.text
 
 
 class _Wanted(NamedTuple):
@@ -173,16 +59,33 @@ class _Wanted(NamedTuple):
     error: str = ""
 
 
-class WebSocketToolsClient(Client):
+class WebSocketToolsClient(CallClient):
     """`self.client` of a `WebSocketToolsUser`. It checks every message of a call, and records failures."""
 
     request_type = "tools"
 
     def __init__(self, user: Any, endpoint: Endpoint) -> None:
-        self._endpoint = endpoint
         self._token = read_token(options.value(user.environment.parsed_options, "token_file"))
         self.session_id = f"user-{random.getrandbits(64):016x}"
         super().__init__(user, endpoint)
+
+    def call_tool(
+        self,
+        tool: str,
+        arguments: dict[str, Any] | None = None,
+        *,
+        expect: Any = ANY,
+        allow_errors: Collection[int | str] = (),
+        name: str | None = None,
+    ) -> list[Any] | None:
+        """Call a tool and return its `outputs`. After a failure it returns None, and `last_failure` says why.
+
+        `expect` is the text of the outputs, their list, a dict of paths and values, or a function that checks the list.
+        Errors with a code in `allow_errors` do not count as failures. `name` replaces the tool in the statistics.
+        """
+        request = tool, {} if arguments is None else arguments, ANY
+        answer = self._request(name or tool, request, 0, expect, allow_errors)
+        return None if answer is None else answer.result.outputs
 
     def echo(self, text: str) -> str | None:
         """Call the tool `echo` and check that `text` comes back. Returns it, or None on failure."""
@@ -228,7 +131,7 @@ class WebSocketToolsClient(Client):
         return None if answer is None else str(answer.result.outputs[0]["text"])
 
     def _session(self) -> Session:
-        return ToolSession(self._endpoint, self.session_id, self._token)
+        return ToolSession(self.connection.endpoint, self.session_id, self._token)
 
     def _encode(self, request_id: int, request: Any) -> tuple[str, bytes, Any]:
         session: Any = self.connection.session
@@ -238,16 +141,32 @@ class WebSocketToolsClient(Client):
         if request == PING_BYTES:
             return wire_id, session.ping(bytes.fromhex(wire_id)), request
         tool, arguments, wanted = request
-        session.expect(wire_id)
+        session.expect(wire_id, is_reference=wanted is not ANY)
         return wire_id, session.frame(encode_call(wire_id, tool, arguments)), wanted
 
-    def _check(self, name: str, answer: ToolAnswer, wanted: Any) -> RequestFailure | None:
+    def _check_result(self, name: str, answer: Any, sent: Any, expect: Any) -> RequestFailure | None:
+        if isinstance(answer, ErrorReply):
+            return ServerError.of(answer)
+        result = answer.result
+        if not isinstance(result, CallResult | Refused):
+            return self._malformed(name, answer.fault or RemoteProtocolError(OUT_OF_TURN), answer.text)
+        if result.error is not None:
+            return ServerError(result.error.message, result.error.code, result.error.details)
+        outputs = answer.result.outputs
+        compared = _text_of(outputs) if expect is str or isinstance(expect, str) else outputs
+        return super()._check_result(name, Reply(answer.request_id, compared), sent, expect)
+
+    def _malformed(self, name: str, fault: RemoteProtocolError, text: str | bytes) -> RequestFailure:
+        return self._violation(SHAPE, name, b"", as_bytes(text), str(fault), text=f"{SHAPE}: {fault.reason}")
+
+    def _check(self, name: str, answer: Any, wanted: Any) -> RequestFailure | None:
+        if wanted is ANY or type(answer) is ErrorReply:
+            return self._check_result(name, answer, wanted, ANY)
         if answer.fault is not None:
-            text = f"{SHAPE}: {answer.fault.reason}"
-            return self._violation(SHAPE, name, b"", _bytes(answer.text), str(answer.fault), text=text)
+            return self._malformed(name, answer.fault, answer.text)
         result = answer.result
         if isinstance(result, Refused):
-            return ServerRefused(result.error.code)
+            return _server_error(result.error)
         wrong = ""
         if wanted == PING_BYTES:
             wrong = "" if result is None else "a message instead of a pong"
@@ -257,16 +176,16 @@ class WebSocketToolsClient(Client):
             wrong = "no call result"
         elif result.error is not None:
             if result.error.code != wanted.error:
-                return ServerRefused(result.error.code)
+                return _server_error(result.error)
         else:
             wrong = _wrong_result(result.outputs or [], answer.gathered, wanted)
         if not wrong:
             return None
-        return self._violation(PAYLOAD, name, repr(wanted)[:256].encode(), _bytes(answer.text), wrong)
+        return self._violation(PAYLOAD, name, repr(wanted)[:256].encode(), as_bytes(answer.text), wrong)
 
 
-class WebSocketToolsUser(WebSocketUser):
-    """An abstract user for a tool-call server over WebSocket. Tasks call the tools through `self.client`.
+class WebSocketToolsUser(PushHooks, WebSocketUser):
+    """An abstract user for a tool-call server over WebSocket. Tasks use `self.client.call_tool`.
 
     The token for the server comes from `--token-file` or the variable SWARMPROOF_TOKEN.
     """
@@ -287,6 +206,18 @@ class WebSocketToolsUser(WebSocketUser):
         """Return a random text of `--payload-bytes` characters, but at most `max_chars`."""
         size_bytes = min(self._size_bytes, max_chars)
         return random.randbytes((size_bytes + 1) // 2).hex()[:size_bytes]
+
+
+def _server_error(error: ToolError) -> ServerError:
+    failure = ServerError(error.message, error.code, error.details)
+    failure.text = servers_words(error.code)
+    return failure
+
+
+def _text_of(outputs: list[Any]) -> str | list[Any]:
+    """Return the joined texts of the outputs, or the list itself unless it consists of texts."""
+    texts: list[Any] = [output.get("text") if isinstance(output, dict) else output for output in outputs]
+    return "".join(texts) if texts and all(isinstance(text, str) for text in texts) else outputs
 
 
 def _wrong_result(outputs: list[Any], gathered: Gathered | None, wanted: _Wanted) -> str:
@@ -313,7 +244,3 @@ def read_token(path: str) -> str:
         return Path(path).read_text(encoding="utf-8").strip()
     except (OSError, UnicodeDecodeError) as error:
         raise options.OptionMistake(f"--token-file: {path!r} cannot be read ({error})") from None
-
-
-def _bytes(text: str | bytes) -> bytes:
-    return text.encode("utf-8", "surrogatepass") if isinstance(text, str) else text

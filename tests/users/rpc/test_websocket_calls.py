@@ -1,0 +1,194 @@
+"""WebSocketRpcUser and WebSocketToolsUser against servers with other methods than the reference servers'."""
+
+import contextlib
+import json
+import time
+
+import gevent
+import pytest
+from websockets.exceptions import ConnectionClosed
+
+from swarmproof import F00DUser, WebSocketEchoUser, WebSocketRpcUser, WebSocketToolsUser
+from swarmproof.locustfiles.websocket_rpc import WebSocketRpc
+from swarmproof.records.recorder import recorder
+from swarmproof.records.violations import PAYLOAD, SHAPE
+from swarmproof.users.websocket.rpc import WebSocketRpcClient
+from swarmproof.workloads.ledger.read_client import ReadClient
+from tests.load.in_process import in_process
+from tests.users.test_websocket_peers import echo, serving
+
+NOT_FOUND = {"code": -32601, "message": "Method not found", "data": None}
+on_websocket = pytest.mark.parametrize("server", ["ws"], indirect=True)
+
+
+def violations():
+    return sorted(kind for kind, _ in recorder.violations.counts.elements())
+
+
+def run_until(user, condition):
+    life = gevent.spawn(user.run)
+    try:
+        with gevent.Timeout(30):
+            while not condition():
+                gevent.sleep(0.005)
+    finally:
+        life.kill()
+
+
+def answering(replies):
+    def handle(connection):
+        with contextlib.suppress(ConnectionClosed):
+            for text in connection:
+                for reply in replies(json.loads(text)):
+                    connection.send(json.dumps(reply))
+
+    return serving(handle)
+
+
+class Guest(WebSocketRpcUser):
+    abstract = True
+
+    def on_connect(self):
+        self.client.call("login", ["right"])
+
+    def on_push(self, name, payload):
+        return name
+
+
+@on_websocket
+def test_calls_have_results_errors_and_pushes(server):
+    with in_process(Guest, server.url, dialect="jsonrpc") as (user, events):
+        client = user.client
+        assert client.call("add", [5], expect=5, name="sum") == client.perform("add", [5]).reply.result == 5
+        client.call("fail", [409], allow_errors=[409])
+        assert (client.last_failure.code, events.bad, events.good["sum"]) == (409, {}, 1)
+        client.call("raw", ['{"id": 7, "method": "who"}', {"result": 1}])
+        client.call("ticks", [1])
+        assert list(client.pushes("tick", timeout=0)) == [0]
+        assert server.answers == [{"jsonrpc": "2.0", "id": 7, "result": "who"}]
+        client.call("fail", [500])
+        client.call("raw", [{"id": None, "error": NOT_FOUND}])
+        assert (events.bad.total(), violations()) == (2, [])
+        assert client.call("add", [5], expect=6) is client.echo([5]) is None
+        assert violations() == [PAYLOAD, PAYLOAD]
+
+
+@on_websocket
+def test_reconnects_and_readers_log_in(server):
+    server.stored += ["x" * 1000]
+    with in_process(Guest, server.url, dialect="jsonrpc", max_message_bytes=500) as (user, _):
+        user.client.call("hang up")
+        user.client.call("echo", [1])
+        with ReadClient(user.environment) as reader:
+            assert reader.call("private") == server.stored
+    assert server.connections == [["login", "hang up"], ["login", "echo"], ["login", "private"]]
+
+
+@on_websocket
+def test_is_right_still_judges_perform(server):
+    class Even(WebSocketRpcClient):
+        def is_right(self, name, answer, params):
+            return answer.reply.result % 2 == 0
+
+    with in_process(type("User", (Guest,), {"client_class": Even}), server.url, dialect="jsonrpc") as (user, _):
+        assert user.client.perform("number", [2])
+        assert not user.client.perform("number", [3])
+    assert violations() == [PAYLOAD]
+
+
+@pytest.mark.parametrize("engine", [False, True])
+def test_the_scenario_needs_no_error_test(engine):
+    methods = []
+
+    def replies(call):
+        methods.append(method := call["method"])
+        params = call["params"]
+        result = {"result": sum(params.values())} if method == "add" else params or {"timestamp": time.time()}
+        is_known = method != "error_test"
+        yield {"id": call["id"], "result": result if is_known else None, "error": None if is_known else NOT_FOUND}
+
+    with answering(replies) as host, in_process(WebSocketRpc, host, engine=engine) as (user, events):
+        run_until(user, lambda: methods.count("error_test") > 2)
+    assert (events.bad, violations()) == ({}, [])
+
+
+def test_a_server_without_methods_does_not_pass_error_test():
+    server = answering(lambda call: [{"id": call["id"], "result": None, "error": NOT_FOUND}])
+    with server as host, in_process(WebSocketRpc, host) as (user, _):
+        assert user.client.get_time() is user.client.error_test() is None
+
+
+@pytest.mark.parametrize("engine", [False, True])
+@pytest.mark.parametrize(
+    ("chosen", "spoken", "reply"),
+    [
+        ("call", "jsonrpc", {"jsonrpc": "2.0", "result": 1}),
+        ("call", "jsonrpc", {"jsonrpc": "2.0", "id": None, "error": {"code": -32600, "message": ""}}),
+        ("jsonrpc", "call", {"result": 1, "error": None}),
+    ],
+)
+def test_the_other_dialect_names_the_option(chosen, spoken, reply, engine):
+    server = answering(lambda call: [{"id": call["id"], **reply}])
+    with server as host, in_process(WebSocketRpc, host, dialect=chosen, engine=engine, depth=2) as (user, events):
+        run_until(user, lambda: events.bad.total() > 150)
+    assert all(f"--dialect {spoken}" in text for _, text in events.bad)
+    assert violations() == []
+
+
+@pytest.mark.parametrize("engine", [False, True])
+def test_a_change_of_dialect_is_a_violation(engine):
+    class Echo(WebSocketRpcUser):
+        engine_mix = {"echo": 1}  # noqa: RUF012
+        tasks = [lambda user: user.client.echo({})]  # noqa: RUF012
+
+    members = iter([{"error": None}, {"jsonrpc": "2.0"}])
+    server = answering(lambda call: [{"id": call["id"], "result": call["params"], **next(members, {"error": None})}])
+    with server as host, in_process(Echo, host, engine=engine) as (user, events):
+        run_until(user, lambda: events.bad)
+    assert violations() == [SHAPE]
+
+
+def tool_replies(call):
+    """A tool sends the messages that are its arguments."""
+    if call["op"] == "hello":
+        return [{"op": "hello_ack", "ok": True, "session_id": "abc"}]
+    return [{"op": "call_tool_res", "request_id": call["request_id"], **reply} for reply in call["arguments"]["send"]]
+
+
+def test_tools_have_results_errors_and_pushes():
+    outputs = [{"type": "text", "text": "5"}]
+    five = {"send": [{"op": "call_tool_ack"}, {"op": "stream_chunk", "chunk": "a"}, {"outputs": outputs}]}
+    error = {"code": "SOLD_OUT", "message": "no"}
+
+    class Agent(WebSocketToolsUser):
+        def on_connect(self):
+            self.client.call_tool("login", five)
+
+    with answering(tool_replies) as host, in_process(Agent, host) as (user, events):
+        client = user.client
+        for expect in ("5", outputs, {"0.text": "5"}):
+            assert client.call_tool("add", five, expect=expect) == outputs
+        assert list(client.pushes("stream_chunk", timeout=0)) == ["a"]
+        client.reconnect()
+        client.call_tool("book", {"send": [{"error": error}]}, allow_errors=["SOLD_OUT"])
+        assert (events.good["login"], events.bad) == (2, {})
+        client.call_tool("book", {"send": [{"ok": False, "error": error}]})
+        assert (client.last_failure.code, events.bad.total(), violations()) == ("SOLD_OUT", 1, [])
+        with ReadClient(user.environment) as reader:
+            assert reader.call_tool("list", five) == outputs
+        client.call_tool("add", five, expect="6")
+        client.call_tool("add", {"send": [{"outputs": outputs, "error": error}]})
+        client.call_tool("add", {"send": [{"outputs": outputs, "ok": False}]})
+    assert violations() == sorted([PAYLOAD, SHAPE, SHAPE])
+
+
+def test_echo_users_run_on_connect():
+    user_class = type("User", (WebSocketEchoUser,), {"on_connect": lambda user: user.client.binary()})
+    with serving(echo) as host, in_process(user_class, host) as (user, events):
+        user.client.text()
+    assert events.good == {"connect": 1, "echo binary": 1, "echo text": 1}
+
+
+def test_a_hook_that_is_not_called_gets_a_warning(caplog):
+    with in_process(type("Lamp", (F00DUser,), {"on_connect": lambda _: None}), "tcp://127.0.0.1:1"):
+        assert "Lamp.on_connect" in caplog.text
