@@ -7,10 +7,14 @@ Every second user is hostile and goes through all attacks in turn; `--patience` 
 silent connection (their idle timeout and some room), so give short runs servers with short timeouts.
 """
 
+from typing import Any
+
 from locust import between, constant, task
 
 from swarmproof.load import options
 from swarmproof.locustfiles import envelope, f00d, websocket_echo
+from swarmproof.protocols.envelope_layout import DEFAULT_LAYOUT, LAYOUT_FLAGS
+from swarmproof.users.envelope.layout import layout_of
 from swarmproof.users.hostile import HostileEnvelopeUser, HostileF00DUser, HostileWebSocketUser
 
 # The good users think a little: they are here to be disturbed, not to saturate the machine.
@@ -43,6 +47,11 @@ class BadEnvelope(HostileEnvelopeUser):
     host_option = "envelope_host"
     wait_time = constant(0)
     weight = 2
+
+    def configure(self, parsed_options: Any) -> None:
+        if layout_of(self, parsed_options) != DEFAULT_LAYOUT:
+            raise options.OptionMistake(f"hostile users have only the default layout: leave out {LAYOUT_FLAGS}")
+        super().configure(parsed_options)
 
     @task
     def attack(self) -> None:

@@ -7,8 +7,9 @@ import threading
 import time
 from dataclasses import dataclass, field
 
-from swarmproof.protocols.envelope import SERVER_BUSY, VERSION, Codec, Envelope, EnvelopeCodec, MsgType
-from swarmproof.records.violations import DUPLICATE, LATE, MISSING, PAYLOAD, SHAPE, TYPE, UNKNOWN_ID
+from swarmproof.protocols.envelope import SERVER_BUSY, VERSION, Codec, Envelope, MsgType
+from swarmproof.protocols.envelope_layout import DEFAULT_LAYOUT, Layout
+from swarmproof.records.violations import DUPLICATE, LATE, MISSING, PAYLOAD, SHAPE, TIMESTAMP, TYPE, UNKNOWN_ID
 from swarmproof.records.violations import VERSION as WRONG_VERSION
 
 CONNECT_TIMEOUT_S = 5.0
@@ -82,12 +83,16 @@ class EnvelopeClient:
         codec: Codec = "binary",
         timeout_s: float = REPLY_TIMEOUT_S,
         pause_s: float = 0.0,
+        layout: Layout = DEFAULT_LAYOUT,
+        exact_echo: bool = False,
     ) -> None:
         self.result = ClientResult(client, frames)
         self._pause_s = pause_s  # between two frames: spreads the work over the time that something else takes
         self._address = address
         self._timeout_s = timeout_s
-        self._codec = EnvelopeCodec(codec)
+        self._codec = layout.new_codec(codec)
+        self._layout, self._is_exact = layout, exact_echo
+        self._timestamp_ms = 0  # of the latest request
         self._socket: socket.socket  # set by `run`
         self._done: set[int] = set()
         self._given_up: dict[int, tuple[int, float]] = {}  # request id -> frame, when it was sent
@@ -147,10 +152,12 @@ class EnvelopeClient:
             self.result.fail(WRONG_VERSION, frame, f"{reply.version} instead of {VERSION}")
         elif reply.msg_type == MsgType.ERROR:
             self.result.fail(SERVER_ERROR, frame, _text_of(reply))
-        elif reply.msg_type != MsgType.ECHO:
+        elif self._is_exact and reply.msg_type != MsgType.ECHO:
             self.result.fail(TYPE, frame, f"{reply.msg_type} instead of {int(MsgType.ECHO)}")
         elif reply.payload != payload:
             self.result.fail(PAYLOAD, frame, f"{reply.payload[:40]!r} instead of {payload!r}")
+        elif self._is_exact and reply.timestamp_ms != self._timestamp_ms:
+            self.result.fail(TIMESTAMP, frame, f"{reply.timestamp_ms} instead of {self._timestamp_ms}")
         else:
             self.result.passed += 1
 
@@ -219,14 +226,18 @@ class EnvelopeClient:
 
     def _new_id(self) -> int:
         """One that is new here, and not 0: that one stands for the connection."""
-        while (request_id := secrets.randbits(64)) in self._done or request_id in self._given_up or not request_id:
+        max_id = self._layout.max_id
+        if len(self._done) > max_id // 2:  # narrow ids must be used again
+            self._done.clear()
+        while (request_id := secrets.randbelow(max_id) + 1) in self._done or request_id in self._given_up:
             pass
         return request_id
 
     def _send(self, request_id: int, payload: bytes) -> None:
+        self._timestamp_ms = time.time_ns() // 1_000_000 & self._layout.timestamp_mask
         try:
             self._socket.settimeout(self._timeout_s)
-            self._socket.sendall(self._codec.encode(request_id, payload, timestamp_ms=time.time_ns() // 1_000_000))
+            self._socket.sendall(self._codec.encode(request_id, payload, timestamp_ms=self._timestamp_ms))
         except OSError as error:
             # A server that refuses says why before it closes; that is worth more than the reset that follows.
             self._receive(time.monotonic() + LINGER_S)

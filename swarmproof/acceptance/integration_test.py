@@ -11,6 +11,7 @@ from pathlib import Path
 from swarmproof.acceptance.envelope_client import REPLY_TIMEOUT_S, ClientResult, EnvelopeClient
 from swarmproof.acceptance.hostile_clients import HostileClients, HostileResult
 from swarmproof.protocols.envelope import Codec
+from swarmproof.protocols.envelope_layout import DEFAULT_LAYOUT, LAYOUT_FLAGS, Layout
 from swarmproof.protocols.host import name_problem
 from swarmproof.runtime.errors import TargetError
 from swarmproof.runtime.guard import Guard
@@ -45,13 +46,24 @@ def run_clients(
     timeout_s: float = REPLY_TIMEOUT_S,
     pause_s: float = 0.0,
     all_connected: Callable[[], None] | None = None,
+    layout: Layout = DEFAULT_LAYOUT,
+    exact_echo: bool = False,
 ) -> list[ClientResult]:
     """Run all clients at the same time, each on a connection of its own; their results in order.
 
     `all_connected` is called once when all are, before the first frame is sent.
     """
     runners = [
-        EnvelopeClient(number, (host, port), frames=frames, codec=codec, timeout_s=timeout_s, pause_s=pause_s)
+        EnvelopeClient(
+            number,
+            (host, port),
+            frames=frames,
+            codec=codec,
+            timeout_s=timeout_s,
+            pause_s=pause_s,
+            layout=layout,
+            exact_echo=exact_echo,
+        )
         for number in range(1, clients + 1)
     ]
     barrier = threading.Barrier(clients, all_connected)
@@ -74,6 +86,8 @@ def integration_test(
     codec: Codec = "binary",
     timeout_s: float = REPLY_TIMEOUT_S,
     say: Callable[[str], None] = print,
+    layout: Layout = DEFAULT_LAYOUT,
+    exact_echo: bool = False,
 ) -> bool:
     """The whole test, printed by `say`; whether everything passed. Without a port it starts a server of its own.
 
@@ -82,6 +96,8 @@ def integration_test(
 
     Errors: TargetError when there is nothing to test.
     """
+    if layout != DEFAULT_LAYOUT and (port is None or bad_clients or codec != "binary"):
+        raise TargetError(f"{LAYOUT_FLAGS} need --port, and cannot be used with --bad-clients or --codec msgpack")
     if port is not None:
         problem = name_problem(host)
         if problem is not None:
@@ -97,7 +113,7 @@ def integration_test(
         if port is None:
             host, port = LOOPBACK, _start_server(stack, clients, bad_clients, idle_timeout_s)
             say(f"envelope server started on port {port}")
-        run = partial(run_clients, host, port, codec=codec, timeout_s=timeout_s)
+        run = partial(run_clients, host, port, codec=codec, timeout_s=timeout_s, layout=layout, exact_echo=exact_echo)
         hostile = HostileClients((host, port), bad_clients, patience_s=idle_timeout_s + PATIENCE_ROOM_S)
 
         def attack() -> None:
@@ -107,7 +123,7 @@ def integration_test(
         pause_s = min(UNDER_ATTACK_S / frames, LONGEST_PAUSE_S) if bad_clients else 0.0
         good = run(clients=clients, frames=frames, pause_s=pause_s, all_connected=attack)
         bad = hostile.finish()
-        for line in (*(result.describe() for result in good), summary(good), *_attacks(bad)):
+        for line in (*(result.describe() for result in good), *_advice(good), summary(good), *_attacks(bad)):
             say(line)
         healthy = not bad or run(clients=1, frames=HEALTH_FRAMES)[0].ok
         if bad:
@@ -128,6 +144,12 @@ def _start_server(stack: contextlib.ExitStack, clients: int, bad_clients: int, i
     stack.callback(server.stop)
     server.start()
     return int(server.references()["port"])
+
+
+def _advice(good: list[ClientResult]) -> list[str]:
+    if any(result.passed for result in good):
+        return []
+    return [f"no frame passed; if the server's envelopes have another layout, see --codec, {LAYOUT_FLAGS}"]
 
 
 def _attacks(bad: list[HostileResult]) -> list[str]:

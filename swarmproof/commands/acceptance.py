@@ -69,6 +69,14 @@ def integration_test(
         ),
     ] = None,
     timeout: Annotated[float, typer.Option(parser=_duration(0.01, 600), help="Seconds to wait for each reply.")] = 5.0,
+    byte_order: Annotated[str, typer.Option(metavar="big|little", help="Byte order of the header.")] = "big",
+    frame_byte_order: Annotated[
+        str, typer.Option(metavar="big|little", help="Byte order of the length before each envelope.")
+    ] = "big",
+    field_bytes: Annotated[
+        str | None, typer.Option(metavar="FIELD=N,...", help="Other field widths, such as request_id=4,payload_len=0.")
+    ] = None,
+    exact_echo: Annotated[bool, typer.Option("--exact-echo", help="Also check each type and timestamp.")] = False,
 ) -> None:
     """Run concurrent clients against an envelope server, check every reply, and print PASS or FAIL for each.
 
@@ -77,7 +85,14 @@ def integration_test(
     Example: `swarmproof integration-test --port 9000 --clients 20 --frames 50 --bad-clients 40`
     """
     from swarmproof.acceptance.integration_test import integration_test as run_test
+    from swarmproof.protocols.envelope_layout import Layout, parse_byte_order, parse_field_bytes
+    from swarmproof.protocols.errors import LocalProtocolError
 
+    try:
+        widths = parse_field_bytes(field_bytes or "")
+        layout = Layout(parse_byte_order(byte_order), parse_byte_order(frame_byte_order), **widths)
+    except LocalProtocolError as error:
+        raise TargetError(str(error)) from None
     passed = run_test(
         port,
         host=host,
@@ -88,6 +103,8 @@ def integration_test(
         codec=codec.value,
         timeout_s=timeout,
         say=say,
+        layout=layout,
+        exact_echo=exact_echo,
     )
     raise typer.Exit(0 if passed else EXIT_INVALID)
 

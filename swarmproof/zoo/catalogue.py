@@ -84,7 +84,7 @@ HEALTHY: Final[Mapping[str, Scenario]] = {
 
 # --- request and reply --------------------------------------------------------------------------------------------
 
-_ECHOES = Scenario("envelope", "envelope", 6, users=8, options={"depth": 8, "timeout": 1})
+_ECHOES = Scenario("envelope", "envelope", 6, users=8, options={"depth": 8, "timeout": 1, "exact_echo": True})
 _LARGE = Scenario("envelope", "envelope", 6, users=4, options={"payload_bytes": 400_000, "depth": 2, "timeout": 2})
 _OPEN_LOAD = Scenario("envelope", "envelope", 8, users=20, rate="200/s", thresholds={"p99{envelope echo}": "< 1s"})
 _FRAMED_ACKS: Final[Mapping[str, Option]] = {"ack": "framed", "f00d_connections": "reuse", "depth": 4}

@@ -97,7 +97,7 @@ def test_an_honest_stranger_has_no_failure() -> None:
 )
 def test_every_lie_is_counted_once_and_by_its_name(lie: str, name: str) -> None:
     with EnvelopeServer((lie,), every=LIE_EVERY) as server:
-        results = run_clients("127.0.0.1", server.port, clients=CLIENTS, frames=FRAMES)
+        results = run_clients("127.0.0.1", server.port, clients=CLIENTS, frames=FRAMES, exact_echo=name == TYPE)
     told = [failure for result in results for failure, _, _ in result.failures]
     assert server.is_done
     assert told == [name] * server.planted[lie]

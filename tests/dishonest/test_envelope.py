@@ -51,7 +51,7 @@ WHEN_DONE = (7 * QUOTA, 7 * QUOTA)
 @pytest.mark.parametrize("depth", [1, 8])
 def test_every_misdeed_is_counted_under_its_name(tmp_path: Path, depth: int) -> None:
     with EnvelopeServer(tuple(NAMES), quota=QUOTA) as server:
-        result = run(server, tmp_path, "--depth", str(depth), users=8, until=WHEN_DONE)
+        result = run(server, tmp_path, "--exact-echo", "--depth", str(depth), users=8, until=WHEN_DONE)
     assert server.planted == dict.fromkeys(NAMES, QUOTA), "the run was too short to plant all"
     recorded = dict.fromkeys(NAMES.values(), QUOTA) | {violations.MISSING: 3 * QUOTA}
     assert result.violations == recorded

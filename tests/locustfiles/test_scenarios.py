@@ -90,12 +90,16 @@ def test_a_host_that_refuses_is_a_failure_in_words_and_an_exit_code(tmp_path: Pa
 
 
 @pytest.mark.extended_except(
-    "envelope-ws://127.0.0.1:9000-Echo needs a host that starts with tcp://, not 'ws://127.0.0.1:9000'"
+    "envelope-ws://127.0.0.1:9000-Echo needs a host that starts with tcp:// or tls://, not 'ws://127.0.0.1:9000'"
 )
 @pytest.mark.parametrize(
     ("scenario", "host", "sentence"),
     [
-        ("envelope", "ws://127.0.0.1:9000", "Echo needs a host that starts with tcp://, not 'ws://127.0.0.1:9000'"),
+        (
+            "envelope",
+            "ws://127.0.0.1:9000",
+            "Echo needs a host that starts with tcp:// or tls://, not 'ws://127.0.0.1:9000'",
+        ),
         ("websocket_rpc", "127.0.0.1:8082", "host '127.0.0.1:8082' must start with one of"),
         ("raft_kv", "kv://127.0.0.1", "lacks a port in '127.0.0.1'"),
     ],

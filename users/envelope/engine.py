@@ -1,7 +1,7 @@
-"""Envelope echoes in the engine: the reply to an echo is the request, byte for byte.
+"""Envelope echoes in the engine: the reply to an echo is usually the request, byte for byte.
 
 Same version, type, request id, timestamp and payload in the same codec are the same bytes, and the codec is the
-judge of every reply that is not.
+judge of every reply that is not. Replies in a declared layout are always decoded.
 """
 
 import time
@@ -13,6 +13,7 @@ from swarmproof.load.engine.stream import StreamConnection
 from swarmproof.load.payloads import POOL_BYTES, STRIDE, random_pool, shared_cursor
 from swarmproof.load.recording.statistics import Tally
 from swarmproof.protocols.envelope import Codec, EnvelopeCodec, echo_writer
+from swarmproof.protocols.envelope_layout import DEFAULT_LAYOUT
 from swarmproof.protocols.frames import LENGTH_BYTES, MAX_FRAME_BYTES
 
 NAME: Final = "echo"
@@ -92,7 +93,7 @@ class EnvelopeEngineConnection(StreamConnection):
         self._fast_path = self._columns.fast_path_of(EnvelopeFastPath, size_bytes, self.tally(NAME, size_bytes), codec)
         self.unit_bytes = echo_writer(size_bytes, codec).unit_bytes
         # The largest payloads fit a frame only in the binary codec; the client's encoder reports that.
-        self.streams = self.unit_bytes <= LENGTH_BYTES + MAX_FRAME_BYTES
+        self.streams = self.unit_bytes <= LENGTH_BYTES + MAX_FRAME_BYTES and self.client.layout == DEFAULT_LAYOUT
         self._pool = random_pool(size_bytes)
         self._cursor = shared_cursor(size_bytes)
 

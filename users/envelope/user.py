@@ -7,56 +7,88 @@
         def echo(self):
             self.client.echo(self.random_payload())   # id, payload and version are checked; the event is fired
 
-An echo must come back as it went: same version, type, request id, timestamp and payload.
+With `--exact-echo`, its type and timestamp must come back too.
 """
 
 import time
-from typing import Any, ClassVar, Final
+from collections.abc import Collection, Mapping
+from typing import Any, ClassVar, Final, NamedTuple
 
 from swarmproof.load import options
+from swarmproof.load.calls.client import CallClient
+from swarmproof.load.calls.hooks import ConnectionHooks
+from swarmproof.load.calls.pushes import Pushes
+from swarmproof.load.calls.silence import SilenceHint
 from swarmproof.load.client import Busy, Client, first_difference
-from swarmproof.load.connections.session import CodecSession, Session
+from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.transport import Endpoint
 from swarmproof.load.engine.connection import EngineConnection
 from swarmproof.load.payloads import Payloads
-from swarmproof.load.recording.failures import RequestFailure, ServerRefused
-from swarmproof.load.recording.servers_words import servers_words
+from swarmproof.load.recording.expectations import ANY
+from swarmproof.load.recording.failures import RequestFailure, ServerError
 from swarmproof.load.user import ProtocolUser
-from swarmproof.protocols.envelope import SERVER_BUSY, VERSION, Envelope, EnvelopeCodec, MsgType
+from swarmproof.protocols.envelope import SERVER_BUSY, VERSION, Codec, Envelope, MsgType
+from swarmproof.protocols.envelope_layout import DEFAULT_LAYOUT, LAYOUT_FLAGS
+from swarmproof.protocols.errors import LocalProtocolError
+from swarmproof.protocols.frames import MAX_FRAME_BYTES
 from swarmproof.records.violations import PAYLOAD, TIMESTAMP, TYPE
 from swarmproof.records.violations import VERSION as WRONG_VERSION
 from swarmproof.users.envelope.engine import EnvelopeEngineConnection
+from swarmproof.users.envelope.layout import layout_of
+from swarmproof.users.envelope.session import EnvelopeSession, NarrowIdSession, error_text
 
 _ECHO: Final = int(MsgType.ECHO)
 _LOG: Final = int(MsgType.LOG)
 _ERROR: Final = int(MsgType.ERROR)
+#: The text of an ERROR serves as its code, which records keep.
+_MAX_CODE_BYTES: Final = 120
 
 #: Those of an Envelope; a plain tuple, which equals it, is made in half the time.
 Fields = tuple[int, int, int, int, bytes]
 
-options.offer("payload_bytes", "depth", "codec", "timeout", "connect_deadline", "engine")
+options.offer("payload_bytes", "depth", "codec", "timeout", "connect_deadline", "engine", "tls_ca")
 
 
-class EnvelopeSession(CodecSession):
-    """Envelopes on one connection. An ERROR that answers no request speaks about the connection itself."""
+class _Request(NamedTuple):
+    """A request whose reply need not be its echo."""
 
-    def notice(self, reply: Envelope) -> str | None:
-        return error_text(reply.payload) if reply.msg_type == _ERROR and reply.request_id == 0 else None
-
-    def example(self, reply: Envelope) -> bytes:
-        return reply.payload
+    msg_type: int
+    payload: bytes
 
 
-class EnvelopeClient(Client):
-    """`self.client` of an `EnvelopeUser`: `echo` is a checked round trip, and `log` gets no reply."""
+class EnvelopeClient(CallClient):
+    """`self.client` of an `EnvelopeUser`, with `echo`, `request` and `log`."""
 
     request_type = "envelope"
 
     def __init__(self, user: Any, endpoint: Endpoint) -> None:
-        self.codec: str = options.value(user.environment.parsed_options, "codec")
+        parsed = user.environment.parsed_options
+        self.codec: Codec = options.value(parsed, "codec")
+        self.layout = layout_of(user, parsed)
+        self._is_exact = options.value(parsed, "exact_echo") or getattr(user, "exact_echo", False) is True
+        self._has_narrow_ids = self.layout.max_id < DEFAULT_LAYOUT.max_id
+        if options.value(parsed, "depth") > self.layout.max_id:
+            raise options.OptionMistake(f"--depth exceeds the {self.layout.max_id} request ids of this layout")
         # Encoding keeps no state of a connection: one encoder serves all that this client will have.
-        self._pack = EnvelopeCodec(self.codec).encode
+        self._pack = self.layout.new_codec(self.codec).encode
         super().__init__(user, endpoint)
+        self.recording.explain = SilenceHint(self, LAYOUT_FLAGS if self.codec == "binary" else "--codec")
+
+    def request(
+        self,
+        payload: bytes,
+        name: str = "request",
+        *,
+        msg_type: int = _ECHO,
+        expect: Any = ANY,
+        allow_errors: Collection[int | str] = (),
+    ) -> bytes | None:
+        """Send `payload` and return the reply's. After a failure it returns None, and `last_failure` says why.
+
+        `expect` and `allow_errors` are as for `JsonRpcUser`. The code of an ERROR is its text.
+        """
+        reply = self._request(name, _Request(msg_type, payload), len(payload), expect, allow_errors)
+        return None if reply is None else reply.payload
 
     def echo(self, payload: bytes) -> bytes | None:
         """Send `payload` and check that it comes back unchanged. Returns it, or None after recording a failure."""
@@ -67,44 +99,81 @@ class EnvelopeClient(Client):
         """Send `payload` to the server's log, without a reply. Returns whether it could be sent."""
         return self.post("log", (_LOG, payload))
 
-    def _session(self) -> Session:
-        return EnvelopeSession(EnvelopeCodec(self.codec))  # type: ignore[arg-type]
+    def pushes(self, name: str | None = None, *, timeout: float | None = None) -> Pushes:
+        """Raise LocalProtocolError, since an empty iterator would look like lost messages."""
+        raise LocalProtocolError("the envelope protocol has no pushes; use a FramedUser for a server that sends them")
 
-    def _encode(self, request_id: int, request: tuple[int, bytes]) -> tuple[int, bytes, Fields]:
+    def _session(self) -> Session:
+        limit_bytes = self.connection.endpoint.max_message_bytes if self.connector.is_reader else MAX_FRAME_BYTES
+        codec = self.layout.new_codec(self.codec, limit_bytes)
+        return NarrowIdSession(codec, self.layout.max_id) if self._has_narrow_ids else EnvelopeSession(codec)
+
+    def _encode(self, request_id: int, request: tuple[int, bytes]) -> tuple[int, bytes, Fields | None]:
         msg_type, payload = request
+        if self._has_narrow_ids:
+            session: Any = self.connection.session
+            request_id = session.narrow_id(request_id, has_reply=msg_type != _LOG or type(request) is _Request)
         timestamp_ms = time.time_ns() // 1_000_000
         data = self._pack(request_id, payload, msg_type, timestamp_ms)
+        if type(request) is _Request:
+            return request_id, data, None
         return request_id, data, (VERSION, msg_type, request_id, timestamp_ms, payload)
 
-    def _check(self, name: str, reply: Envelope, fields: Fields) -> RequestFailure | None:
+    def _check(self, name: str, reply: Envelope, fields: Fields | None) -> RequestFailure | None:
         if reply == fields:
             return None
-        expected = Envelope(*fields)
+        if fields is None:
+            return self._check_result(name, reply, None, ANY)
+        _, msg_type, _, timestamp_ms, payload = fields
+        if failure := self._check_header(name, reply, payload):
+            return failure
+        if reply.payload != payload:
+            return self._violation(PAYLOAD, name, payload, reply.payload, first_difference(payload, reply.payload))
+        if not self._is_exact:
+            return None
+        if reply.msg_type != msg_type:
+            return self._violation(TYPE, name, payload, reply.payload, f"type {reply.msg_type} instead of {msg_type}")
+        timestamp_ms &= self.layout.timestamp_mask
+        if reply.timestamp_ms != timestamp_ms:
+            detail = f"{reply.timestamp_ms} instead of {timestamp_ms}"
+            return self._violation(TIMESTAMP, name, payload, reply.payload, detail)
+        return None
+
+    def _check_result(self, name: str, reply: Envelope, sent: Any, expect: Any) -> RequestFailure | None:
+        return self._check_header(name, reply, b"") or super()._check_result(name, reply, sent, expect)
+
+    def _check_header(self, name: str, reply: Envelope, expected: bytes) -> RequestFailure | None:
         if reply.version != VERSION:
             detail = f"version {reply.version} instead of {VERSION}"
-            return self._violation(WRONG_VERSION, name, expected.payload, reply.payload, detail)
-        if reply.msg_type == _ERROR:
-            return Busy() if reply.payload == SERVER_BUSY else ServerRefused(error_text(reply.payload))
-        if reply.msg_type != expected.msg_type:
-            detail = f"type {reply.msg_type} instead of {expected.msg_type}"
-            return self._violation(TYPE, name, expected.payload, reply.payload, detail)
-        if reply.payload != expected.payload:
-            detail = first_difference(expected.payload, reply.payload)
-            return self._violation(PAYLOAD, name, expected.payload, reply.payload, detail)
-        detail = f"{reply.timestamp_ms} instead of {expected.timestamp_ms}"
-        return self._violation(TIMESTAMP, name, expected.payload, reply.payload, detail)
+            return self._violation(WRONG_VERSION, name, expected, reply.payload, detail)
+        if reply.msg_type != _ERROR:
+            return None
+        if reply.payload == SERVER_BUSY:
+            return Busy()
+        error = ServerError(reply.payload, data=reply.payload)
+        error.code, error.text = reply.payload[:_MAX_CODE_BYTES].decode(errors="replace"), error_text(reply.payload)
+        return error
 
 
-class EnvelopeUser(ProtocolUser):
-    """An abstract user for the envelope protocol. Tasks call `self.client.echo` or `self.client.log`."""
+class EnvelopeUser(ConnectionHooks, ProtocolUser):
+    """An abstract user for the envelope protocol. Tasks call `self.client.echo`, `request` or `log`."""
 
     abstract = True
+    schemes = ("tcp", "tls")
     client_class: ClassVar[type[Client]] = EnvelopeClient
     host = "tcp://127.0.0.1:9000"
     client: EnvelopeClient
+    #: Of the header, and of the length before it: "big" or "little". Options of the same names override these.
+    byte_order: ClassVar[str] = "big"
+    frame_byte_order: ClassVar[str] = "big"
+    #: The widths that differ from the default, such as {"request_id": 4, "payload_len": 0}.
+    field_bytes: ClassVar[Mapping[str, int]] = {}
+    #: Whether an echo must also have the type and the timestamp of its request.
+    exact_echo: ClassVar[bool] = False
 
     def configure(self, parsed_options: Any) -> None:
-        self._payload_bytes: int = options.payload_bytes(parsed_options)
+        most = min(layout_of(self, parsed_options).max_payload_bytes, options.MAX_PAYLOAD_BYTES)
+        self._payload_bytes: int = options.payload_bytes(parsed_options, most)
         self._payloads = Payloads(self._payload_bytes)
 
     def engine_connection_class(self) -> type[EngineConnection]:
@@ -113,8 +182,3 @@ class EnvelopeUser(ProtocolUser):
     def random_payload(self) -> bytes:
         """Return `--payload-bytes` random bytes."""
         return self._payloads.next()
-
-
-def error_text(payload: bytes) -> str:
-    """A server's error as failure text."""
-    return servers_words(payload.decode("utf-8", "replace"))

@@ -43,7 +43,7 @@ RETRIED: Final = (ConnectFailed, ConnectionLost, ReplyTimeout)
 _NS_PER_MS: Final = 1e6
 MSG_ID_CHARS: Final = 16
 
-options.offer("depth", "ack", "f00d_connections", "attempts", "engine")
+options.offer("depth", "ack", "f00d_connections", "attempts", "engine", "tls_ca")
 options.offer("f00d_connect_timeout", "f00d_timeout", "f00d_retry_delay", "f00d_retry_jitter")
 
 
@@ -261,6 +261,7 @@ class F00DUser(ProtocolUser):
     """An abstract user that controls one F00D device, with a random `device_id`. Tasks call `self.toggle()`."""
 
     abstract = True
+    schemes = ("tcp", "tls")
     client_class: ClassVar[type[Client]] = F00DClient
     instead_of_engine = "it needs persistent connections; add --f00d-connections reuse, or leave out --engine"
     host = "tcp://127.0.0.1:9000"

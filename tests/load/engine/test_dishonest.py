@@ -48,7 +48,7 @@ def test_every_misdeed_of_an_envelope_server_is_counted_under_its_name(
         # A duplicate is no request's failure; what is missing is a violation only in the end.
         at_once = QUOTA * sum(kind != violations.MISSING for kind in recorded)
         failing = 0 if misdeed == envelope_server.TWICE else QUOTA
-        result = run(server, tmp_path, "--depth", str(depth), until=(at_once, failing))
+        result = run(server, tmp_path, "--exact-echo", "--depth", str(depth), until=(at_once, failing))
     assert server.planted == {misdeed: QUOTA}, "the run was too short to plant all"
     assert result.violations == dict.fromkeys(recorded, QUOTA)
     assert result.errors == dict.fromkeys(failure, QUOTA)

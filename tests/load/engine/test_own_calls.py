@@ -161,12 +161,12 @@ def test_who_asks_for_a_reply_that_never_comes_hears_so() -> None:
     kind = Kind(EnvelopeUser, "tcp", {}, Silence)
     with user_of(kind, timeout=1.5) as (user, told, server):
         assert ask(user, kind) is None
-        assert list(told.bad) == [("echo", "missing reply: nothing came within the timeout")]
+        assert [(name, text.startswith("missing reply")) for name, text in told.bad] == [("echo", True)]
         waiting = gevent.spawn(ask, user, kind)
         eventually(lambda: user.engine_connection.in_flight)
         server.connections[0].shutdown(2)
         assert waiting.get(timeout=DEADLINE_S) is None
-        assert told.bad["echo", "connection closed by server"] == 1
+        assert sum(text.startswith("connection closed by server") for _, text in told.bad.elements()) == 1
 
 
 def test_what_runs_within_the_engine_cannot_wait_for_a_reply_and_is_told_why() -> None:

@@ -127,7 +127,7 @@ class Rpc(Peer):
 class Msgpack(Peer):
     def __init__(self) -> None:
         self._codec = EnvelopeCodec("msgpack")
-        super().__init__(EnvelopeClient, EnvelopeEngineConnection, codec="msgpack")
+        super().__init__(EnvelopeClient, EnvelopeEngineConnection, codec="msgpack", exact_echo=True)
 
     def read(self, data: bytes) -> list[Any]:
         return [envelope._asdict() for envelope in self._codec.receive_data(data)]
