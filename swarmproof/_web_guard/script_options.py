@@ -106,6 +106,7 @@ class ScriptOptions:
         return sorted(value) if isinstance(value, list) else value
 
     def _parse(self, name: str, text: str) -> Any:
+        parse: Callable[[str], Any]
         if name == self._run_dir:
             parse, expected = _subdirectory, "a relative path below the working directory, without hidden folders"
         elif name in _FORMATS:
