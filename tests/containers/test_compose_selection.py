@@ -5,6 +5,7 @@ import pytest
 from swarmproof.plan.errors import PlanError
 from swarmproof.plan.schema import parse_plan
 from swarmproof.systems.compose._routing import routes_of
+from swarmproof.systems.compose.isolation import isolate
 from tests.containers.engine import docker
 from tests.containers.test_compose import LOCUSTFILE, PLAN, everything, ours, running, wait_for_load, write
 
@@ -63,3 +64,15 @@ def test_a_run_with_a_prebuilt_base_and_empty_folders(busybox_image, tmp_path, r
     assert everything() == before
     assert [path.name for path in (tmp_path / "data").iterdir()] == ["old"]
     assert (tmp_path / "runs/latest/nodes/web/log").read_text().startswith("***\n")
+
+
+@pytest.mark.parametrize("is_internal", [False, True])
+def test_the_copy_of_an_external_network_is_as_closed_as_the_original(tmp_path, request, is_internal):
+    option = "com.docker.network.bridge.enable_icc"
+    docker("network", "create", f"--internal={is_internal}", f"--opt={option}=false", "backend")
+    request.addfinalizer(lambda: docker("network", "rm", "backend"))
+    text = "services: {web: {image: app, networks: [default, backend]}}\nnetworks: {backend: {external: true}}"
+    write(tmp_path, {"compose.yml": text})
+    definition = parse_plan(PLAN % "", "plan", tmp_path).target[0].definition
+    copy = isolate(definition, "run", {}, {"web": {8080: 1}})["networks"]["backend"]
+    assert (copy["internal"], copy["driver_opts"]) == (is_internal, {option: "false"})

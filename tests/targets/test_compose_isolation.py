@@ -87,12 +87,36 @@ def test_no_name_of_the_real_stack_remains(tmp_path):
     assert aliases == ["web", "REAL-web-1", "web.REAL", "REAL-web-1.REAL"]
     assert "REAL-web-2" in own["services"]["web-replica-2"]["networks"]["default"].pop("aliases")
     assert not any(word in json.dumps(own) for word in ("REAL", "external", "always"))
+    assert [entry["labels"].pop("traefik.enable") for entry in own["services"].values()] == ["false", "false"]
     assert all(
         one["labels"] == {"mark": "1"} for key in ("services", "networks", "volumes") for one in own[key].values()
     )
     assert [one["ports"][0]["published"] for one in own["services"].values()] == ["1", "2"]
     mounts = [(one["type"], one["read_only"]) for one in own["services"]["web"]["volumes"]]
     assert mounts == [("volume", False), ("volume", False), ("bind", True)]
+
+
+def test_the_copy_keeps_the_restrictions(tmp_path):
+    bridge = "com.docker.network.bridge."
+    closed = {bridge + "enable_ip_masquerade": "false", bridge + "gateway_mode_ipv4": "isolated"}
+    opened = {bridge + "name": "real", bridge + "gateway_mode_ipv4": "routed"}
+    limits = {"cap_drop": ["ALL"], "read_only": True, "security_opt": ["no-new-privileges"], "user": "1"}
+    service = {
+        "labels": {"traefik.http.routers.web.middlewares": "login", "updater.enable": "false"},
+        "ports": [{"target": 80, "published": "80", "host_ip": "192.0.2.1"}],
+        "volumes": [{"type": "volume", "source": "data", "target": "/data"}],
+    }
+    networks = {"default": {"driver_opts": opened}, "back": {"internal": True, "driver_opts": closed}}
+    given = model(service | limits, networks=networks, volumes={"data": {"driver_opts": {"o": "bind,ro"}}})
+    copy = isolate(Definition(given, tmp_path, {}), "run", {}, {"web": {80: 1}})
+    web = copy["services"]["web"]
+    assert networks["back"].items() <= copy["networks"]["back"].items()
+    assert copy["networks"]["default"]["driver_opts"] == {}
+    assert limits.items() <= web.items()
+    assert web["labels"] == {"traefik.enable": "false", "updater.enable": "false"}
+    assert (web["ports"][0]["host_ip"], web["volumes"][0]["read_only"]) == ("127.0.0.1", True)
+    with pytest.raises(ValueError, match=r"networks\.default\.driver_opts"):
+        Definition(model({}, networks={"default": {"driver_opts": {bridge + "later_option": "1"}}}), tmp_path, {})
 
 
 def test_a_copy_has_files_and_links_but_no_pipes(tmp_path):

@@ -38,6 +38,12 @@ def refusals(model: Model, tags: Mapping[str, set[str]]) -> Iterator[str]:
                 )
 
 
+def base_services(model: Model, tags: Mapping[str, set[str]]) -> set[str]:
+    """The services whose images the builds of others use."""
+    used = {image for name in tags for image in _images_used(model["services"][name]["build"]) - tags[name]}
+    return {name for name, built in tags.items() if built & used}
+
+
 def _images_used(build: Model) -> set[str]:
     given = {name: literal(value) for name, value in build.get("args", {}).items() if value is not None}
     variables: dict[str, str] = {}

@@ -13,7 +13,7 @@ from swarmproof.stores.systems import LEADER, PEER_LINKS
 from swarmproof.systems.command.config import Commands
 from swarmproof.systems.command.node_lists import check_patterns
 from swarmproof.systems.command.steps import STEP_WITHIN_S
-from swarmproof.systems.compose import _routing, _selection
+from swarmproof.systems.compose import _routing, _selection, networks
 from swarmproof.systems.compose.bypass import read_real_models
 from swarmproof.systems.compose.cli import Model, read_model, read_variables
 from swarmproof.systems.compose.cluster import ClusterSettings, ComposeCluster
@@ -22,7 +22,7 @@ from swarmproof.systems.compose.isolation import differences
 from swarmproof.systems.compose.stack import Stack
 from swarmproof.systems.compose.target import ServiceTarget
 from swarmproof.targets._rollouts import Version
-from swarmproof.targets.base import Context, Target
+from swarmproof.targets.base import Context, Target, _FaultUse
 from swarmproof.targets.own_cluster import ELECTED_WITHIN_S, LeaderKey
 from swarmproof.targets.tables import Duration, Environment, PathText, Port, TargetTableBase
 
@@ -44,8 +44,8 @@ class ComposeTable(TargetTableBase):
     """Start only these services and their dependencies."""
     exclude: list[str] = Field([])
     """Do not start these services, even if others depend on them."""
-    build_images: bool = False
-    """Build each service that has `build` even if its `image` exists, as `docker compose up --build` does."""
+    build_images: bool | None = None
+    """For services with `image` and `build`: `true` builds, `false` prefers the image. Default: build if possible."""
     jobs: list[str] = Field([])
     """One-shot services that must exit with code 0 before the load starts."""
     empty: list[PathText] = Field([])
@@ -70,7 +70,8 @@ class ComposeTable(TargetTableBase):
     """How long to wait for the first leader."""
 
     _knows_all_services: bool = PrivateAttr(True)
-    _outdated: list[str] = PrivateAttr([])
+    _built_by_default: list[str] = PrivateAttr([])
+    _not_built: dict[str, str] = PrivateAttr({})
     _cluster: ClusterSettings | None = PrivateAttr(None)
     _definition: Definition | None = PrivateAttr(None)
 
@@ -111,6 +112,7 @@ class ComposeTable(TargetTableBase):
             self._knows_all_services = bool(real)
             real = [model, *real]
             model = self._selected(model, {name for one in real for name in one.get("services", {})})
+            model = networks.with_external_settings(model)
             variables = read_variables(home, self.env, model)
             self._definition = Definition(
                 model, home, {**self.env, **variables}, self.jobs, empty=self.empty, real_models=real
@@ -129,13 +131,9 @@ class ComposeTable(TargetTableBase):
         if both := sorted(set(self.exclude) & {*self.services, *self.jobs, *self.nodes}):
             raise ValueError(f"exclude: {both[0]} is also in `services`, `jobs` or `nodes`")
         model = _selection.without_services(model, self.exclude)
-        services = model.get("services", {})
-        if self.build_images:
-            forced = {name: entry | {"pull_policy": "build"} for name, entry in services.items() if "build" in entry}
-            model = model | {"services": services | forced}
-        images = _selection.existing_images(model, _selection.engine_has_image)
-        self._outdated = [name for name in images if _selection.has_source(services[name])]
-        return _selection.with_images(model, images)
+        images = _selection.choose_images(model, self.build_images, _selection.engine_has_image)
+        self._built_by_default, self._not_built = images.built_by_default, images.not_built
+        return images.model
 
     @property
     def cluster(self) -> ClusterSettings:
@@ -192,14 +190,16 @@ class ComposeTable(TargetTableBase):
 
     def warnings(self, faults: Mapping[str, str]) -> list[str]:
         found = list(differences(self.definition))
-        if self._outdated:
-            found.append(
-                f"existing images are used for {', '.join(self._outdated)}, as by `docker compose up`; "
-                "to test the current source, set build_images = true"
-            )
+        for name, reason in self._not_built.items():
+            found.append(f"{name} uses an existing image if there is one, which may be older than its source: {reason}")
         if not self._knows_all_services:
             found.append("`docker compose --profile '*' config` fails, so only selected services' ports are routed")
         return found
+
+    def _preflight(self, faults: Sequence[_FaultUse]) -> list[str]:
+        if names := ", ".join(name for name in self.definition.services if name in self._built_by_default):
+            return [f"{names}: will build the current source; to test the `image` instead, set build_images = false"]
+        return []
 
     def build(self, context: Context) -> Stack:
         key = (self.definition, context.guard)

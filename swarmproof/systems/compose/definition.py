@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from swarmproof.redaction import remember, remember_secret
-from swarmproof.systems.compose import builds, mounts, policy
+from swarmproof.systems.compose import builds, mounts, networks, policy
 from swarmproof.systems.compose.bypass import RealStack
 from swarmproof.systems.compose.cli import Model, literal
 from swarmproof.systems.compose.container import RestartPolicy
@@ -108,6 +108,7 @@ class Definition:
         self.empty = mounts.empty_folders(model, folder, empty)
         if refused := [
             *policy.refusals(model),
+            *networks.refusals(model),
             *mounts.refusals(model, folder, self.empty),
             *builds.refusals(model, self.built_tags),
             *self.real.refusals(model),

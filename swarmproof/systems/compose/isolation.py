@@ -4,7 +4,7 @@ from collections.abc import Iterator, Mapping
 from copy import deepcopy
 from typing import Final
 
-from swarmproof.systems.compose import policy
+from swarmproof.systems.compose import networks, policy
 from swarmproof.systems.compose.builds import short_name
 from swarmproof.systems.compose.bypass import GATEWAYS
 from swarmproof.systems.compose.cli import Model
@@ -15,8 +15,6 @@ from swarmproof.targets.base import LOOPBACK
 #: Container name -> inner port -> port on loopback.
 Ports = Mapping[str, Mapping[int, int]]
 
-_NETWORK_KEYS: Final = ("enable_ipv4", "internal")
-_NETWORK_OPTIONS: Final = ("com.docker.network.driver.mtu", "com.docker.network.bridge.enable_icc")
 _LOGGING: Final = {"driver": "json-file", "options": {"max-size": "10m"}}
 _HOST_NAMES: Final = ("host-gateway", *GATEWAYS)
 
@@ -37,14 +35,18 @@ def isolate(definition: Definition, project: str, labels: Mapping[str, str], por
     images, services = _built_images(definition, project), {}
     for service in definition.services.values():
         for number, (instance, key) in enumerate(service.instances.items(), 1):
-            entry = services[key] = _service(definition, service, number, ports[instance]) | {"labels": dict(labels)}
+            entry = services[key] = _service(definition, service, number, ports[instance])
+            entry["labels"] = _opt_outs(model["services"][service.name]) | dict(labels)
             entry["image"] = images.get(service.name) or entry["image"]
             if (build := entry.pop("build", None)) and key == service.name:
                 entry["build"] = _without(build, policy.BUILD_DROPPED) | {"labels": dict(labels)}
     return {
         "name": project,
         "services": services,
-        "networks": {name: own(name) | _network(entry or {}) for name, entry in model.get("networks", {}).items()},
+        "networks": {
+            name: own(name) | networks.settings_for_copy(entry or {})
+            for name, entry in model.get("networks", {}).items()
+        },
         "volumes": volumes,
         **{section: model[section] for section in ("configs", "secrets") if section in model},
     }
@@ -65,6 +67,8 @@ def differences(definition: Definition) -> Iterator[str]:
             source = source_of(mount)
             if source not in definition.copied and not mount.get("read_only"):
                 yield f"{name} gets {source} read-only; if it must write to it, mount its folder"
+        if entry.get("cgroup_parent"):
+            yield f"{name} runs outside its cgroup_parent, whose limits it would share with the real stack"
         if any(host in str(entry) for host in _HOST_NAMES):
             yield f"{name} is configured to connect to this machine; what it reaches there is not isolated"
 
@@ -107,7 +111,8 @@ def _service(definition: Definition, service: Service, number: int, ports: Mappi
 
 def _mount(definition: Definition, mount: Model) -> Model:
     if mount["type"] != "bind":
-        return mount
+        options = (definition.model.get("volumes", {}).get(mount.get("source")) or {}).get("driver_opts", {})
+        return mount | ({"read_only": True} if "ro" in options.get("o", "").split(",") else {})
     source = source_of(mount)
     if source in definition.copied:
         volume = {"type": "volume", "source": copy_volume(definition.copied.index(source)), "volume": {"nocopy": True}}
@@ -122,9 +127,12 @@ def _volume(entry: Model) -> Model:
     return {"driver_opts": options} if is_memory else {}
 
 
-def _network(entry: Model) -> Model:
-    options = {key: value for key, value in entry.get("driver_opts", {}).items() if key in _NETWORK_OPTIONS}
-    return {key: entry[key] for key in _NETWORK_KEYS if key in entry} | {"driver_opts": options}
+def _opt_outs(entry: Model) -> dict[str, str]:
+    """Labels that keep tools away. By default, Traefik would serve the copy without the middlewares in its labels."""
+    given = entry.get("labels") or {}
+    kept = {key: value for key, value in given.items() if key.endswith(".enable") and str(value).lower() == "false"}
+    has_routes = entry.get("label_file") or any(key.startswith("traefik.") for key in given)
+    return kept | ({"traefik.enable": "false"} if has_routes else {})
 
 
 def _without(entry: Model, keys: frozenset[str]) -> Model:

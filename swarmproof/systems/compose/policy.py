@@ -80,8 +80,7 @@ def refusals(model: Model) -> Iterator[str]:
     for name, service in model.get("services", {}).items():
         at, deploy = f"services.{name}.", service.get("deploy") or {}
         yield from _check(at, service, _KEPT | DROPPED | _REWRITTEN | {"post_start", "pre_stop"}, _VALUES)
-        rules = {"network": lambda value: value in ("default", "none")}
-        yield from _check(f"{at}build.", service.get("build"), _BUILD_KEPT | BUILD_DROPPED, rules)
+        yield from build_refusals(name, service)
         yield from _check(f"{at}deploy.", deploy, _DEPLOY)
         for kind, resources in deploy.get("resources", {}).items():
             yield from _check(f"{at}deploy.resources.{kind}.", resources, _words("cpus memory pids"))
@@ -90,6 +89,11 @@ def refusals(model: Model) -> Iterator[str]:
         for key in ("post_start", "pre_stop"):
             for hook in service.get(key, ()):
                 yield from _check(f"{at}{key}.", hook, _HOOK)
+
+
+def build_refusals(name: str, service: Model) -> Iterator[str]:
+    rules = {"network": lambda value: value in ("default", "none")}
+    return _check(f"services.{name}.build.", service.get("build"), _BUILD_KEPT | BUILD_DROPPED, rules)
 
 
 def _check(at: str, entry: Any, allowed: frozenset[str], rules: _Rules | None = None) -> Iterator[str]:
