@@ -31,10 +31,17 @@ class Cluster:
         """Those that the user lacks for the whole cluster."""
         return missing_permissions(self._api, wanted, "")
 
-    def create_namespace(self, name: str, run: str, more_labels: Mapping[str, str] | None = None) -> Namespace:
+    def create_namespace(
+        self,
+        name: str,
+        run: str,
+        more_labels: Mapping[str, str] | None = None,
+        annotations: Mapping[str, str] | None = None,
+    ) -> Namespace:
         """Create a namespace that belongs to this run. An existing one is an error."""
         marks = {**(more_labels or {}), labels.RUN: run, labels.ROLE: "namespace"}
-        self._api.call("POST", _NAMESPACES, body={"metadata": {"name": name, "labels": marks}})
+        metadata = {"name": name, "labels": marks, "annotations": dict(annotations or {})}
+        self._api.call("POST", _NAMESPACES, body={"metadata": metadata})
         return self.namespace(name)
 
     def delete_namespace(self, name: str, run: str) -> None:

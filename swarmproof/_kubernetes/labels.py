@@ -1,6 +1,7 @@
 """The labels by which runs and `swarmproof clean` recognize their objects."""
 
 import re
+from collections.abc import Mapping
 from typing import Final
 
 #: The user sets this to `FAULTS_ALLOWED` on an existing namespace to permit faults in it.
@@ -10,6 +11,11 @@ FAULTS_ALLOWED: Final = "allowed"
 RUN: Final = "swarmproof/run"
 #: What such an object is for: "namespace", "worker" or "migration".
 ROLE: Final = "swarmproof/role"
+
+
+def is_migration(labels: Mapping[str, str]) -> bool:
+    """A migration's pod has the labels of its workload, but gets no requests."""
+    return labels.get(ROLE) == "migration"
 
 
 def agent_name(run: str, suffix: str) -> str:

@@ -188,7 +188,8 @@ def test_nothing_claims_an_address_or_a_host_of_the_real_stack(tmp_path: Path) -
     )
     exposed["metadata"]["annotations"] = {"external-dns.alpha.kubernetes.io/hostname": "shop.example.test"}
     spec = {"defaultBackend": BACKEND, "rules": [{"host": "shop.example.test"}, {}], "tls": [{"secretName": "real"}]}
-    ingresses = [named("Ingress", name, "networking.k8s.io/v1", spec=spec) for name in ("used", "unused")]
+    specs = {"used": spec, "unused": spec | {"rules": [{"host": "other.example.test"}]}}
+    ingresses = [named("Ingress", name, "networking.k8s.io/v1", spec=specs[name]) for name in specs]
     host_port = workload("db", ports=[{"containerPort": 1, "hostPort": 5432}], pod={"priorityClassName": "high"})
     objects = created(plan_with(tmp_path, exposed, host_port, *ingresses, target='ingress = "used"', host=None))
     keys = {key for table in tables_in(list(objects.values())) for key in table}
@@ -198,7 +199,6 @@ def test_nothing_claims_an_address_or_a_host_of_the_real_stack(tmp_path: Path) -
         "loadBalancerIP",
         "hostPort",
         "priorityClassName",
-        "tls",
         "defaultBackend",
     }
     assert objects["Service/front"]["spec"]["type"] == "ClusterIP"
@@ -206,6 +206,7 @@ def test_nothing_claims_an_address_or_a_host_of_the_real_stack(tmp_path: Path) -
     assert "Ingress/unused" not in objects
     hosts = [rule["host"] for rule in objects["Ingress/used"]["spec"]["rules"]]
     assert hosts == ["shop.example.test.fresh.test", "fresh.test"]
+    assert objects["Ingress/used"]["spec"]["tls"][0]["hosts"] == hosts
 
 
 @pytest.mark.parametrize("host", ["http://{web:81}", "http://{db:80}", "http://{wbe:80}", "http://{lost:80}"])

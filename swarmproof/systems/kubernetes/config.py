@@ -10,11 +10,12 @@ from pydantic import Field, PrivateAttr, model_validator
 from swarmproof._kubernetes import ApiError, Cluster, Namespace, Object, Permission
 from swarmproof.runtime.errors import TargetError
 from swarmproof.runtime.guard import Guard
-from swarmproof.systems.kubernetes import isolation, neighbours, preflight
+from swarmproof.systems.kubernetes import exposure, isolation, neighbours, preflight
 from swarmproof.systems.kubernetes.agent.container import DEFAULT_IMAGE
 from swarmproof.systems.kubernetes.agent.needs import callees_of
 from swarmproof.systems.kubernetes.definition import RESOURCES, Definition, WorkloadSpec
 from swarmproof.systems.kubernetes.manifests import read_manifests, remember_secrets, title
+from swarmproof.systems.kubernetes.metadata import Choices
 from swarmproof.systems.kubernetes.names import Names
 from swarmproof.systems.kubernetes.stack import Stack
 from swarmproof.systems.kubernetes.target import WorkloadTarget
@@ -49,6 +50,12 @@ class KubernetesTable(TargetTableBase):
     """With `manifests`: objects to leave out, as `"Kind/name"` or `"Kind"`."""
     external: list[str] = Field([])
     """With `manifests`: hosts outside the namespace that its pods may use, such as `"mail.tools.svc"`."""
+    expose: bool = False
+    """With `manifests`: the Services that the plan uses keep their type and restrictions, and may become public."""
+    safe_to_copy: list[str] = Field([])
+    """With `manifests`: keys of annotations and Namespace labels that take nothing from the real stack."""
+    safe_to_omit: list[str] = Field([])
+    """With `manifests`: such keys, and objects in `exclude`, that restrict nothing."""
     ready_within: Duration = Field(120.0, gt=0)
     """How long the workloads may take to become ready, at the start and after a fault."""
     fault_image: str = Field(DEFAULT_IMAGE, pattern=r"^\S+$")
@@ -56,6 +63,7 @@ class KubernetesTable(TargetTableBase):
 
     _definition: Definition | None = PrivateAttr(None)
     _names: Names | None = PrivateAttr(None)
+    _excluded: list[Object] = PrivateAttr([])
 
     @model_validator(mode="after")
     def _consistent(self) -> Self:
@@ -63,9 +71,11 @@ class KubernetesTable(TargetTableBase):
             raise ValueError("give either `manifests`, for a fresh namespace, or an existing `namespace`")
         if self.clock or self.links:
             raise ValueError("`clock` and `links` do not apply to pods")
-        for key in ("workloads", "public_hosts") if self.manifests else ("exclude", "external"):
+        for key in ("workloads", "public_hosts") if self.manifests else ("exclude", "external", *Choices._fields):
             if getattr(self, key):
                 raise ValueError(f"`{key}` applies only with `{'namespace' if self.manifests else 'manifests'}`")
+        if both := sorted({*self.safe_to_copy} & {*self.safe_to_omit}):
+            raise ValueError(f"{both[0]} is in both `safe_to_copy` and `safe_to_omit`")
         return self
 
     @property
@@ -84,10 +94,13 @@ class KubernetesTable(TargetTableBase):
             definition.public_hosts = [host.lower() for host in self.public_hosts]
             definition.real_hosts = self._names.real_hosts if self._names else ()
             definition.fault_image = self.fault_image
+            definition.excluded = self._excluded
+            definition.choices = Choices(self.expose, self.safe_to_copy, self.safe_to_omit)
             if self.ingress:
                 definition.use_ingress(self.ingress)
             if self._names:  # whatever is malformed shows now, before the run
                 definition.check_services()
+                exposure.check(definition)
                 list(isolation.differences(definition, self._names))
             self._definition = definition
         except TargetError as error:
@@ -102,7 +115,8 @@ class KubernetesTable(TargetTableBase):
         known = {name for one in objects for name in (one["kind"], title(one))}
         if unknown := [name for name in self.exclude if name not in known]:
             raise ValueError(f"exclude: the manifests have no {unknown[0]}")
-        objects = [one for one in objects if {one["kind"], title(one)}.isdisjoint(self.exclude)]
+        self._excluded = [body for body in objects if body["kind"] in self.exclude or title(body) in self.exclude]
+        objects = [body for body in objects if body not in self._excluded]
         self._names = Names(objects, self.external)
         isolation.check(objects, self._names)
         return objects
@@ -130,6 +144,8 @@ class KubernetesTable(TargetTableBase):
 
     def publish(self, name: str, port: int) -> None:
         self.definition.use_port(name, port)
+        if self.expose:
+            exposure.check(self.definition)
 
     def warnings(self, faults: Mapping[str, str]) -> list[str]:
         return list(isolation.differences(self.definition, self._names)) if self._names else []

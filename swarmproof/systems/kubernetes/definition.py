@@ -2,11 +2,13 @@
 
 import re
 from collections.abc import Mapping, Sequence
+from fnmatch import fnmatchcase
 from typing import Final, NamedTuple
 
 from swarmproof._kubernetes import Cluster, Object
 from swarmproof.plan._literal_braces import choices
 from swarmproof.systems.kubernetes.manifests import tables_in, title
+from swarmproof.systems.kubernetes.metadata import Choices
 from swarmproof.targets.base import _FaultUse
 
 DEPLOYMENT: Final = "Deployment"
@@ -57,6 +59,10 @@ class Definition:
         self.workloads = self._workloads(chosen)
         #: The name of the Ingress that the load goes through, or "".
         self.ingress = ""
+        #: With manifests: the objects that the plan leaves out, and what else decides how far the copy is exposed.
+        self.excluded: Sequence[Object] = ()
+        self.choices = Choices()
+        self.why_no_node_ports = ""
         #: Hosts that lead to the existing namespace according to the plan, and those of the manifests' real stack.
         self.public_hosts: Sequence[str] = ()
         self.real_hosts: Sequence[str] = ()
@@ -71,6 +77,19 @@ class Definition:
     @property
     def is_fresh(self) -> bool:
         return self.namespace is None
+
+    @property
+    def used_ingresses(self) -> dict[str, Object]:
+        """The plan's Ingress. A copy also needs the others for its hosts: one may guard a path such as /admin."""
+        if not self.ingress:
+            return {}
+        chosen = self.ingresses[self.ingress]
+        return {
+            name: body
+            for name, body in self.ingresses.items()
+            if body is chosen
+            or (self.is_fresh and ingress_class(body) == ingress_class(chosen) and shared_rules(body, chosen))
+        }
 
     def of_kind(self, kind: str) -> dict[str, Object]:
         return {one["metadata"]["name"]: one for one in self.objects if one["kind"] == kind}
@@ -174,6 +193,23 @@ def hosts_of(ingress: Object) -> list[str]:
     """Without wildcards."""
     hosts = (rule.get("host") for rule in ingress["spec"].get("rules") or ())
     return list(dict.fromkeys(host for host in hosts if host and not host.startswith("*")))
+
+
+def ingress_class(ingress: Object) -> str:
+    annotations = ingress["metadata"].get("annotations") or {}
+    return str(annotations.get("kubernetes.io/ingress.class") or ingress["spec"].get("ingressClassName") or "")
+
+
+def shared_rules(ingress: Object, other: Object) -> list[Object]:
+    """The rules of `ingress` for hosts that `other` serves too."""
+    hosts = [rule.get("host") or "" for rule in other["spec"].get("rules") or [{}]]
+    rules = ingress["spec"].get("rules") or ()
+    return [rule for rule in rules if any(fnmatchcase(rule.get("host") or "", host) for host in hosts)]
+
+
+def has_tls(ingress: Object, host: str) -> bool:
+    entries = ingress["spec"].get("tls") or ()
+    return any(fnmatchcase(host, pattern) for entry in entries for pattern in entry.get("hosts") or ["*"])
 
 
 def backends_of(ingress: Object) -> list[str]:

@@ -4,13 +4,14 @@ import time
 from collections.abc import Callable, Iterator, Mapping
 from typing import Final
 
-from swarmproof._kubernetes import Namespace, Object
+from swarmproof._kubernetes import Namespace, Object, labels
 from swarmproof.plan.outside import addresses_in
 from swarmproof.records._traffic import address_of
 from swarmproof.redaction import redact
 from swarmproof.runtime.errors import TargetNotReady
+from swarmproof.systems.kubernetes import exposure
 from swarmproof.systems.kubernetes.addresses import Answer, Way, balancer_hosts, resolved, try_all, ways_to
-from swarmproof.systems.kubernetes.definition import Definition, backends_of, hosts_of, tcp_ports
+from swarmproof.systems.kubernetes.definition import Definition, backends_of, has_tls, hosts_of, tcp_ports
 from swarmproof.systems.kubernetes.isolation import host_in
 from swarmproof.systems.kubernetes.pod import Pod
 from swarmproof.systems.kubernetes.workload import Workload
@@ -51,10 +52,10 @@ class Entrances:
             return ""
         body = self._definition.ingresses[name]
         host = next(iter(hosts_of(body)), "")
+        scheme = "https" if any(has_tls(used, host) for used in self._definition.used_ingresses.values()) else "http"
         if self._definition.is_fresh:
-            return f"http://{host_in(self._namespace.name, host)}"
-        has_tls = any(host in one.get("hosts", [host]) for one in body["spec"].get("tls", ()))
-        return f"{'https' if has_tls else 'http'}://{host or next(iter(balancer_hosts(body)), name)}"
+            return f"{scheme}://{host_in(self._namespace.name, host)}"
+        return f"{scheme}://{host or next(iter(balancer_hosts(body)), name)}"
 
     def host_table(self) -> dict[str, str]:
         """Names that the load must resolve to the Ingress's address, or, as those of the real stack, to nothing."""
@@ -82,7 +83,7 @@ class Entrances:
     def _note_pod(self, body: Object) -> None:
         """The thread that watches the pods calls it too."""
         pod, owners = Pod(body), body["metadata"].get("ownerReferences")
-        for name, seen in self._pods.items() if pod.is_live else ():
+        for name, seen in self._pods.items() if pod.is_live and not labels.is_migration(pod.labels) else ():
             selector = _selector_of(self._definition.services.get(name))
             if selector and selector.items() <= pod.labels.items() and len(seen) < _MAX_OWNERS:
                 seen[f"{owners[0]['kind']}/{owners[0]['name']}" if owners else pod.name] = body
@@ -137,7 +138,7 @@ class Entrances:
         chosen = [
             ingress
             for name, ingress in self._ingresses.items()
-            if name == definition.ingress or not (definition.is_fresh or definition.ingress)
+            if name in definition.used_ingresses or not (definition.is_fresh or definition.ingress)
         ]
         for ingress in chosen:
             for host in balancer_hosts(ingress) if reasons.keys() & backends_of(ingress) else ():
@@ -211,6 +212,8 @@ class Entrances:
             return None
         tried = "; ".join(f"its {way.kind} {way.address} {answer.value}" for way, answer in answers.items())
         advice = "expose it as a NodePort or LoadBalancer" if service else "use a Service"
+        if service and is_fresh and (changed := exposure.service_type(service, self._definition)).reason:
+            advice = f"{exposure.describe(changed)}; set that"
         advice = f"check that its pods listen on its targetPort, {advice}" if is_refused and service else advice
         raise TargetNotReady(
             f"{what} cannot be reached from this machine ({tried or 'it has no address'}); {advice}, or {_FLEET}"

@@ -8,8 +8,10 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from swarmproof._kubernetes import Object, labels
-from swarmproof.systems.kubernetes.definition import Definition
+from swarmproof.systems.kubernetes import exposure, network_policies
+from swarmproof.systems.kubernetes.definition import Definition, shared_rules
 from swarmproof.systems.kubernetes.manifests import tables_in, title
+from swarmproof.systems.kubernetes.metadata import Choices
 from swarmproof.systems.kubernetes.names import Names
 
 #: The kinds that act only within their namespace, with their resources, in the order in which they are created.
@@ -49,11 +51,6 @@ _VOLUMES: Final = frozenset(
         "image",
     }
 )
-#: Those of a Namespace object that decide how its pods run. Others might be selected by the real stack's policies.
-_NAMESPACE_LABELS: Final = ("pod-security.kubernetes.io/", "istio-injection", "istio.io/")
-#: The annotations of an Ingress that only affect how its requests are handled. Others can claim names or addresses.
-_INGRESS_ANNOTATIONS: Final = ("kubernetes.io/ingress.class", "nginx.ingress.kubernetes.io/", "traefik.", "haproxy.")
-_CLAIMING: Final = ("alias", "canary", "snippet", "redirect", "mirror", "tls")
 _CLOUD_ACCOUNTS: Final = ("eks.amazonaws.com/role-arn", "iam.gke.io/gcp-service-account", "azure.workload.identity/")
 
 
@@ -80,18 +77,23 @@ def differences(definition: Definition, names: Names) -> Iterator[str]:
             changes.setdefault(change, []).append(title(body))
     for change, titles in changes.items():
         yield f"{', '.join(dict.fromkeys(titles))}: {change}"
+    if policies := exposure.omitted_policies(definition):
+        yield (
+            f"the copy lacks {', '.join(policies)}, so it may be less protected within the cluster than the original; "
+            "see `safe_to_omit` and `safe_to_copy`"
+        )
     yield from names.warnings()
 
 
-def namespace_labels(objects: Sequence[Object]) -> dict[str, str]:
-    given = [one["metadata"].get("labels") or {} for one in objects if one["kind"] == "Namespace"]
-    return {key: value for some in given for key, value in some.items() if key.startswith(_NAMESPACE_LABELS)}
+def namespace_labels(objects: Sequence[Object], choices: Choices | None = None) -> dict[str, str]:
+    return exposure.namespace_metadata(objects, "labels", choices or Choices()).copied
 
 
 def to_create(definition: Definition) -> list[Object]:
-    """In order. An Ingress that the plan does not use is left out."""
-    unused = [one for name, one in definition.ingresses.items() if name != definition.ingress]
-    return [one for kind in KINDS for one in definition.objects if one["kind"] == kind and one not in unused]
+    """In order. Unused Ingresses are left out, and the plan's comes after those that may guard a part of it."""
+    ingresses = definition.used_ingresses
+    others = [body for kind in KINDS if kind != "Ingress" for body in definition.objects if body["kind"] == kind]
+    return others + [ingresses[name] for name in sorted(ingresses, key=lambda name: name == definition.ingress)]
 
 
 def isolated(body: Object, definition: Definition, names: Names, namespace: str, run: str) -> Object:
@@ -135,7 +137,7 @@ def _problems(body: Object) -> Iterator[str]:
 def _rewrite(body: Object, definition: Definition, names: Names, namespace: str) -> Iterator[str]:
     """Change the object, and yield a warning for each change that its author might not expect."""
     kind, name = body["kind"], body["metadata"]["name"]
-    if kind == "Namespace" or (kind == "Ingress" and name != definition.ingress):
+    if kind == "Namespace" or (kind == "Ingress" and name not in definition.used_ingresses):
         return
     # The rest is what `kubectl get -o yaml` adds.
     body["metadata"] = {key: one for key, one in body["metadata"].items() if key in ("name", "labels", "annotations")}
@@ -143,23 +145,32 @@ def _rewrite(body: Object, definition: Definition, names: Names, namespace: str)
     annotations = body["metadata"]["annotations"] = body["metadata"].get("annotations") or {}
     annotations.pop("kubectl.kubernetes.io/last-applied-configuration", None)
     # Some controllers copy an annotated Secret or ConfigMap into other namespaces.
-    if kind in ("Secret", "ConfigMap", "Service", "Ingress"):
-        kept = {key: one for key, one in annotations.items() if _keeps_annotation(kind, key)}
-        if kind in ("Service", "Ingress") and len(kept) < len(annotations):
-            yield "annotations are left out, since they could claim the real stack's names or addresses"
-        body["metadata"]["annotations"] = kept
+    if kind in ("Secret", "ConfigMap"):
+        body["metadata"]["annotations"] = {
+            key: value
+            for key, value in annotations.items()
+            if key.startswith("kubernetes.io/") or key in definition.choices.safe_to_copy
+        }
+    if kind in ("Service", "Ingress"):
+        kept = body["metadata"]["annotations"] = exposure.annotations_for(body, definition).copied
+        if omitted := [key for key in annotations if key not in kept]:
+            yield f"these annotations are left out: {_listed(omitted)}"
     if kind == "ServiceAccount" and any(key.startswith(_CLOUD_ACCOUNTS) for key in annotations):
         yield "it asks for the same cloud account as the real stack"
     if kind == "Ingress":
-        yield from _rewrite_ingress(body["spec"], namespace)
+        yield from _rewrite_ingress(body, definition, namespace)
     elif names.rewrite(body, namespace):
         yield "addresses in the application's own namespace are changed to the run's"
     if kind == "Service":
-        yield from _rewrite_service(body["spec"], is_used=any(name == used for used, _ in definition.used_ports))
-    accounts = ("default", *definition.of_kind("ServiceAccount"))
-    for subject in body.get("subjects") or () if kind == "RoleBinding" else ():
-        if subject.get("kind") == "ServiceAccount" and subject.get("name") in accounts:
-            subject["namespace"] = namespace
+        yield from _rewrite_service(body["spec"], exposure.service_type(name, definition))
+    if kind == "NetworkPolicy" and names.home:
+        _rewrite_policy(body.get("spec") or {}, definition, names, namespace)
+    if kind == "RoleBinding":
+        _rewrite_subjects(body.get("subjects") or (), definition, names, namespace)
+    yield from _rewrite_pods(body)
+
+
+def _rewrite_pods(body: Object) -> Iterator[str]:
     for pod in _pod_specs(body):
         if [port.pop("hostPort") for port in tables_in(pod) if "containerPort" in port and port.get("hostPort")]:
             yield "hostPort is left out"
@@ -169,15 +180,26 @@ def _rewrite(body: Object, definition: Definition, names: Names, namespace: str)
             yield "hostAliases may lead its pods to the real stack"
 
 
-def _keeps_annotation(kind: str, key: str) -> bool:
-    if kind == "Ingress":
-        return key.startswith(_INGRESS_ANNOTATIONS) and not any(word in key for word in _CLAIMING)
-    if kind == "Service":  # without these, an internal load balancer would become public
-        return key.endswith(("-internal", "-scheme", "load-balancer-type", "topology-mode"))
-    return key.startswith("kubernetes.io/")
+def _rewrite_policy(spec: Object, definition: Definition, names: Names, namespace: str) -> None:
+    declared = [
+        body for body in (*definition.objects, *definition.excluded) if title(body) == f"Namespace/{names.home}"
+    ]
+    given = (declared[0]["metadata"].get("labels") or {}) if declared else {}
+    original = given | {network_policies.NAME_LABEL: names.home}
+    fresh = namespace_labels(definition.objects, definition.choices) | {network_policies.NAME_LABEL: namespace}
+    network_policies.move(spec, original, fresh, may_call_original=names.may_call_home)
 
 
-def _rewrite_service(spec: Object, *, is_used: bool) -> Iterator[str]:
+def _rewrite_subjects(subjects: Sequence[Object], definition: Definition, names: Names, namespace: str) -> None:
+    """An account of the copy must not get the rights of its namesake in another namespace."""
+    accounts = ("default", *definition.of_kind("ServiceAccount"))
+    for subject in subjects:
+        is_local = not names.home or subject.get("namespace") in (None, "", names.home)
+        if subject.get("kind") == "ServiceAccount" and subject.get("name") in accounts and is_local:
+            subject["namespace"] = namespace
+
+
+def _rewrite_service(spec: Object, new_type: exposure.ServiceType) -> Iterator[str]:
     if spec.get("clusterIP") != "None":
         spec.pop("clusterIP", None)
     spec.pop("clusterIPs", None)
@@ -185,15 +207,21 @@ def _rewrite_service(spec: Object, *, is_used: bool) -> Iterator[str]:
     fixed += ["nodePort"] if [port.pop("nodePort") for port in spec.get("ports") or () if "nodePort" in port] else []
     if fixed:
         yield f"Kubernetes chooses its addresses, instead of the given {' and '.join(fixed)}"
-    if spec.get("type") in ("LoadBalancer", "NodePort") and not is_used:
-        spec["type"] = "ClusterIP"
-        for key in [key for key in spec if "loadbalancer" in key.lower() or key == "externalTrafficPolicy"]:
+    if new_type.reason:
+        spec["type"] = new_type.name
+        for key in [key for key in spec if "loadbalancer" in key.lower()]:
             del spec[key]
-        yield "the plan does not refer to it, so it is not exposed outside the cluster"
+        if new_type.name == exposure.CLUSTER_IP:
+            spec.pop("externalTrafficPolicy", None)
+        yield exposure.describe(new_type)
 
 
-def _rewrite_ingress(spec: Object, namespace: str) -> Iterator[str]:
+def _rewrite_ingress(body: Object, definition: Definition, namespace: str) -> Iterator[str]:
     """A rule without a host, or a default backend, would take requests that are meant for others."""
+    spec = body["spec"]
+    if body["metadata"]["name"] != definition.ingress:
+        spec["rules"] = shared_rules(body, definition.ingresses[definition.ingress])
+        spec.pop("defaultBackend", None)
     rules = spec["rules"] = spec.get("rules") or []
     if backend := spec.pop("defaultBackend", None):
         rules += [] if rules else [{}]
@@ -203,4 +231,8 @@ def _rewrite_ingress(spec: Object, namespace: str) -> Iterator[str]:
                 paths.append({"path": "/", "pathType": "Prefix", "backend": backend})
     for rule in rules:
         rule["host"] = host_in(namespace, rule.get("host"))
-    yield "its hosts get the suffix .NAMESPACE.test" + (", and no TLS" if spec.pop("tls", None) else "")
+    yield "its controller serves the copy, under hosts with the suffix .NAMESPACE.test"
+    for entry in spec.get("tls") or ():
+        renamed = [host_in(namespace, host) for host in entry.get("hosts") or ()]
+        entry["hosts"] = renamed or [rule["host"] for rule in rules]
+        yield "its certificate does not cover those hosts; in an HttpUser, pass verify=False"

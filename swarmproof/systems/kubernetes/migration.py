@@ -3,7 +3,7 @@
 import math
 import secrets
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from copy import deepcopy
 from pathlib import Path
@@ -20,6 +20,8 @@ from swarmproof.systems.kubernetes.workload import Workload
 
 PERMISSIONS: Final = tuple(Permission(verb, "jobs") for verb in ("create", "list", "delete"))
 _FOR_SERVERS: Final = ("args", "ports", "lifecycle", "readinessProbe", "livenessProbe", "startupProbe")
+#: Nothing sets this condition, so the pod is never ready and Services send it no requests.
+_NEVER_READY: Final = {"conditionType": "swarmproof/never-ready"}
 _AGAIN_S: Final = 0.25
 #: If the supervisor and its guard are both killed, Kubernetes removes the Job this long after its end.
 _KEPT_S: Final = 60
@@ -27,14 +29,26 @@ _LOG_LINES: Final = 10_000
 _EVENTS_SHOWN: Final = 3
 
 
+def check_services(template: Object, services: Mapping[str, Object]) -> None:
+    """Errors: TargetError if a Service would balance connections to the migration's pod, although it is not ready."""
+    for name, service in services.items():
+        spec = service["spec"]
+        is_selected = spec.get("selector") and spec["selector"].items() <= _labels_of(template).items()
+        if is_selected and spec.get("publishNotReadyAddresses") and spec.get("clusterIP") != "None":
+            raise TargetError(
+                f"the Service {name} has publishNotReadyAddresses, so it would send requests to the migration's pod; "
+                "set migrate_locally = true"
+            )
+
+
 def job_for(template: Object, container: Object, words: Sequence[str], run: str, within_s: float) -> Object:
-    """It has none of the workload's labels, so no Service sends it requests. Errors: TargetError."""
+    """Its pod has the workload's labels, so that the same policies apply to it. Errors: TargetError."""
     spec = deepcopy(template["spec"])
     volumes = {one["name"] for one in spec.get("volumes", ())}
     if claimed := [one["name"] for one in container.get("volumeMounts", ()) if one["name"] not in volumes]:
         raise TargetError(f"a Job cannot mount {claimed[0]}, which each pod has for itself; set migrate_locally = true")
     own = {key: value for key, value in container.items() if key not in _FOR_SERVERS}
-    spec |= {"containers": [own | {"command": list(words)}], "restartPolicy": "Never"}
+    spec |= {"containers": [own | {"command": list(words)}], "restartPolicy": "Never", "readinessGates": [_NEVER_READY]}
     spec.get("affinity", {}).pop("podAntiAffinity", None)
     marks = {labels.RUN: run, labels.ROLE: "migration"}
     notes = {name: value for name, value in annotations_of(template).items() if name != ORIGINAL}
@@ -44,7 +58,7 @@ def job_for(template: Object, container: Object, words: Sequence[str], run: str,
             "backoffLimit": 0,
             "activeDeadlineSeconds": math.ceil(within_s) + _KEPT_S,
             "ttlSecondsAfterFinished": _KEPT_S,
-            "template": {"metadata": {"labels": marks, "annotations": notes}, "spec": spec},
+            "template": {"metadata": {"labels": _labels_of(template) | marks, "annotations": notes}, "spec": spec},
         },
     }
 
@@ -72,6 +86,10 @@ def await_job(workload: Workload, job: Object, log_path: Path, why_stopped: Call
     finally:
         with suppress(TargetError):
             namespace.delete("jobs", name)
+
+
+def _labels_of(template: Object) -> dict[str, str]:
+    return (template.get("metadata") or {}).get("labels") or {}
 
 
 def _outcome(pod: Pod | None, container: str) -> str | None:

@@ -69,7 +69,9 @@ class Names:
                 f"the manifests name several namespaces ({', '.join(sorted(map(str, homes)))}), and a run has only "
                 "one; leave out the objects of the others with `exclude`"
             )
-        self._home = next(iter(homes), "")
+        #: The namespace that the manifests name, or "", and whether `external` lists a host in it.
+        self.home: str = next(iter(homes), "")
+        self.may_call_home = any(self.home in host.split(".")[1:] for host in external)
 
     def rewrite(self, body: Object, namespace: str) -> bool:
         """Make the names of the application's own Services lead to this namespace. Returns whether it had any."""
@@ -116,7 +118,7 @@ class Names:
         place = parts.index("svc", 1) - 1 if "svc" in parts[1:] else len(parts) - 1
         if self._is_external(found[0]) or not place or parts[place - 1] not in self._services:
             return None
-        return place if parts[place] == self._home or (not self._home and place < len(parts) - 1) else None
+        return place if parts[place] == self.home or (not self.home and place < len(parts) - 1) else None
 
     def _is_external(self, host: str) -> bool:
         return any(
@@ -169,7 +171,7 @@ class Names:
             return None
         if parts[-1] in self._services:  # a pod of a StatefulSet: db-0.db
             return None
-        return len(parts) == 2 and ((parts[0] in self._services and parts[1] not in _DOMAINS) or parts[1] == self._home)
+        return len(parts) == 2 and ((parts[0] in self._services and parts[1] not in _DOMAINS) or parts[1] == self.home)
 
 
 def _visit_settings(body: Object, visit: _Visit) -> None:

@@ -32,6 +32,8 @@ def permissions_for(definition: Definition, name: str, version: Version) -> list
     _check_strategy(body)
     if version.changes or _has_job(version):
         _container_in(body["spec"]["template"], version.container)
+    if _has_job(version):
+        migration.check_services(body["spec"]["template"], definition.services)
     needed = [Permission("patch", spec.resource), *(migration.PERMISSIONS if _has_job(version) else ())]
     needed += [Permission("delete", "pods")] if spec.kind == STATEFUL_SET else []
     if not definition.is_fresh:

@@ -17,7 +17,7 @@ from swarmproof.records._observations import Observation
 from swarmproof.records._service_kinds import FAILED_HARNESS, UNHEALTHY_AT_END
 from swarmproof.runtime.errors import TargetError, TargetNotReady, TargetNotStarted
 from swarmproof.runtime.process import LOG_NAME
-from swarmproof.systems.kubernetes import cleanup, isolation, kubeconfig, preflight
+from swarmproof.systems.kubernetes import cleanup, exposure, isolation, kubeconfig, preflight
 from swarmproof.systems.kubernetes.agent.agents import Agents
 from swarmproof.systems.kubernetes.changes import Changes
 from swarmproof.systems.kubernetes.definition import UNMANAGED, Definition
@@ -162,10 +162,14 @@ class Stack(Target):
         return self.changes.problem
 
     def _create_namespace(self) -> None:
+        for line in exposure.check_nodes(self.definition):
+            self._around.say(line)
         self.guard.run_when_killed(self._cleanup, _IMPORT_ROOT)
         self._exists = True
-        more = isolation.namespace_labels(self.definition.objects) | {labels.FAULTS: labels.FAULTS_ALLOWED}
-        self.cluster.create_namespace(self.namespace.name, self.run, more)
+        objects, choices = self.definition.objects, self.definition.choices
+        more = isolation.namespace_labels(objects, choices) | {labels.FAULTS: labels.FAULTS_ALLOWED}
+        annotations = exposure.namespace_metadata(objects, "annotations", choices).copied
+        self.cluster.create_namespace(self.namespace.name, self.run, more, annotations)
         self._registration = Registration(self.namespace, self.run)
         self._around.say(f"created the namespace {self.namespace.name}")
 
