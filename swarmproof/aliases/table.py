@@ -81,7 +81,10 @@ NAMES: Final[dict[str, Renamed]] = {
     "report.outcome": _in("aliases.conclusions", "judge_and_report report_run"),
     "fleet._conclusion.summary": {"format_duration": "report.numbers:duration"},
     "fleet._recording.generator_health": {"LAG_LIMIT_S": ":LAGGED_S"},
-    "fleet._distributed.last_reports": {"hear_out": ":wait_for_last_reports"},
+    "fleet._distributed.last_reports": {
+        "hear_out": ":wait_for_last_reports",
+        **_in("records.step_progress:STALL_S", "AFTER_STOP_WITHIN_S WITHIN_S"),
+    },
     "fleet._recording.load_info": {"errors_of": "report.failures"},
     "fleet._distributed.lost_workers": {"Roll": ":LostWorkers"},
     "fleet._monitoring.metrics": {"MetricsDoor": ":MetricsServer"},
@@ -120,7 +123,8 @@ NAMES: Final[dict[str, Renamed]] = {
     "judge.claims": {"ANY_CLAIMS": "aliases.claims"},
     "judge.foreign.models": {"KEYS": "records.workloads", "model_of": "judge.files"},
     "running._read_job": {"read_by_users": "aliases.final_reads", "STORE": "records.writers"},
-    "running._read_phase": {"AuditWatch": "aliases.final_reads"},
+    "running._read_phase": {"AuditWatch": "aliases.final_reads", "BLOCKED_S": "records.step_progress:STALL_S"},
+    "running.web_session": {"WRITTEN_WITHIN_S": "records.step_progress:STALL_S"},
     "records._read_protocol": {
         "AuditStatus": ":ReadStatus",
         "healed_marker": ":task_file",

@@ -17,31 +17,36 @@ from pathlib import Path
 from typing import Any, Final
 
 from swarmproof.api.startup import import_supervisor
+from swarmproof.records.run_directory import RunDirectory
+from swarmproof.records.step_progress import ProgressWatch
 from swarmproof.redaction import redact, remember
 from swarmproof.registry import plugin_failure
 from swarmproof.runtime.errors import TargetError
 from swarmproof.runtime.program import common_errors, run_as_program
 
-#: After this long the supervisor is killed, and its guard cleans up.
+#: After this long without progress the supervisor is killed, and its guard cleans up.
 STOP_WITHIN_S: Final = 60.0
 #: SIGTERM is ignored while services are being stopped, so it is repeated.
 SIGNAL_EVERY_S: Final = 2.0
 
 
-def stop(pid: int, has_ended: Callable[[float], object]) -> None:
-    """End a supervisor. `has_ended(seconds)` waits for that."""
-    deadline = time.monotonic() + STOP_WITHIN_S
+def stop(pid: int, has_ended: Callable[[float], object], directory: Path | None = None) -> None:
+    """End a supervisor. `has_ended(seconds)` waits for that. A clean-up shows its progress in `directory`."""
+    watch = ProgressWatch(RunDirectory(directory) if directory else None, limit_s=STOP_WITHIN_S)
     with contextlib.suppress(ProcessLookupError):
         while not has_ended(0):
-            os.kill(pid, signal.SIGTERM if time.monotonic() < deadline else signal.SIGKILL)
+            if is_stalled := watch.is_stalled():
+                with contextlib.suppress(OSError, ValueError):  # stderr may be closed
+                    print(f"warning: the supervisor {watch.describe_stall()} and was killed", file=sys.stderr)
+            os.kill(pid, signal.SIGKILL if is_stalled else signal.SIGTERM)
             has_ended(SIGNAL_EVERY_S)
 
 
-def _stop_with(caller: int) -> None:
+def _stop_with(caller: int, directory: Path) -> None:
     # Polled, because a pipe would be kept open by any process that the caller has forked.
     while os.getppid() == caller:
         time.sleep(0.1)
-    stop(os.getpid(), time.sleep)
+    stop(os.getpid(), time.sleep, directory)
 
 
 def _close_inherited() -> None:
@@ -65,7 +70,6 @@ def _run(request: dict[str, Any], reply: Callable[..., None]) -> None:
     import_supervisor()
     from swarmproof.api.execution import PLAN_ERRORS, run_in_process
     from swarmproof.api.options import command_line
-    from swarmproof.records.run_directory import RunDirectory
     from swarmproof.running.run import LoadRefused
 
     plan, options = request["plan"], request["options"]
@@ -80,7 +84,7 @@ def _run(request: dict[str, Any], reply: Callable[..., None]) -> None:
 
     def on_start(run: RunDirectory) -> None:
         # Not earlier: a process with threads cannot enter a user namespace.
-        threading.Thread(target=_stop_with, args=[request["caller"]], daemon=True).start()
+        threading.Thread(target=_stop_with, args=[request["caller"], run.path.resolve()], daemon=True).start()
         reply(directory=run.path.resolve())
 
     try:

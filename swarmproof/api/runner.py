@@ -9,6 +9,7 @@ import signal
 import tempfile
 import time
 from collections.abc import Mapping
+from contextlib import nullcontext, suppress
 from pathlib import Path
 from typing import Any, Final, Unpack
 
@@ -68,10 +69,10 @@ def run_in_child(
         try:
             in_time = process.wait(timeout or math.inf)
         finally:
-            process.quiet = True  # printing may be what failed
-            child.stop(process.pid, process.wait)
-        *lines, _ = os.pread(channel.fileno(), os.fstat(channel.fileno()).st_size, size).split(b"\n")
-    reply = {key: value for line in lines for key, value in json.loads(line).items()}
+            process.is_stopping = True
+            started = _replies(channel.fileno(), size).get("directory")
+            child.stop(process.pid, process.wait, Path(started) if started else None)
+        reply = _replies(channel.fileno(), size)
     if "result" in reply:
         return TypeAdapter(RunResult).validate_python(reply["result"] | {"output": process.output})
     directory = Path(reply["directory"]) if "directory" in reply else None
@@ -83,11 +84,16 @@ def run_in_child(
     raise RunError(reply.get("error") or f"the supervisor exited without a result:\n{last_lines}", directory)
 
 
+def _replies(channel: int, offset: int) -> dict[str, Any]:
+    *lines, _ = os.pread(channel, os.fstat(channel).st_size, offset).split(b"\n")
+    return {key: value for line in lines for key, value in json.loads(line).items()}
+
+
 class _Process:
     """Uses `posix`: gevent's `subprocess` and `os` take over SIGCHLD, reap every child, and fail in native threads."""
 
     def __init__(self, channel: int, output: int, env: Mapping[str, str], *, quiet: bool) -> None:
-        self.quiet = quiet
+        self.quiet, self.is_stopping = quiet, False
         self.output = ""
         self._file, self._offset, self._ended = output, 0, False
         self._decoder = codecs.getincrementaldecoder("utf-8")("replace")
@@ -114,7 +120,8 @@ class _Process:
                 text = self._decoder.decode(data)
                 self.output = (self.output + text)[-_KEPT_OUTPUT:]
                 if not self.quiet:
-                    print(text, end="", flush=True)
+                    with suppress(Exception) if self.is_stopping else nullcontext():  # printing may be what failed
+                        print(text, end="", flush=True)
             if self._ended or time.monotonic() >= deadline:
                 return self._ended
             time.sleep(_POLL_S)

@@ -10,6 +10,7 @@ from rich.live import Live
 from rich.text import Text
 
 from swarmproof.exit_codes import EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.records.step_progress import ProgressWatch
 from swarmproof.report.printer import Printer, targets_table
 from swarmproof.runtime.control import ControlError, Reply, ask, find_run
 
@@ -56,12 +57,12 @@ def send_down(path: Path | None, root: Path) -> None:
     """Stop the supervisor and wait until it is gone. Errors: ControlError."""
     run = find_run(path, root)
     pid = int(ask(run, {"command": "down"})["pid"])
-    deadline = time.monotonic() + STOPPED_WITHIN_S
+    watch = ProgressWatch(run, Printer().say, limit_s=STOPPED_WITHIN_S)
     with suppress(psutil.Error):  # it is gone
         while psutil.Process(pid).status() != psutil.STATUS_ZOMBIE:
-            if time.monotonic() > deadline:
+            if watch.is_stalled():
                 raise ControlError(
-                    f"the supervisor (pid {pid}) is still running after {STOPPED_WITHIN_S:g} s; see {run.path}"
+                    f"the supervisor (pid {pid}) is still running, and {watch.describe_stall()}; see {run.path}"
                 )
             time.sleep(0.02)
     Printer().result(f"stopped {run.path}")

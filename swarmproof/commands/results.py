@@ -57,18 +57,25 @@ def report(
     ] = None,
     as_json: Annotated[bool, typer.Option("--json", help="Print JSON instead of writing HTML.")] = False,
     markdown: Markdown = None,
+    exports: Annotated[
+        bool, typer.Option("--exports", help="Also write latency.hlog, requests.csv and requests.json.")
+    ] = False,
 ) -> None:
     """Rebuild a run's report.html and junit.xml and print its result. For several runs, show the trend.
 
     Example: `swarmproof report runs/latest`, `swarmproof report runs/*-demo --html trend.html`
     """
     from swarmproof.commands.runs import report_runs
+    from swarmproof.records.exports import write_exports
+    from swarmproof.records.run_directory import RunDirectory
     from swarmproof.report.printer import Printer
     from swarmproof.report.progress_bar import progress_bar
 
     printer = Printer()
     with progress_bar(run_dirs, printer):
         report_runs(run_dirs, printer, html=html, as_json=as_json, markdown=markdown)
+        for path in run_dirs if exports else ():
+            write_exports(RunDirectory.open(path))
 
 
 def compare(

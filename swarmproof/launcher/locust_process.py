@@ -242,6 +242,11 @@ class LocustFleet:
         elif loopback_ports([*load.hosts.values(), *load.targets]):
             self._say(f"warning: the targets are on loopback, which workers on other machines cannot reach; {ADVICE}")
 
+    def terminate(self) -> None:
+        """Tell Locust to end, without waiting."""
+        self._stopping = True
+        self.commander.terminate()
+
     def stop(self) -> None:
         """End all processes, giving them time to write their records. It can be called again."""
         self._stopping = True

@@ -71,6 +71,11 @@ def release_file(run: RunDirectory) -> Path:
     return run.nodes_dir / ".read-released"
 
 
+def skip_clean_up_file(run: RunDirectory) -> Path:
+    """Return the path of the file that tells Locust to list the test's remaining data instead of removing it."""
+    return run.nodes_dir / ".skip-clean-up"
+
+
 def write_task(task: Path, stores: Sequence[Written] = ()) -> None:
     """Write a task file. Raises OSError."""
     write_atomically(task, json.dumps([store.to_json() for store in stores]))

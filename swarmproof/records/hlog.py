@@ -23,8 +23,10 @@ from swarmproof.records.histogram import (
 )
 from swarmproof.records.latency import RESPONSE, SERVICE, LatencyStore
 from swarmproof.records.plain_text import printable
+from swarmproof.records.steps import advance
 
 _SERVICE_PREFIX = "service/"
+_WRITING = "writing latency.hlog"
 
 
 def new_hdr_histogram() -> Any:
@@ -86,7 +88,10 @@ def _lines(store: LatencyStore) -> Iterator[str]:
                 yield second, f"Tag={tag},{second - seconds[0]:.3f},1.000,{histogram.max_us:.3f},{payload}\n"
 
     each = [lines_of(operation, kind) for operation in store.operations() for kind in (RESPONSE, SERVICE)]
-    return (line for _, line in heapq.merge(*each, key=lambda pair: pair[0]))
+    for second, line in heapq.merge(*each, key=lambda pair: pair[0]):
+        advance(_WRITING, (second - seconds[0]) / (seconds[-1] + 1 - seconds[0]))
+        yield line
+    advance(_WRITING, 1.0)
 
 
 def read_hlog(path: Path) -> dict[str, Histogram]:

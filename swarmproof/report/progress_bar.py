@@ -8,7 +8,7 @@ from typing import Final
 from rich.progress import Progress
 
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.records.steps import observer
+from swarmproof.records.steps import observing
 from swarmproof.report.printer import Printer
 
 #: Fewer latencies than this are reported within seconds.
@@ -22,11 +22,10 @@ def progress_bar(runs: Sequence[Path], printer: Printer) -> Iterator[None]:
         yield
         return
     bar = _Bar(printer)
-    token = observer.set(bar.show)
     try:
-        yield
+        with observing(bar.show):
+            yield
     finally:
-        observer.reset(token)
         bar.close()
 
 

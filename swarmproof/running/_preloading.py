@@ -20,6 +20,7 @@ def preload_conclusion(is_idle: Callable[[], bool]) -> None:
     gc.disable()
     try:
         import_module("swarmproof.report._conclusion")
+        import_module("swarmproof.records.hlog")
         templates = import_module("swarmproof.report.page").TEMPLATES
         for name in _TEMPLATES:
             if is_idle():

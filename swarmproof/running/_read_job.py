@@ -6,24 +6,22 @@ from typing import Any, Final
 from swarmproof.launcher.locust_process import LocustFleet
 from swarmproof.records._read_protocol import read_answers, write_task
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.records.step_progress import ProgressWatch, Say
 from swarmproof.records.writers import Written
 from swarmproof.runtime.errors import TargetError
 
-# For each store. Locust's imports, nodes that come back, replicas that catch up and the reads have their own limits.
+# Without progress, for each store. Imports, the waits for nodes and a class's own way of reading report none.
 ENDED_WITHIN_S: Final = 360.0
 
 
 def time_limit_s(stores: Sequence[Written]) -> float:
-    """Return for how long the final reads of these stores may run."""
+    """Return for how long the final reads of these stores may go without progress."""
     return ENDED_WITHIN_S * max(len(stores), 1)
 
 
-def overdue(within_s: float) -> str:
-    """Return the message for final reads that have exceeded their time limit."""
-    return f"it did not finish within {within_s:g} s and was stopped"
-
-
-def read_stores(fleet: LocustFleet, run: RunDirectory, stores: Sequence[Written]) -> list[dict[str, Any]]:
+def read_stores(
+    fleet: LocustFleet, run: RunDirectory, stores: Sequence[Written], say: Say | None = None
+) -> list[dict[str, Any]]:
     """Run a `read` job, and return each store's entry of `final_reads` in run.json. Raises OSError."""
     task = run.nodes_dir.resolve() / "final-reads" / "task.json"
     if task.exists():  # Ctrl-C has stopped an earlier job, and reading a queue again would not show what that removed
@@ -34,8 +32,9 @@ def read_stores(fleet: LocustFleet, run: RunDirectory, stores: Sequence[Written]
     problem = ""
     try:
         reader.start()
-        if not reader.wait_for_exit(time_limit_s(stores)):
-            problem = overdue(time_limit_s(stores))
+        watch = ProgressWatch(run, say, limit_s=time_limit_s(stores))
+        if not watch.wait(reader.wait_for_exit):
+            problem = f"it {watch.describe_stall()} and was stopped"
     except TargetError as error:
         problem = str(error)
     finally:

@@ -7,12 +7,13 @@ reads the stores. Ledgers and invariants then stay unread, because they need the
 """
 
 import contextlib
+import signal
 import time
 from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any, Final
 
-from swarmproof.launcher.locust_process import STOP_WITHIN_S, LocustFleet
+from swarmproof.launcher.locust_process import LocustFleet
 from swarmproof.records._read_protocol import (
     APPLICATION,
     DONE,
@@ -22,20 +23,23 @@ from swarmproof.records._read_protocol import (
     ReadStatus,
     read_answers,
     release_file,
+    skip_clean_up_file,
     task_file,
     write_task,
 )
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.records.step_progress import ProgressWatch
 from swarmproof.records.writers import Written
-from swarmproof.running._read_job import overdue, read_stores, time_limit_s
+from swarmproof.running._read_job import read_stores, time_limit_s
 from swarmproof.running.read_back import read_back, wait_for_clusters
 from swarmproof.running.supervisor import Supervisor
+from swarmproof.runtime.ending import handling
 
 POLL_S: Final = 0.02
-#: Only a call that blocks all of Locust, as a C library can, stops its heartbeat.
-BLOCKED_S: Final = 60.0
-#: Locust may take this long to stop its users before the reads, and to write its files after them.
-OVERTIME_S: Final = 60.0
+#: The time for Locust to list the remaining objects, after a request that may be under way.
+_LISTED_WITHIN_S: Final = 15.0
+#: `timeout` and `make` deliver one signal twice.
+_SAME_SIGNAL_WITHIN_S: Final = 0.3
 
 
 class ReadPhase:
@@ -104,6 +108,10 @@ class ReadPhase:
         """The nodes that had not caught up before the final reads, by cluster."""
         return self._late_nodes or {}
 
+    def watch(self) -> ProgressWatch:
+        """Begin to follow and print the progress of Locust's work after the load."""
+        return ProgressWatch(self._run, self._say, extra_s=self._stop_timeout_s)
+
     def release_locust(self) -> None:
         """Tell Locust to wait for no further step."""
         if self._fleet.commander.pid is not None:
@@ -114,15 +122,19 @@ class ReadPhase:
         """Wait until all Locust processes have ended, and stop those that do not end by themselves."""
         fleet = self._fleet
         self.release_locust()
-        if ReadStatus.read(self._run) and not fleet.web_address:  # it is shutting down already
-            fleet.commander.wait_for_exit(OVERTIME_S)
-        if self._ends_early or fleet.commander.pid is not None:
+        is_shutting_down = ReadStatus.read(self._run) and not fleet.web_address
+        if fleet.commander.pid is not None and not is_shutting_down:
+            self._ends_early = True
+            fleet.terminate()
+        if not (watch := self.watch()).wait(self._has_exited):
+            self._kill_stuck_locust(watch)
+        if self._ends_early:
             fleet.stop()
         fleet.wait_for_workers()
         fleet.output.show_new()
 
     def abandon(self) -> None:
-        """The run ends without a verdict. Give a Locust that removes the test's data a limited time for that."""
+        """The run ends without a verdict. Wait for a Locust that removes the test's data."""
         fleet, status = self._fleet, ReadStatus.read(self._run)
         if not (status and status.cleans_up) or fleet.commander.pid is None:
             return
@@ -130,21 +142,41 @@ class ReadPhase:
         self.release_locust()
         if status.stage == LOADING or fleet.web_address:
             fleet.commander.terminate()
-        within_s = OVERTIME_S + self._stop_timeout_s
-        self._say(f"deleting the test's objects, for up to {within_s:g} s")
-        if not fleet.commander.wait_for_exit(within_s):
-            self._say("warning: Locust did not end in time, so objects of the test may remain")
+        if problem := self._wait_for_clean_up():
+            self._say(f"warning: Locust {problem} and was killed, so objects of the test may remain")
         fleet.output.show_new()
         fleet.kill()
 
+    def _wait_for_clean_up(self) -> str:
+        """Return why Locust has not exited, or ""."""
+        watch, began, is_skipped = self.watch(), time.monotonic(), False
+
+        def skip(*_: object) -> None:
+            nonlocal is_skipped
+            is_skipped = time.monotonic() - began > _SAME_SIGNAL_WITHIN_S
+
+        with handling([signal.SIGINT], skip):
+            self._say("deleting the test's objects; press Ctrl-C to list them instead")
+            if not watch.wait(lambda timeout_s: is_skipped or self._has_exited(timeout_s)):
+                return watch.describe_stall()
+        if is_skipped:
+            with contextlib.suppress(OSError):
+                skip_clean_up_file(self._run).touch()
+        return "" if self._has_exited(_LISTED_WITHIN_S) else f"did not end within {_LISTED_WITHIN_S:g} s"
+
+    def _has_exited(self, timeout_s: float) -> bool:
+        self._fleet.output.show_new()
+        return self._fleet.commander.wait_for_exit(timeout_s)
+
     def _wait_for_end_of_load(self, *, keeps_locust: bool) -> None:
-        # For stores alone, a new process can take over from a Locust that hangs.
-        patience_s = OVERTIME_S if APPLICATION in self.poll().pending else STOP_WITHIN_S
-        deadline = time.monotonic() + patience_s + self._stop_timeout_s
-        while self.poll().stage == LOADING and not self._fleet.commander.wait_for_exit(POLL_S):
-            if time.monotonic() > deadline:
-                (self.release_locust if keeps_locust else self._kill_locust)()
-                return
+        watch = self.watch()
+        if watch.wait(lambda timeout_s: self.poll().stage != LOADING or self._has_exited(timeout_s)):
+            return
+        if keeps_locust:
+            self._say(f"warning: Locust {watch.describe_stall()}, so the test is checked without it")
+            self.release_locust()
+        else:
+            self._kill_stuck_locust(watch)
 
     def _can_take(self, step: str) -> bool:
         status = self.poll()
@@ -172,7 +204,7 @@ class ReadPhase:
             self.release_locust()
         else:
             self.end_locust()
-        return read_stores(self._fleet, self._run, stores)
+        return read_stores(self._fleet, self._run, stores, self._say)
 
     def _take(self, step: str, stores: Sequence[Written] = ()) -> str:
         """Let Locust take a step, and wait for its end. Returns why Locust had to be killed, or ""."""
@@ -190,17 +222,22 @@ class ReadPhase:
         return problem
 
     def _wait_for_step(self, step: str, stores_within_s: float) -> str:
-        heartbeat, heard_at, began = -1, time.monotonic(), time.monotonic()
-        while step in (status := self.poll()).pending and not self._fleet.commander.wait_for_exit(POLL_S):
-            self._fleet.output.show_new()
+        heartbeat, watch = -1, ProgressWatch(self._run, self._say)
+        while step in (status := self.poll()).pending and not self._has_exited(POLL_S):
             if STORES in status.begun:  # a store's client may block
-                if time.monotonic() - began > stores_within_s:
-                    return overdue(stores_within_s)
-            elif status.heartbeat != heartbeat:
-                heartbeat, heard_at = status.heartbeat, time.monotonic()
-            elif time.monotonic() - heard_at > BLOCKED_S:
-                return f"a reader or invariant blocked Locust for {BLOCKED_S:g} s; give it a timeout"
+                watch.timer.limit_s = stores_within_s
+            elif status.heartbeat != heartbeat:  # these readers enforce their limits, unless a call blocks Locust
+                heartbeat = status.heartbeat
+                watch.timer.restart()
+            if watch.is_stalled():
+                if STORES in status.begun:
+                    return f"it {watch.describe_stall()} and was stopped"
+                return f"a reader or invariant blocked Locust for {watch.timer.limit_s:g} s; give it a timeout"
         return ""
+
+    def _kill_stuck_locust(self, watch: ProgressWatch) -> None:
+        self._say(f"warning: Locust {watch.describe_stall()} and was killed; see {self._fleet.commander.log_path}")
+        self._kill_locust()
 
     def _kill_locust(self) -> None:
         self._fleet.commander.kill()

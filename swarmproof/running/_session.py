@@ -22,14 +22,16 @@ from swarmproof.records._run_info import (
 )
 from swarmproof.records._service_kinds import FAILED_HARNESS
 from swarmproof.records._traffic import TRAFFIC_JSON
+from swarmproof.records.exports import missing_exports_warning, write_exports
 from swarmproof.records.operations import HistoryError
 from swarmproof.records.progress import ProgressReader
 from swarmproof.records.run_directory import PROGRESS_JSONL, RUN_JSON, RunDirectory, RunDirectoryError
+from swarmproof.records.step_progress import publishing
 from swarmproof.report.contents import Contents
 from swarmproof.report.printer import Printer
 from swarmproof.running._load import describe_load
 from swarmproof.running._preloading import preload_conclusion
-from swarmproof.running._read_phase import OVERTIME_S, ReadPhase
+from swarmproof.running._read_phase import ReadPhase
 from swarmproof.running._request import HarnessFailed, LoadRefused, RunRequest
 from swarmproof.running._traffic_watch import watch_if_needed
 from swarmproof.running.leadership import LeadershipLog
@@ -47,12 +49,13 @@ if TYPE_CHECKING:
 LOOK_AGAIN_S = 0.1
 # Locust imports, its workers connect and the first second passes before there is a line of progress.
 FIRST_PROGRESS_WITHIN_S = 90.0
-# Beyond OVERTIME_S, the files of a long run take this share of its run time.
+# The script's listeners report no progress. After the run time they get this long, plus this share of the run time.
+OVERTIME_S = 60.0
 OVERTIME_SHARE = 0.05
 
 
 class Session:
-    """One test on started targets. Call `load`, `settle` and `conclude` in this order."""
+    """One test on started targets. Call `load`, `settle`, `conclude` and `export` in this order."""
 
     def __init__(
         self,
@@ -94,7 +97,7 @@ class Session:
         self._leadership = LeadershipLog(run, self._supervisor.clusters)
         self._read_phase = ReadPhase(run, self._supervisor, self._fleet, self._request.launch.stop_timeout_s)
         self._problems: list[str] = []
-        self._interrupted = False
+        self._interrupted = self._is_exported = False
         self.contents = Contents(run)
 
     def load(self) -> None:
@@ -239,14 +242,31 @@ class Session:
         """Check the test, write its reports, print the result and return the exit code."""
         from swarmproof.report._conclusion import conclude  # see `preload_conclusion`
 
-        conclusion = conclude(self._run, self._printer, problems=self._problems, markdown=self._request.markdown)
+        with publishing(self._run):
+            conclusion = conclude(self._run, self._printer, problems=self._problems, markdown=self._request.markdown)
         self.contents = conclusion.contents
         return conclusion.exit_code
+
+    def export(self) -> None:
+        """Write the test's exports, unless that is done or no load began. An error does not change the verdict."""
+        if self._is_exported or not self._run.file(PROGRESS_JSONL).exists():
+            return
+        try:
+            with publishing(self._run, None if self._printer.quiet else self._printer.err.print):
+                write_exports(self._run)
+        except (RunDirectoryError, OSError) as error:
+            self._printer.warn(f"cannot write the exports: {error}")
+        self._is_exported = True
+
+    def warn_of_missing_exports(self) -> None:
+        if warning := missing_exports_warning(self._run):
+            self._printer.warn(warning)
 
     def _follow(self, live: LiveProgress) -> None:
         began = time.monotonic()
         run_time_s = self._plan.load.run_time
         overtime_s = OVERTIME_S + FIRST_PROGRESS_WITHIN_S + self._request.launch.stop_timeout_s
+        watch = self._read_phase.watch()
         while self._locust_is_running():
             self._read_progress(live)
             self._check_targets()
@@ -259,8 +279,10 @@ class Session:
                 raise HarnessFailed(
                     f"Locust sent no load within {FIRST_PROGRESS_WITHIN_S:g} s; see {self._fleet.commander.log_path}"
                 )
-            if run_time_s is not None and waited_s > run_time_s * (1 + OVERTIME_SHARE) + overtime_s:
-                raise HarnessFailed(f"Locust did not exit after the run time; see {self._fleet.commander.log_path}")
+            is_overdue = run_time_s is not None and waited_s > run_time_s * (1 + OVERTIME_SHARE) + overtime_s
+            if watch.is_stalled() and is_overdue:
+                log = self._fleet.commander.log_path
+                raise HarnessFailed(f"Locust did not exit after the run time, and {watch.describe_stall()}; see {log}")
         if not self._supervisor.progress and not self._reader.read_new():  # a short run may end between two polls
             self._fail_without_load()
 

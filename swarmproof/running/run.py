@@ -4,7 +4,7 @@ The first Ctrl-C ends the load early and still gives a verdict; a second one, SI
 """
 
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from typing import TYPE_CHECKING
 
 from swarmproof.faults._deployment import prepare_deploys
@@ -20,7 +20,7 @@ from swarmproof.running.dry_run import _print_plan
 from swarmproof.running.own_clusters import prepare_own_clusters
 from swarmproof.running.supervisor import Supervisor
 from swarmproof.running.web_session import WebSession
-from swarmproof.runtime.ending import undisturbed
+from swarmproof.runtime.ending import Terminated, undisturbed
 from swarmproof.runtime.errors import TargetError
 
 if TYPE_CHECKING:
@@ -50,10 +50,15 @@ def supervise(request: RunRequest) -> tuple[int, Contents | None]:
         if pod_workers:
             printer.result(pod_workers.describe())
         return 0, None
-    with _start(request, resolved, printer, pod_workers) as session:  # the services, in dependency order
-        session.load()  # Locust, with the faults on schedule
-        session.settle()  # heal, run the final reads, stop the services
-    return session.conclude(), session.contents  # check the records and report
+    with ExitStack() as at_end:
+        with _start(request, resolved, printer, pod_workers) as session:  # the services, in dependency order
+            at_end.callback(session.warn_of_missing_exports)
+            session.load()  # Locust, with the faults on schedule
+            session.settle()  # heal, run the final reads, stop the services
+        exit_code = session.conclude()  # check the records and report
+        with suppress(KeyboardInterrupt, Terminated):  # the verdict remains
+            session.export()
+    return exit_code, session.contents
 
 
 def _resolve(request: RunRequest, printer: Printer) -> ResolvedPlan:

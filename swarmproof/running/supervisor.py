@@ -89,6 +89,8 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         self.progress: dict[str, Any] = {}
         # loading | settling | judging | judged, as reported by the command `status`.
         self.stage = "loading"
+        #: Whether the web UI's next test must wait for the exports of the last one.
+        self.is_exporting = False
         # Creates the run directory for a further test in the web UI; None without the web UI.
         self.next_run: Callable[[], RunDirectory] | None = None
         self.sampler = Sampler(lambda: bool(self.progress), say)
@@ -295,6 +297,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
             ],
             "progress": self.progress,
             "stage": self.stage,
+            "is_exporting": self.is_exporting,
             "links": self.has_peer_links,
             "at_ns": time.monotonic_ns(),
         }

@@ -21,8 +21,6 @@ from swarmproof.running.run_facts import facts_at_start
 
 #: Locust writes a line of progress every second during a test. After this long without one, the test has ended.
 SILENT_S: Final = 15.0
-#: After its last line of progress Locust writes its histograms and its part of run.json.
-WRITTEN_WITHIN_S: Final = 30.0
 
 #: How long a new test waits for the previous one's verdict. It is shorter than the control socket's timeout.
 JUDGED_WITHIN_S: Final = 45.0
@@ -117,16 +115,23 @@ class WebSession(Session):
         self._supervisor.stage = "judging"
         self._worst.add(self._run, super().conclude())
         self._problems = []
+        self._supervisor.is_exporting = True
         self._supervisor.stage = "judged"
-        self._judged.set()
+        try:
+            self.export()
+        finally:
+            self._supervisor.is_exporting = False
+            self._judged.set()
         self._printer.say(f"web UI still at {self._fleet.web_address}; start the next test there, or exit with Ctrl-C")
 
     def _await_written(self) -> RunInfo:
         """Wait until Locust has written its part of run.json, since the file may have only one writer at a time."""
-        deadline = time.monotonic() + WRITTEN_WITHIN_S
-        while time.monotonic() < deadline:
+        watch = self._read_phase.watch()
+        while not watch.is_stalled():
             with contextlib.suppress(RunDirectoryError):
                 if (info := read_run_info(self._run)).load.end_ns:
                     return info
-            time.sleep(LOOK_AGAIN_S)
+            if self._fleet.finished.wait(LOOK_AGAIN_S):
+                return RunInfo()
+        self._printer.warn(f"Locust {watch.describe_stall()}, and has not recorded the end of the test")
         return RunInfo()

@@ -3,7 +3,7 @@
 import contextlib
 import signal
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sequence
 from types import FrameType
 
 # Windows has no SIGHUP, and the judge of a plain `locust` run also works there.
@@ -33,12 +33,21 @@ def install_signal_handlers() -> None:
 @contextlib.contextmanager
 def undisturbed() -> Iterator[None]:
     """Within this block signals are ignored: cleaning up takes seconds, and half of it helps nobody."""
-    if threading.current_thread() is not threading.main_thread():
+    with handling(_SIGNALS, signal.SIG_IGN):
         yield
-        return
-    before = {number: signal.signal(number, signal.SIG_IGN) for number in _SIGNALS}
+
+
+@contextlib.contextmanager
+def handling(
+    numbers: Sequence[int], handler: Callable[[int, FrameType | None], object] | signal.Handlers
+) -> Iterator[None]:
+    """Use `handler` for these signals within the block, if this is the main thread."""
+    try:
+        before = {number: signal.signal(number, handler) for number in numbers}
+    except ValueError:  # `threading` cannot tell: under gevent it takes each greenlet for a thread
+        before = {}
     try:
         yield
     finally:
-        for number, handler in before.items():
-            signal.signal(number, handler)
+        for number, previous in before.items():
+            signal.signal(number, previous)

@@ -10,7 +10,8 @@ import socket
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import nullcontext, suppress
+from contextlib import contextmanager, suppress
+from contextvars import copy_context
 from dataclasses import dataclass, field
 from typing import Any, Final
 
@@ -19,6 +20,8 @@ from gevent import monkey
 
 from swarmproof.process_identity import identify
 from swarmproof.protocols.host import BadHost, format_address
+from swarmproof.records.step_progress import StallTimer
+from swarmproof.records.steps import observing
 from swarmproof.redaction import redact, remember_secret
 from swarmproof.stores.address import HIDDEN, parse_store_host
 from swarmproof.stores.answering import Withheld, words_of
@@ -31,6 +34,7 @@ from swarmproof.stores.url_check import check_url
 LISTENS_WITHIN_S: Final = 1.0
 CONNECT_WITHIN_S: Final = 4.0
 REQUEST_WITHIN_S: Final = 10.0
+#: Counted from the last progress that the store has reported, such as a batch of deleted keys.
 STEP_WITHIN_S: Final = 120.0
 #: A node may be starting, an election may be in progress, or a load balancer may have chosen a replica.
 FIND_LEADER_WITHIN_S: Final = 3.0
@@ -85,6 +89,7 @@ class _Visit:
     result: Any = None
     error: str = ""
     is_unsafe: bool = False
+    progress: StallTimer = field(default_factory=lambda: StallTimer(STEP_WITHIN_S))
 
     @property
     def address(self) -> str:
@@ -261,7 +266,9 @@ class Housekeeper:
         visits = [_Visit(node) for node in nodes]
         abandoned = threading.Event()
         threads = [
-            threading.Thread(target=self._visit, args=(visit, work, on_replicas, abandoned), daemon=True)
+            threading.Thread(
+                target=copy_context().run, args=(self._visit, visit, work, on_replicas, abandoned), daemon=True
+            )
             for visit in visits
         ]
         began = time.monotonic()
@@ -270,8 +277,8 @@ class Housekeeper:
                 thread.start()
             for index, (visit, thread) in enumerate(zip(visits, threads, strict=True)):
                 thread.join(max(began + self.connect_within_s - time.monotonic(), 0))
-                if visit.connected:
-                    thread.join(max(began + STEP_WITHIN_S - time.monotonic(), 0))
+                while visit.connected and thread.is_alive() and not visit.progress.has_expired:
+                    thread.join(visit.progress.left_s)
                 if thread.is_alive():
                     error = visit.error or f"no answer within {time.monotonic() - began:.0f} s"
                     visits[index] = _Visit(visit.node, error=error)
@@ -284,7 +291,7 @@ class Housekeeper:
     ) -> None:
         node, store = visit.node, self._new_store()
         try:
-            with _limit(STEP_WITHIN_S):
+            with _limit(visit.progress):
                 store.connection = store.connect(node)
                 if store.connection is None:
                     raise TypeError("connect() returned no connection")
@@ -300,7 +307,7 @@ class Housekeeper:
             visit.listens = visit.connected or visit.was_dropped or listens(node.host, node.port)
         finally:
             if store.connection is not None:
-                with suppress(Exception, gevent.Timeout), _limit(1.0):
+                with suppress(Exception, gevent.Timeout), _limit(StallTimer(1.0)):
                     store.disconnect()
 
 
@@ -320,9 +327,18 @@ def _phrases(result: object) -> list[str] | None:
     return [str(one) for one in result] if isinstance(result, list | tuple) else None
 
 
-def _limit(seconds: float) -> Any:
+@contextmanager
+def _limit(progress: StallTimer) -> Iterator[None]:
     """Inside Locust a call can be interrupted, even if its library has no timeout."""
-    return gevent.Timeout(seconds) if monkey.is_module_patched("socket") else nullcontext()
+    timeout = gevent.Timeout(progress.limit_s if monkey.is_module_patched("socket") else None)
+
+    def restart(_step: str, _share: float) -> None:
+        progress.restart()
+        timeout.cancel()
+        timeout.start()
+
+    with timeout, observing(restart):
+        yield
 
 
 def _errors(visits: Sequence[_Visit]) -> str:

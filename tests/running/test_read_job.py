@@ -58,8 +58,23 @@ def test_what_it_found_is_printed(read: Read) -> None:
 def test_one_that_hangs_is_stopped(read: Read, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(_read_job, "ENDED_WITHIN_S", 0.3)
     facts, said = read("import time; time.sleep(1000)")
-    assert facts == {"keys": 2, "nodes": {}, "problem": "it did not finish within 0.3 s and was stopped"}
+    assert facts == {"keys": 2, "nodes": {}, "problem": "it made no progress for 0.3 s and was stopped"}
     assert said[0] == f"no final read: {facts['problem']}"
+
+
+@pytest.mark.extended
+def test_one_that_makes_progress_outlasts_the_limit(read: Read, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(_read_job, "ENDED_WITHIN_S", 4)
+    facts, _ = read("""
+import pathlib, sys, time
+from swarmproof.records import run_directory, step_progress, steps
+task = pathlib.Path(sys.argv[1])
+with step_progress.publishing(run_directory.RunDirectory(task.parents[2])):
+    for _ in steps.tracked("reading", range(50)):
+        time.sleep(0.1)
+task.with_suffix(".answer").write_text('[{"keys": 2}]')
+""")
+    assert facts == {"keys": 2}
 
 
 def test_one_that_crashes_says_why(read: Read) -> None:

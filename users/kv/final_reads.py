@@ -5,6 +5,7 @@ Elsewhere they are polled until they agree and show every acknowledged write. Bo
 """
 
 from collections.abc import Callable, Sequence
+from contextvars import copy_context
 from time import monotonic
 from typing import Any, Final, TypeVar
 
@@ -13,6 +14,8 @@ import gevent
 from swarmproof.protocols.kv import NOT_FOUND, NOT_LEADER, KvReply
 from swarmproof.protocols.kv import OK as FOUND
 from swarmproof.records.operations import FAIL, INFO, OK, OperationLog
+from swarmproof.records.step_progress import StallTimer
+from swarmproof.records.steps import tracked
 from swarmproof.stores.store import Standing
 from swarmproof.users.kv.backlog import Backlog
 from swarmproof.users.kv.client import KvClient
@@ -94,7 +97,7 @@ def catch_up_deadline(reading: Reading) -> float:
 
 def at_each(readers: Sequence[_R], call: Callable[[_R], Any]) -> list[Any]:
     """The results of `call` for all readers, run concurrently."""
-    greenlets = [gevent.spawn(call, reader) for reader in readers]
+    greenlets = [gevent.spawn(copy_context().run, call, reader) for reader in readers]  # for `advance`
     try:
         return [greenlet.get() for greenlet in greenlets]
     finally:
@@ -143,7 +146,7 @@ class Reader:
     def values(self, keys: Sequence[str], deadline: float) -> dict[str, Any]:
         """What the node shows, for as many keys as it answers in time."""
         found: dict[str, Any] = {}
-        for key in keys:
+        for key in tracked("comparing the nodes", keys):
             while key not in found and monotonic() < deadline:
                 if (answer := self.ask(key) or self.ask(key)) is not None:
                     found[key] = answer.value
@@ -153,15 +156,16 @@ class Reader:
 
     def read_all(self) -> None:
         """Each read is written down before it is sent, also at a node that is down."""
-        deadline = monotonic() + READ_WITHIN_S
-        for key in self._keys:
+        progress = StallTimer(READ_WITHIN_S)
+        for key in tracked("reading the store", self._keys):
             while not self.read(key):
-                self.is_up = self.is_up and monotonic() < deadline
+                self.is_up = self.is_up and not progress.has_expired
                 if not self.is_up:
                     break
                 gevent.sleep(LOOK_AGAIN_S)
             else:
                 self.answered += 1
+                progress.restart()
 
 
 class _KeyReader(Reader):

@@ -9,16 +9,16 @@ import zmq
 from locust.exception import RPCError
 from locust.runners import STATE_MISSING
 
+from swarmproof.records.step_progress import StallTimer
+from swarmproof.records.steps import advance
+
 logger = logging.getLogger("swarmproof.fleet")
 
 #: After this long without any message, the remaining workers are assumed not to report. A worker sends no heartbeats
 #: while a blocking `on_stop` or a listener of `quitting` runs.
 SILENCE_S: Final = 9.0
 LOOK_EVERY_S: Final = 0.01
-#: The limit for all final reports together, even if messages keep arriving.
-WITHIN_S: Final = 60.0
-#: The limit after a stop in the web UI. It is shorter than the supervisor's wait for the end of a test.
-AFTER_STOP_WITHIN_S: Final = 20.0
+_RECEIVING: Final = "receiving the workers' records"
 
 
 class Outstanding:
@@ -26,6 +26,8 @@ class Outstanding:
 
     def __init__(self) -> None:
         self._heard_at: dict[str, float] = {}
+        #: Restarted by each part of a backlog. Other messages do not count: a worker that never stops sends them too.
+        self.progress = StallTimer()
 
     def heard(self, worker: str, *, is_last: bool) -> None:
         """Note a report from `worker`. `is_last` means that it completes that worker's records."""
@@ -36,33 +38,39 @@ class Outstanding:
 
     def wait(self) -> set[str]:
         """Wait while any of them still reports; returns those whose records remain incomplete."""
-        deadline = time.monotonic() + AFTER_STOP_WITHIN_S
-        while self._heard_at and time.monotonic() < min(deadline, max(self._heard_at.values()) + SILENCE_S):
+        self.progress.restart()
+        while self._heard_at:
+            if self.progress.has_expired or time.monotonic() > max(self._heard_at.values()) + SILENCE_S:
+                logger.warning("%d workers did not send a final report", len(self._heard_at))
+                break
+            advance(_RECEIVING)
             gevent.sleep(LOOK_EVERY_S)
         return set(self._heard_at)
 
 
-def wait_for_last_reports(runner: Any) -> set[str]:
+def wait_for_last_reports(runner: Any, progress: StallTimer | None = None) -> set[str]:
     """Tell the workers to quit and process their remaining messages. Call it on a master that is quitting.
 
     Returns the ids of the workers that never confirmed. A worker that died in the last seconds of a run is noticed only
-    here.
+    here. The caller restarts `progress` while a backlog of records arrives.
     """
     if len(runner.greenlet):  # stopped by a signal, so Locust has not told the workers to quit yet
         runner.quit()
     waited_for = {client.id for client in runner.clients.all if client.state != STATE_MISSING}
     silence_s = SILENCE_S + (runner.environment.stop_timeout or 0.0)
-    deadline = time.monotonic() + WITHIN_S + silence_s
+    progress = progress or StallTimer()
+    progress.limit_s += silence_s
+    progress.restart()
     heard = time.monotonic()
-    while waited_for and (now := time.monotonic()) < deadline:
+    while waited_for and not progress.has_expired:
+        advance(_RECEIVING)
         # Poll first: Locust's reader was killed in a blocking read, which the socket still considers in progress.
         if not runner.server.socket.get(zmq.EVENTS) & zmq.POLLIN:
-            if now - heard > silence_s:
-                logger.warning("%d workers did not send a final report", len(waited_for))
+            if time.monotonic() - heard > silence_s:
                 break
             gevent.sleep(LOOK_EVERY_S)
             continue
-        heard = now
+        heard = time.monotonic()
         try:
             client_id, message = runner.server.recv_from_client()
         except RPCError as error:
@@ -74,4 +82,6 @@ def wait_for_last_reports(runner: Any) -> set[str]:
             waited_for.discard(client_id)
         elif message.type == "exception" or message.type in runner.custom_messages:  # from on_stop or test_stop
             runner.handle_message(client_id, message)
+    if waited_for:
+        logger.warning("%d workers did not send a final report", len(waited_for))
     return waited_for

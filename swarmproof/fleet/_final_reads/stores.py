@@ -21,6 +21,7 @@ from swarmproof.records._run_info import FinalRead, RunInfo, update_run_info
 from swarmproof.records.operations import OperationLog
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.records.step_progress import publishing
 from swarmproof.records.writers import Written, store_names, written_in
 
 PROCESS: Final = "final-reads"
@@ -73,7 +74,9 @@ def read_instead_of_loading(job: ReadJob) -> None:
 
     def on_init(environment: Any, **_: Any) -> None:
         try:
-            _do_task(environment, RunDirectory(Path(own_option(environment.parsed_options, "run_dir"))), Path(job.task))
+            run = RunDirectory(Path(own_option(environment.parsed_options, "run_dir")))
+            with publishing(run):
+                _do_task(environment, run, Path(job.task))
         except BaseException:  # Locust would log it and start a second load
             traceback.print_exc()
         sys.stderr.flush()

@@ -115,6 +115,12 @@ class Live:
         return bool(getattr(self._extension, "is_starting", False))
 
     @property
+    def is_exporting(self) -> bool:
+        """Whether the last test has its verdict, and its exports are being written."""
+        is_exporting = getattr(self._extension, "is_exporting", False)
+        return bool(is_exporting or (self.status().reply or {}).get("is_exporting"))
+
+    @property
     def is_pending(self) -> bool:
         """Whether the last test that was started has not begun."""
         return bool(getattr(self._extension, "is_pending", False))

@@ -2,6 +2,7 @@
 
 import logging
 from collections.abc import Callable
+from contextlib import AbstractContextManager, nullcontext
 from typing import Any
 
 import gevent
@@ -14,6 +15,7 @@ from swarmproof.fleet._startup.launch import is_planned
 from swarmproof.records._file_list import RECORDS_JSON, write_file_list
 from swarmproof.records.latency import LatencyStore
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.records.step_progress import publishing
 
 logger = logging.getLogger("swarmproof.fleet")
 
@@ -28,11 +30,17 @@ class Conclusion:
         self.workers_exit_code = 0
         self._final_reads: FinalReadPhase | None = None
         self._background: Any = None  # the greenlet that concludes the last test of the web UI
+        self._exporter: Any = None  # the greenlet that then exports it
 
     @property
     def is_running(self) -> bool:
         """Whether a test is being concluded in the background."""
         return self._background is not None and not self._background.ready()
+
+    @property
+    def is_exporting(self) -> bool:
+        """Whether the exports of a test are being written in the background."""
+        return self._exporter is not None and not self._exporter.ready()
 
     @property
     def is_needed(self) -> bool:
@@ -42,6 +50,10 @@ class Conclusion:
     @property
     def _gets_verdict(self) -> bool:
         return self.verdicts.is_due or is_planned(self._environment.parsed_options)
+
+    def publishing_progress(self, run: RunDirectory | None) -> AbstractContextManager[None]:
+        """Return the context for work that grows with the run. Its progress goes to the log and to any supervisor."""
+        return publishing(run, logger.info) if run else nullcontext()
 
     def expect(self) -> None:
         """A test was started in the web UI. Call `wait` first."""
@@ -59,17 +71,19 @@ class Conclusion:
     def conclude(self, run: RunDirectory, recorded: LatencyStore) -> None:
         """Do the final reads of the test that has ended, and check it."""
         if self._final_reads:
-            self._final_reads.read()
+            with self.publishing_progress(run):
+                self._final_reads.read()
         if self.verdicts.is_due:
             self.verdicts.conclude(run, recorded)
         self.list_records(run)
 
-    def conclude_in_background(self, run: RunDirectory, recorded: LatencyStore) -> None:
-        """As `conclude`, and print the report."""
+    def conclude_in_background(self, run: RunDirectory, recorded: LatencyStore, export: Callable[[], None]) -> None:
+        """As `conclude`; then print the report and call `export`."""
 
         def conclude_and_print() -> None:
             self.conclude(run, recorded)
             self.verdicts.print_report()
+            self._exporter = gevent.spawn(export)
 
         self._background = gevent.spawn(conclude_and_print)
 
@@ -78,7 +92,14 @@ class Conclusion:
         if self._background is None:
             return False
         self._background.join()
+        if self._exporter is not None:
+            self._exporter.join()
         return True
+
+    def cancel_export(self) -> None:
+        """End an export in the background, which then removes its unfinished file."""
+        if self._exporter is not None:
+            self._exporter.kill()
 
     def list_records(self, run: RunDirectory) -> None:
         """List the record files of a test that gets no verdict. For any other, its check does that."""

@@ -1,8 +1,10 @@
 """The part of whoever commands a test, a master or a process alone: it keeps the run directory, adds up what all
 processes have recorded, writes a line of progress once a second, and in the end what is made of the whole run."""
 
+import contextlib
 import logging
 import os
+import signal
 import time
 from collections.abc import Iterator
 from typing import Any
@@ -21,6 +23,7 @@ from swarmproof.fleet._distributed.last_reports import Outstanding, wait_for_las
 from swarmproof.fleet._distributed.lost_requests import Unreported
 from swarmproof.fleet._distributed.lost_workers import LostWorkers
 from swarmproof.fleet._distributed.master_watch import this_process
+from swarmproof.fleet._distributed.receipts import RECEIPT
 from swarmproof.fleet._distributed.record_transfer import HELLO, REPORT_KEY, RESEND, USERS_START, Receiver
 from swarmproof.fleet._distributed.worker_files import WORKER_FILES
 from swarmproof.fleet._load.abort_thresholds import Watch
@@ -47,12 +50,14 @@ from swarmproof.own_options import own_name, own_option
 from swarmproof.records._load_info import LoadInfo, RequestError, UsedUpFeed
 from swarmproof.records._run_info import RunInfo, read_run_info, update_load_info, update_run_info
 from swarmproof.records.clock import clock_name, read_clock
+from swarmproof.records.exports import missing_exports_warning, write_tables
 from swarmproof.records.latency import Delta, LatencyStore
 from swarmproof.records.offered import Offered
 from swarmproof.records.progress import ProgressWriter
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
 from swarmproof.report.failures import errors_of
+from swarmproof.runtime.ending import handling
 from swarmproof.stores.address import without_passwords
 
 logger = logging.getLogger("swarmproof.fleet")
@@ -74,6 +79,7 @@ class Commander(RunExtension):
         self.timer = RunTimer(environment, self._on_users_start, self._on_setup_timeout)
         self._ending = LoadEnd(environment)
         self._quitter: Any = None  # the greenlet that shuts Locust down
+        self._is_cancelled = False  # whether Ctrl-C has interrupted the shutdown
         self._starter: Any = None  # the greenlet that starts a test in the web UI, until that test stops
         self._stopper: Any = None  # the greenlet that is stopping it
         #: Whether the last test in the web UI has not got as far as its run directory.
@@ -137,6 +143,11 @@ class Commander(RunExtension):
     def is_judging(self) -> bool:
         """Whether the last test is between the end of its load and its verdict."""
         return bool(self._stopper) or self._conclusion.is_running
+
+    @property
+    def is_exporting(self) -> bool:
+        """Whether the last test in the web UI has its verdict, and its exports are being written."""
+        return self._conclusion.is_exporting
 
     def listen(self) -> None:
         super().listen()
@@ -309,6 +320,10 @@ class Commander(RunExtension):
             if self._receiver.lacking:
                 self.environment.runner.send_message(RESEND, self._receiver.lacking, client_id=client_id)
             self._outstanding.heard(client_id, is_last=report.get("is_last", True) and not self._receiver.lacking)
+            if report.get("wants_receipt"):  # part of the backlog of a worker that has stopped
+                self.environment.runner.send_message(RECEIPT, client_id=client_id)
+                if not self._receiver.lacking:
+                    self._outstanding.progress.restart()
             self.health.add(client_id, report["health"])
             self.offered.add(report["offered"])
             self._little.add(client_id, report["little"])
@@ -357,10 +372,11 @@ class Commander(RunExtension):
         self.end_ns = self.store.end_ns = self._ending.note_stopped(self.run)
         if self.environment.web_ui:
             if self._quitter is None:
-                self._workers.lost |= self._outstanding.wait()
+                with self._conclusion.publishing_progress(self.run):
+                    self._workers.lost |= self._outstanding.wait()
             self._finish(is_last=False)
             if self._quitter is None and self.run is not None:
-                self._conclusion.conclude_in_background(self.run, self.store)
+                self._conclusion.conclude_in_background(self.run, self.store, self._export)
         elif self.run is not None:  # `quit` comes next, and a master's workers have not been told to stop yet
             self._note_end(self.run, is_last=False)
 
@@ -368,16 +384,24 @@ class Commander(RunExtension):
         """For Locust's HTML report."""
         from swarmproof.report.locust_sections import locust_sections  # who asks for no report shall not wait for it
 
-        return locust_sections(self.store.measured(), self.run, theme)
+        with self._conclusion.publishing_progress(self.run):
+            return locust_sections(self.store.measured(), self.run, theme)
 
     def _on_quitting(self, **_: Any) -> None:
         if self._quitter not in (None, gevent.getcurrent()):
             # After SIGTERM, Locust's main greenlet starts a second shutdown while the first one waits for something.
-            Event().wait()
+            while True:
+                try:
+                    Event().wait()
+                except KeyboardInterrupt:
+                    if self._quitter.dead:
+                        raise
+                    gevent.kill(self._quitter, KeyboardInterrupt)
         self._quitter = gevent.getcurrent()
         if self.is_master and self.is_recording:
             self._workers.look()  # one may have gone missing since the last second
-            self._workers.lost |= wait_for_last_reports(self.environment.runner)
+            with self._conclusion.publishing_progress(self.run):
+                self._workers.lost |= wait_for_last_reports(self.environment.runner, self._outstanding.progress)
 
     def _conclude(self, **_: Any) -> None:
         """Conclude the last test and set the exit code. It is the last listener of `quitting`, after the script's."""
@@ -396,8 +420,9 @@ class Commander(RunExtension):
                 conclusion.conclude(self.run, self.store)
             if self.run is not None:
                 conclusion.fail_without_verdict(self.run, self.recorded)
-        except KeyboardInterrupt:
-            pass  # it ends the final reads or the check, and the missing verdict counts as unknown
+        except KeyboardInterrupt:  # it ends the final reads or the check, and the missing verdict counts as unknown
+            self._is_cancelled = True
+            conclusion.cancel_export()
         finally:
             conclusion.verdicts.set_exit_code(self.run)
 
@@ -407,12 +432,23 @@ class Commander(RunExtension):
             self._metrics = None
         self.chosen_exit_code = self.chosen_exit_code or script_exit.code or 0  # from a listener of `quit`
         self._results.hurry()
-        self._finish(is_last=True)  # the workers' last reports came after test_stop
         if self._progress:
             self._progress.close()
             self._progress = None
-        if self.run is not None:
-            self._conclusion.list_records(self.run)
+        # The event loop, through which gevent delivers signals, does not run any more.
+        signals = (signal.SIGINT, signal.SIGTERM) if self._exports else ()
+        with contextlib.suppress(KeyboardInterrupt), handling(signals, signal.default_int_handler):
+            if not self._is_cancelled:
+                self._finish(is_last=True)  # the workers' last reports came after test_stop
+                if self.run is not None:
+                    self._conclusion.list_records(self.run)
+                self._print_result()
+                self._export()
+        self._conclusion.verdicts.print_report()  # if a signal came before it was printed
+        if self.run and self._exports and (warning := missing_exports_warning(self.run)):
+            logger.warning("%s", warning)
+
+    def _print_result(self) -> None:
         if advice := self.health.advice():
             logger.warning("%s", advice)
         if advice := self.offered.advice():
@@ -428,18 +464,37 @@ class Commander(RunExtension):
     def recorded(self) -> LatencyStore:
         """All that the processes of the run have written down by now. Errors: RunDirectoryError."""
         assert self.run is not None
-        return self._results.store(self.run, self.end_ns or time.monotonic_ns())
+        with self._conclusion.publishing_progress(self.run):
+            return self._results.store(self.run, self.end_ns or time.monotonic_ns())
 
     def _finish(self, *, is_last: bool) -> None:
-        """Write what is made of the whole run; may be called again when more has arrived."""
+        """Complete run.json and write the tables; may be called again when more has arrived."""
         if self._receiver:
             self._receiver.note_incomplete_files()
-        if self.run is not None:
+        if self.run is None:
+            return
+        try:
+            store = self.recorded()
+            update_load_info(self.run, LoadInfo.from_json(evidence_of(store)) | WORKER_FILES.load_info())
+            with contextlib.suppress(OSError):  # the export tries again, and reports the error
+                write_tables(self.run, store)
+        finally:  # last, because the supervisor of the web UI checks a test as soon as it has an end
             self._note_end(self.run, is_last=is_last)
-            load = update_load_info(
-                self.run, LoadInfo.from_json(evidence_of(self.recorded())) | WORKER_FILES.load_info()
-            )
-            self._results.write(self.run, load.end_ns or self.end_ns, load.start_time or 0.0)
+
+    @property
+    def _exports(self) -> bool:
+        """Whether this process writes the exports. A supervisor does so itself, after its verdict."""
+        return not is_planned(self.environment.parsed_options)
+
+    def _export(self) -> None:
+        if self.run is None or not self._exports:
+            return
+        try:
+            load = read_run_info(self.run).load
+            with self._conclusion.publishing_progress(self.run):
+                self._results.write(self.run, load.end_ns or self.end_ns, load.start_time or 0.0)
+        except (RunDirectoryError, OSError) as error:
+            logger.error("cannot write the exports: %s", error)
 
     def _note_end(self, run: RunDirectory, *, is_last: bool) -> None:
         """Add to run.json how the load ended. `is_last`: all workers have sent their last report."""

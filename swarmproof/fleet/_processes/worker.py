@@ -17,6 +17,7 @@ from swarmproof.fleet._conclusion.script_exit import exit_status, script_exit
 from swarmproof.fleet._distributed import clock_offsets
 from swarmproof.fleet._distributed.loopback_targets import unreachable_ports
 from swarmproof.fleet._distributed.master_watch import MasterWatch
+from swarmproof.fleet._distributed.receipts import Receipts
 from swarmproof.fleet._distributed.record_transfer import HELLO, REPORT_KEY, RESEND, USERS_START, Shipper
 from swarmproof.fleet._processes.base import RunExtension
 from swarmproof.fleet._recording.user_records import Loading
@@ -45,12 +46,14 @@ class Worker(RunExtension):
         self._exit_code = 0  # set by the locustfile during a test, and passed on to the master
         self._shipper: Shipper | None = None
         self._master_watch = MasterWatch("")
+        self._receipts = Receipts(environment.runner)
         clock_offsets.attach(environment.runner, lambda: self._process)
         environment.runner.register_message(RESEND, self._on_resend)
 
     def listen(self) -> None:
         super().listen()
         self.environment.events.report_to_master.add_listener(self._on_report_to_master)
+        self.environment.events.quitting.add_listener(self._receipts.wait)
         before_first_users(self.environment.runner, self._announce_users)
 
     def _announce_users(self) -> None:
@@ -107,10 +110,13 @@ class Worker(RunExtension):
     def _on_report_to_master(self, data: dict[str, Any], **_: Any) -> None:
         if self._shipper:
             self.loading.flush()
+            wants_receipt = self._has_ended and self._shipper.is_behind
+            self._receipts.awaited += wants_receipt
             data[REPORT_KEY] = self._shipper.take() | {
                 "health": self.loading.probe.take(),
                 "offered": recorder.offered.take(),
                 "little": self.loading.little.take(),
+                "wants_receipt": wants_receipt,
                 "exit_code": self._exit_code,
                 "is_last": self._has_ended and not self._shipper.is_behind,
             }

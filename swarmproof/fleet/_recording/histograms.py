@@ -6,9 +6,10 @@ from typing import Any
 import gevent
 from gevent.lock import RLock
 
+from swarmproof.records.exports import write_tables
 from swarmproof.records.hlog import write_hlog
 from swarmproof.records.latency import LatencyStore
-from swarmproof.records.run_directory import LATENCY_HLOG, REQUESTS_CSV, REQUESTS_JSON, RunDirectory
+from swarmproof.records.run_directory import LATENCY_HLOG, RunDirectory
 
 
 class Results:
@@ -51,7 +52,6 @@ class Results:
             store = self.store(run, end_ns)
             if self._written == (self._read, end_ns):
                 return
-            store.measured().write_csv(run.file(REQUESTS_CSV))
-            store.measured().write_json(run.file(REQUESTS_JSON))
+            write_tables(run, store)
             write_hlog(store, run.file(LATENCY_HLOG), start_time_s, pause=self._pause)  # last: it takes longest
             self._written = (self._read, end_ns)

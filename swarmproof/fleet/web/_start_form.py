@@ -83,9 +83,10 @@ class SwarmGate:
     def _wait_for_turn(self) -> str:
         """Wait here, since the fields would otherwise change the options by which the previous test is judged."""
         live, deadline = self._live, time.monotonic() + _WAIT_S
-        while live.is_starting or live.is_judging:
+        while live.is_starting or live.is_judging or live.is_exporting:
             if time.monotonic() > deadline:
-                return f"the previous test is still {'starting' if live.is_starting else 'being checked'}; try again"
+                doing = "starting" if live.is_starting else "being checked" if live.is_judging else "being exported"
+                return f"the previous test is still {doing}; try again"
             gevent.sleep(_POLL_S)
         return ""
 

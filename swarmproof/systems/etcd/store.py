@@ -10,6 +10,7 @@ from base64 import b64decode, b64encode
 from typing import Any, Final
 
 from swarmproof.protocols.etcd import DELETE_PATH, PUT_PATH, RANGE_PATH, STATUS_PATH
+from swarmproof.records.steps import advance
 from swarmproof.redaction import redact
 from swarmproof.stores.answering import Withheld
 from swarmproof.stores.store import Node, Preflight, Store
@@ -176,6 +177,7 @@ class EtcdStore(Store):
             end = b64decode(batch[-1]["key"]) + b"\0"
             removed += int(self._post(DELETE_PATH, key=keys["key"], range_end=end).get("deleted", 0))
             keys["key"] = end
+            advance("removing the run's keys")
         removed += int(self._post(DELETE_PATH, key=f"{self._folder}runs/{mark}".encode()).get("deleted", 0))
         return [f"{removed:,} key{'s' * (removed != 1)}"] if removed else []
 

@@ -13,6 +13,7 @@ from typing import Any, Final, NamedTuple
 from redis.exceptions import NoPermissionError, ResponseError
 
 from swarmproof.protocols.host import format_address
+from swarmproof.records.steps import advance
 from swarmproof.stores.answering import Withheld
 from swarmproof.stores.store import RUN_KEY_SUFFIX
 from swarmproof.systems.redis.connection import address_of, info, refuse_key_proxy, replication_of, text_of
@@ -124,6 +125,7 @@ def remove_keys(clients: Sequence[Any], prefix: str, mark: str) -> int:
 
 def _delete(client: Any, keys: set[str]) -> int:
     """A pipeline of redis-py would open a second connection, which a load balancer may send to another server."""
+    advance("removing the run's keys")
     connection = client.connection
     # One by one: a cluster refuses a command with keys of several slots.
     connection.send_packed_command(connection.pack_commands([("DEL", key) for key in keys]))

@@ -16,6 +16,7 @@ from contextlib import contextmanager, suppress
 from typing import Any, ClassVar, Final
 from urllib.parse import quote
 
+from swarmproof.records.steps import tracked
 from swarmproof.stores.answering import Withheld
 from swarmproof.stores.store import Node, Preflight, Standing, Store
 from swarmproof.systems.zookeeper.connection import (
@@ -120,7 +121,7 @@ class ZooKeeperStore(Store):
         if self._note(root) is None:
             return []
         children = self._ask("get_children", root)
-        for start in range(0, len(children), DELETE_BATCH):
+        for start in tracked("removing the run's znodes", range(0, len(children), DELETE_BATCH)):
             batch = self.connection.transaction()
             for child in children[start : start + DELETE_BATCH]:
                 batch.delete(f"{root}/{child}")

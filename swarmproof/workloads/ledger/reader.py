@@ -16,6 +16,8 @@ import gevent
 from swarmproof.fleet._distributed.worker_files import WORKER_FILES
 from swarmproof.records._entry_values import Values, selected
 from swarmproof.records.ledgers import as_text
+from swarmproof.records.step_progress import StallTimer
+from swarmproof.records.steps import advance
 from swarmproof.redaction import redact
 from swarmproof.workloads.ledger._listener import Listener
 from swarmproof.workloads.ledger.read_client import STALL_S, BrokenReader, ReadClient, ReadError, describe, time_limit
@@ -27,10 +29,12 @@ if TYPE_CHECKING:
     from swarmproof.workloads.ledger.ledger import Ledger
 
 CONCURRENT_LOOKUPS: Final = 8
-#: The time for one complete read, and what each write adds to it.
+#: For how long a read may go on without finding a further write, and what each write adds to that.
 READ_S: Final = 120.0
 PER_LISTED_S: Final = 0.002
 PER_LOOKUP_S: Final = 0.05
+#: Shorter reads show no progress, because the polling prints their results.
+_SHORT_READ_S: Final = 2.0
 #: Beyond these, a list is taken to be endless.
 MAX_FOREIGN_ROWS: Final = 20_000_000
 MAX_REPETITIONS: Final = 1000
@@ -99,6 +103,7 @@ class Reader:
         )
         self._environment = environment
         self._client: ReadClient | None = None
+        self._began, self._progress = 0.0, StallTimer()
 
     def close(self) -> None:
         """The next read starts a new session and logs in again."""
@@ -129,6 +134,8 @@ class Reader:
                     self.trace.repeats.append(snapshot.rows - 1)
                 previous = value
                 if value in wanted:
+                    if value not in snapshot.found:
+                        self._advance(len(snapshot.found) / len(writes))
                     snapshot.found[value] += 1
                     if self.ledger._has_values and self._fields:
                         snapshot._values[value] = self._selected(content)
@@ -146,6 +153,11 @@ class Reader:
                 )
         return snapshot
 
+    def _advance(self, share: float) -> None:
+        self._progress.restart()
+        if time.monotonic() - self._began > _SHORT_READ_S:
+            advance(f"reading ledger {self.ledger.name}", min(share, 1.0))
+
     def _count_foreign(self, value: str, snapshot: Snapshot) -> None:
         snapshot.foreign_rows += 1
         is_collecting = self.prefixes and len(snapshot.lookalikes) < _MAX_LOOKALIKES
@@ -156,12 +168,13 @@ class Reader:
     def _session(self, limit_s: float) -> Iterator[ReadClient]:
         is_new = self._client is None
         client = self._client = self._client or ReadClient(self._environment, self.ledger.host)
-        began = client.active_at = time.monotonic()
+        self._began = client.active_at = time.monotonic()
+        self._progress = StallTimer(limit_s)
 
         def why_overdue() -> str:
             if time.monotonic() - client.active_at > STALL_S:
                 return f"the reader did not return within {STALL_S:g} s"
-            return f"the reader did not finish within {limit_s:.0f} s" if time.monotonic() - began > limit_s else ""
+            return f"the reader did not finish within {limit_s:.0f} s" if self._progress.has_expired else ""
 
         try:
             with WORKER_FILES.watching(self.ledger.read, self.ledger.lookup) as files, time_limit(why_overdue):
@@ -229,6 +242,7 @@ class Reader:
                     if errors:
                         return
                     self.answers[key] = self._ask(client, key)
+                    self._advance(len(self.answers) / len(writes))
             except (Exception, SystemExit, gevent.Timeout) as error:
                 errors.append(error)
 

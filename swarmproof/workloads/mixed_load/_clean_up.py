@@ -5,6 +5,8 @@ import os
 import signal
 import time
 from collections.abc import Mapping, Sequence
+from http import HTTPStatus
+from pathlib import Path
 from typing import Any, ClassVar, Final
 
 import gevent
@@ -16,8 +18,12 @@ from locust.runners import WorkerRunner
 from swarmproof.fleet._final_reads.phase import READERS, FinalReader, FinalReadPhase
 from swarmproof.locust_adapter.runners import send_report
 from swarmproof.records import _resource_notes as notes
+from swarmproof.records._read_protocol import skip_clean_up_file
 from swarmproof.records.events import EventLog
 from swarmproof.records.plain_text import printable
+from swarmproof.records.run_directory import RunDirectory
+from swarmproof.records.step_progress import StallTimer
+from swarmproof.records.steps import tracked
 from swarmproof.redaction import redact
 from swarmproof.workloads.mixed_load._objects import GONE, OUR_TEXT
 from swarmproof.workloads.resources._api import Api, Exchange
@@ -28,9 +34,8 @@ from swarmproof.workloads.resources._routes import key_of
 _PROCESS: Final = "resource-clean-up"
 #: The clean-up stops after so many requests in a row without a response.
 _MAX_UNANSWERED: Final = 3
-#: A supervisor that is told to stop waits 60 s for Locust, and the list of what remains must be printed before that.
-_CLEAN_UP_S: Final = 40.0
-#: Of that time, for the proofs that are under way. The object of a create that is cut off would have no known id.
+_DELETING: Final = "deleting the test's objects"
+#: The wait for the proofs that are under way. The object of a create that is cut off would have no known id.
 _PROOFS_S: Final = 5.0
 #: For the same reason, the users may finish their turns.
 _STOP_TIMEOUT_S: Final = 10
@@ -48,7 +53,10 @@ class CleanUp:
         self._headers = headers
         self._names: list[str] = []
         self._is_due = False
-        self._deadline_s: float | None = None
+        #: The paths that are known to be gone, so that an interrupted clean-up continues where it was.
+        self._removed: set[str] = set()
+        self._was_interrupted = False
+        self._skip_file: Path | None = None
         events.init.add_listener(self._on_init)
 
     def add(self, name: str) -> None:
@@ -77,26 +85,46 @@ class CleanUp:
     def _report_key(self) -> str:
         return f"objects of {self._names[:1]}"
 
-    def begin_test(self) -> None:
-        self._is_due, self._deadline_s = True, None
+    def begin_test(self, run: RunDirectory) -> None:
+        self._is_due, self._was_interrupted, self._removed = True, False, set()
+        self._skip_file = skip_clean_up_file(run)
 
     def run(self, host: str | None) -> dict[str, list[str]]:
         """Clean up once for each test. Return the keys that remain, by resource; nothing if it was done before."""
         if not self._is_due:
             return {}
-        self._deadline_s = self._deadline_s or time.monotonic() + _CLEAN_UP_S  # an interrupted one is continued
-        objects = self._objects()
-        with requests.Session() as session:
-            session.headers.update(self._headers)
-            remover = _Remover(Api(session, host or ""), self._deadline_s)
-            # One that cannot be deleted may go with its parent, or once nothing refers to it.
-            failed = [(path, name) for path, name in reversed(objects) if remover.remove(path, name)]
-            remaining = [(path, name, why) for path, name in failed if (why := remover.remove(path, name))]
+        objects, reasons = self._objects()[::-1], dict[str, str]()
+        try:
+            self._remove(objects, host or "", reasons)
+        except KeyboardInterrupt:
+            if not self._was_interrupted:  # that one ends the checks, and the clean-up is called again
+                self._was_interrupted = True
+                print(f"{_DELETING}; press Ctrl-C to list them instead", flush=True)
+                raise
+        remaining = [
+            (path, name, reasons.get(path, "the clean-up was interrupted"))
+            for path, name in objects
+            if path not in self._removed
+        ]
         self._is_due = False
         with contextlib.suppress(OSError):  # the terminal may be gone
             for path, _, why in remaining:  # a run shows what a script prints, but not swarmproof's log
                 print(printable(redact(f"warning: {path} may be left behind; remove it yourself: {why}")), flush=True)
         return {one: [redact(key_of(path)) for path, name, _ in remaining if name == one] for one in self._names}
+
+    def _remove(self, objects: Sequence[tuple[str, str]], host: str, reasons: dict[str, str]) -> None:
+        """Delete the objects, and add to `reasons` why a path may remain."""
+        with requests.Session() as session:
+            session.headers.update(self._headers)
+            remover = _Remover(Api(session, host))
+            for _ in range(2):  # one that cannot be deleted may go with its parent, or once nothing refers to it
+                for path, name in tracked(_DELETING, objects):
+                    if self._skip_file and self._skip_file.exists():
+                        return
+                    if path not in self._removed and (why := remover.remove(path, name)):
+                        reasons[path] = why
+                    else:
+                        self._removed.add(path)
 
     def _objects(self) -> list[tuple[str, str]]:
         """Return each path with its resource, parents first: also those of proofs and races, and what came back."""
@@ -109,15 +137,21 @@ class CleanUp:
 
 
 class _Remover:
-    def __init__(self, api: Api, deadline_s: float) -> None:
-        self._api, self._deadline_s, self._unanswered = api, deadline_s, 0
+    def __init__(self, api: Api) -> None:
+        self._api, self._progress, self._unanswered, self._last_status = api, StallTimer(), 0, 0
 
     def remove(self, path: str, name: str) -> str:
         """Return why the object may remain, or ""."""
         if self._unanswered >= _MAX_UNANSWERED:
             return "the application does not answer"
-        if time.monotonic() > self._deadline_s:
-            return f"the clean-up had used its {_CLEAN_UP_S:.0f} s"
+        if self._progress.has_expired:
+            return f"the clean-up made no progress for {self._progress.limit_s:g} s"
+        why = self._delete(path, name)
+        if not why or 0 < self._last_status < HTTPStatus.INTERNAL_SERVER_ERROR:  # a refusal settles an object too
+            self._progress.restart()
+        return why
+
+    def _delete(self, path: str, name: str) -> str:
         auditor = ResourceProofs.auditors.get(name)
         proof = (auditor and auditor.proof) or ResourceProof()
         read = self._send("GET", path)
@@ -135,6 +169,7 @@ class _Remover:
     def _send(self, method: str, path: str) -> Exchange:
         reply = self._api.send(method, path)
         self._unanswered = 0 if reply.status else self._unanswered + 1
+        self._last_status = reply.status or 0
         return reply
 
 
@@ -149,7 +184,7 @@ class _CleanUpStep(FinalReader):
     def __init__(self, phase: FinalReadPhase) -> None:
         super().__init__(phase)
         for one in self.by_resource.values():
-            one.begin_test()
+            one.begin_test(phase.run)
         self._watcher = None
         if not phase.is_supervised:  # a supervisor sends SIGTERM also to end the load early
             self._watcher = gevent.signal_handler(signal.SIGTERM, phase.end_within, _READS_AFTER_SIGTERM_S)

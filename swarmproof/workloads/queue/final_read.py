@@ -8,6 +8,8 @@ import gevent
 
 from swarmproof.records.history import history_of
 from swarmproof.records.operations import OK
+from swarmproof.records.step_progress import StallTimer
+from swarmproof.records.steps import advance
 from swarmproof.users.kv import final_reads
 from swarmproof.users.kv.cluster import Node
 from swarmproof.users.kv.final_reads import Reader, at_each
@@ -18,6 +20,7 @@ from swarmproof.workloads.queue import NAME
 
 #: Concurrent receivers at each node: one alone would take as long as the run.
 RECEIVERS: Final = 4
+#: Counted from the last outstanding message that arrived. A queue may deliver others for ever.
 EMPTY_WITHIN_S: Final = 120.0
 #: A message held by a client that was cut off comes back when the store has noticed.
 EMPTY_FOR_S: Final = 1.0
@@ -36,9 +39,25 @@ class _Drain:
     def __init__(self, client: StoreClient, name: str, reading: Reading) -> None:
         self.client, self.name, self._reading = client, name, reading
         events = history_of(reading.run, NAME) if reading.run else ()
-        receives = (event for event in events if (event.what, event.key) == ("receive", name))
-        self.received: list[Any] = [event.value for event in receives if event.status == OK]
+        self.received: list[Any] = []
+        sent: set[str] = set()
+        for event in (event for event in events if event.key == name):
+            if event.what != "receive":
+                sent.add(repr(event.value))
+            elif event.status == OK:
+                self.received.append(event.value)
+        self._outstanding = sent.difference(map(repr, self.received))
+        self._total = len(self._outstanding)
         self.received_at = monotonic()
+        self.progress = StallTimer(EMPTY_WITHIN_S)
+
+    def add(self, message: Any) -> None:
+        self.received.append(message)
+        self.received_at = monotonic()
+        if repr(message) in self._outstanding:
+            self._outstanding.remove(repr(message))
+            self.progress.restart()
+            advance("emptying a queue", 1 - len(self._outstanding) / self._total)
 
     def run(self) -> None:
         """The last receive of all records whether nothing was left."""
@@ -56,9 +75,10 @@ class _Drain:
     def _empty(self, serving: Sequence["_Receiver"], *, waits: bool) -> None:
         lanes = [_Receiver(self, end.node, end.number) for end in serving for _ in range(RECEIVERS)]
         began = monotonic()
+        self.progress.restart()
         deadline = final_reads.catch_up_deadline(self._reading)
         while True:
-            at_each(lanes, lambda lane: lane.empty(max(began + EMPTY_WITHIN_S, deadline)))
+            at_each(lanes, lambda lane: lane.empty(deadline))
             if not waits:
                 return
             unchanged_s = monotonic() - self.received_at
@@ -86,14 +106,13 @@ class _Receiver(Reader):
         if answer is None or not answer.done:
             return None
         if answer.value is not None:
-            self._drain.received.append(answer.value)
-            self._drain.received_at = monotonic()
+            self._drain.add(answer.value)
         return answer
 
     def empty(self, deadline: float) -> None:
-        """Receive until the node has had nothing for a while, or until the deadline."""
+        """Receive until the node has had nothing for a while, or the deadline has passed and progress has ended."""
         empty_since = None
-        while (now := monotonic()) < deadline:
+        while (now := monotonic()) < deadline or not self._drain.progress.has_expired:
             answer = self.ask(self._drain.name)
             if answer is not None and answer.value is not None:
                 empty_since = None

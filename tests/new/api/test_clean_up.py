@@ -7,6 +7,7 @@ import signal
 import subprocess
 import sys
 import threading
+import time
 from contextlib import suppress
 
 import pytest
@@ -155,3 +156,48 @@ def test_a_signal_removes_the_objects_or_lists_them(app, tmp_path, command, numb
 
 def is_racing(folder) -> bool:
     return any(b"violations" in path.read_bytes() for path in folder.rglob("resource-reads.msgpack"))
+
+
+def slow_deletes(app, total_s):
+    """Once there are 30 objects, set the returned event and let their deletion take `total_s`."""
+    is_due = threading.Event()
+
+    def intercept(method, *_):
+        if len(app.objects) >= 30:
+            is_due.set()
+        if is_due.is_set() and method == "DELETE":
+            time.sleep(total_s / 30)
+
+    app.intercept = intercept
+    return is_due
+
+
+@EXTENDED
+def test_a_slow_clean_up_outlasts_every_fixed_limit(app, tmp_path) -> None:
+    new_api(app, tmp_path)
+    is_due = slow_deletes(app, 75)
+    (tmp_path / "caller.py").write_text("import swarmproof; swarmproof.run_plan('plan.toml', quiet=False, users=4)")
+    with start(app, tmp_path, ["caller"]) as process:
+        try:
+            assert is_due.wait(DEADLINE_S)
+        finally:
+            process.send_signal(signal.SIGINT)
+        output = process.communicate(timeout=250)[0]
+    assert not app.objects, output
+    assert len(set(re.findall(r"objects: (\d+)%", output))) > 5
+
+
+@EXTENDED
+@pytest.mark.parametrize("command", [RUN, LOCUST], ids=["run", "locust"])
+def test_ctrl_c_ends_a_slow_clean_up_and_lists_the_rest(app, tmp_path, command) -> None:
+    new_api(app, tmp_path)
+    is_due = slow_deletes(app, 30)
+    with start(app, tmp_path, command, "-t", "60s") as process:
+        assert is_due.wait(DEADLINE_S)
+        process.terminate()
+        for _ in range(1 if command is RUN else 2):
+            assert any(re.search(r"objects: \d+%", line) for line in process.stdout)
+            process.send_signal(signal.SIGINT)
+        output = process.stdout.read()
+    assert set() < set(app.objects) <= warned(output), output
+    assert len(warned(output)) <= len(app.objects) + 1, "only an interrupted request is in doubt"

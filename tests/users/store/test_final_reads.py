@@ -1,5 +1,6 @@
 """The final read through the users' own class: replicas that are late, differ, are gone, or serve nobody."""
 
+import time
 from pathlib import Path
 from typing import Any
 
@@ -65,6 +66,21 @@ def test_a_replica_that_is_late_is_waited_for(tmp_path: Path) -> None:
     assert answer == {"nodes": {"n1": 3, "n2": 3}, "refusing": []}
     shown = {(operation.node, operation.key): operation.out for operation in operations}
     assert shown == {(node, key): value for node in (1, 2) for key, value in first.data.items()}
+
+
+def test_a_failed_read_is_repeated_however_long_the_others_took(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(final_reads, "READ_WITHIN_S", 0.4)
+    answers = iter([True, False, True])
+
+    class Slow(final_reads.Reader):
+        def read(self, key: str) -> bool:
+            time.sleep(0.5 if key == "a" else 0)
+            return next(answers)
+
+    reader = Slow(None, 1, ["a", "b"])
+    reader.is_up = True
+    reader.read_all()
+    assert reader.answered == 2
 
 
 def test_one_that_stays_behind_is_written_down_as_it_is(tmp_path: Path) -> None:

@@ -163,6 +163,26 @@ def test_a_replica_is_late_only_after_the_deadline(user_class: Any, in_time: boo
     assert shown(run, 2) == [[1, 2, 3] if in_time else []]
 
 
+@pytest.mark.extended
+@pytest.mark.parametrize("is_endless", [False, True])
+def test_a_queue_is_read_while_outstanding_messages_arrive(
+    is_endless: bool, run: RunDirectory, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(draining, "EMPTY_WITHIN_S", 1.0)
+    monkeypatch.setattr(draining, "RECEIVERS", 1)
+
+    class Slow(Everything):
+        def receive(self, queue):
+            time.sleep(0.05)
+            return super().receive(queue) or ("1" if is_endless else None)
+
+    with serving(Node()) as host:
+        environment = environment_of(Slow, host=host, catch_up=1)
+        write(environment, "queue", "k" * 40)
+        read_back(environment, run)
+    assert set(shown(run)) == {str(number) for number in range(1, 41)}
+
+
 def test_two_nodes_that_lead_are_recorded(run: RunDirectory) -> None:
     class WithTerms(Everything):
         def standing(self):

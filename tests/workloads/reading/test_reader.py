@@ -55,6 +55,20 @@ def test_unusable_lookup(result):
         reader_with(lookup=lambda *_: result).read(WRITES)
 
 
+@pytest.mark.extended
+def test_a_slow_list_is_read_while_it_shows_further_writes(monkeypatch):
+    monkeypatch.setattr(reader_module, "READ_S", 0.5)
+
+    def slowly(rows):
+        for row in rows:
+            gevent.sleep(0.02)
+            yield row
+
+    assert set(reader_with(read=lambda _: slowly(REFS)).read(WRITES).found) == set(REFS)
+    with pytest.raises(ReadError):
+        reader_with(read=lambda _: slowly(REFS[:2] * 200)).read(WRITES)
+
+
 def test_returned_id_is_no_count():
     writes = [write._replace(server_id=str(number)) for number, write in enumerate(WRITES[:3], 1)]
     for answers, copies in [({"1": 1, "2": 2, "3": 3}, 1), ({"1": 1, "2": 2, "3": 1}, 2)]:

@@ -1,0 +1,35 @@
+"""The files that repeat a run's latencies for other tools. No verdict needs them, and they can be written later."""
+
+import shlex
+
+from swarmproof.records._run_info import read_run_info
+from swarmproof.records.latency import LatencyStore
+from swarmproof.records.run_directory import LATENCY_HLOG, REQUESTS_CSV, REQUESTS_JSON, RunDirectory
+
+
+def write_tables(run: RunDirectory, store: LatencyStore) -> None:
+    """Write requests.csv and requests.json, which do not grow with the run. Raises OSError."""
+    for name, write in ((REQUESTS_CSV, store.measured().write_csv), (REQUESTS_JSON, store.measured().write_json)):
+        unfinished = run.file(f".{name}.unfinished")
+        try:
+            write(unfinished)
+            unfinished.replace(run.file(name))
+        finally:
+            unfinished.unlink(missing_ok=True)
+
+
+def write_exports(run: RunDirectory) -> None:
+    """Write all exports from the run's records. Raises RunDirectoryError or OSError."""
+    from swarmproof.records.hlog import write_hlog  # its library would delay the start of a run
+
+    store = LatencyStore.load(run)
+    write_tables(run, store)
+    write_hlog(store, run.file(LATENCY_HLOG), read_run_info(run).load.start_time or 0.0)
+
+
+def missing_exports_warning(run: RunDirectory) -> str:
+    """Return a warning that names the missing exports, or "" if there are none or nothing was recorded."""
+    missing = [name for name in (REQUESTS_CSV, REQUESTS_JSON, LATENCY_HLOG) if not run.file(name).is_file()]
+    if not missing or not any(run.latency_dir.glob("*.msgpack")):
+        return ""
+    return f"not written: {', '.join(missing)}; run `swarmproof report --exports {shlex.quote(str(run.path))}`"
