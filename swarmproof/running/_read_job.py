@@ -19,6 +19,11 @@ def time_limit_s(stores: Sequence[Written]) -> float:
     return ENDED_WITHIN_S * max(len(stores), 1)
 
 
+def overdue(within_s: float) -> str:
+    """Return the message for final reads that have exceeded that limit."""
+    return f"it made no progress for {within_s:g} s and was stopped"
+
+
 def read_stores(
     fleet: LocustFleet, run: RunDirectory, stores: Sequence[Written], say: Say | None = None
 ) -> list[dict[str, Any]]:
@@ -34,7 +39,7 @@ def read_stores(
         reader.start()
         watch = ProgressWatch(run, say, limit_s=time_limit_s(stores))
         if not watch.wait(reader.wait_for_exit):
-            problem = f"it {watch.describe_stall()} and was stopped"
+            problem = overdue(watch.timer.limit_s)
     except TargetError as error:
         problem = str(error)
     finally:

@@ -30,7 +30,7 @@ from swarmproof.records._read_protocol import (
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.step_progress import ProgressWatch
 from swarmproof.records.writers import Written
-from swarmproof.running._read_job import read_stores, time_limit_s
+from swarmproof.running._read_job import overdue, read_stores, time_limit_s
 from swarmproof.running.read_back import read_back, wait_for_clusters
 from swarmproof.running.supervisor import Supervisor
 from swarmproof.runtime.ending import handling
@@ -231,7 +231,7 @@ class ReadPhase:
                 watch.timer.restart()
             if watch.is_stalled():
                 if STORES in status.begun:
-                    return f"it {watch.describe_stall()} and was stopped"
+                    return overdue(stores_within_s)
                 return f"a reader or invariant blocked Locust for {watch.timer.limit_s:g} s; give it a timeout"
         return ""
 

@@ -225,6 +225,7 @@ def test_a_second_signal_does_not_wait(start, tmp_path, *, command, first, secon
 BACKLOG = """
 import gevent, socket
 from swarmproof.fleet._processes import worker
+from swarmproof.records import step_progress
 from swarmproof.records.recorder import recorder
 
 worker.is_same_directory = lambda *_: False
@@ -248,6 +249,7 @@ def relay(port, master_port):
 @events.init.add_listener
 def _(environment, **_):
     if (options := environment.parsed_options).master:
+        step_progress.STALL_S = 3
         gevent.spawn(relay, options.master_port, options.master_bind_port)
 """
 
@@ -256,11 +258,8 @@ def _(environment, **_):
 def test_a_remote_worker_delivers_its_backlog_over_a_slow_link(start, tmp_path) -> None:
     port, relay = map(str, free_ports(2))
     ports = ("--master-bind-host", "127.0.0.1", "--master-bind-port", port, "--master-port", relay)
-    script = (
-        BACKLOG + SHORT_LIMITS + "from swarmproof.fleet._distributed import last_reports; last_reports.SILENCE_S = 5"
-    )
-    master = start(*HEADLESS, "--master", *ports, "-t", "2s", script=script)
-    worker = start("locust", "-f", "script.py", "--worker", "--master-port", relay, script=script)
+    master = start(*HEADLESS, "--master", *ports, "-t", "2s", script=BACKLOG)
+    worker = start("locust", "-f", "script.py", "--worker", "--master-port", relay, script=BACKLOG)
     master.wait(WITHIN_S)
     run = RunDirectory.open(tmp_path / "runs" / "latest")
     assert (worker.wait(), lost_in(run)) == (0, 0), master.log()

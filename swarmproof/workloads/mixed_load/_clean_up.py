@@ -1,12 +1,12 @@
 """Deletes the objects of a mixed load, however its test ends. Its result is the only list of what is left behind."""
 
 import contextlib
+import logging
 import os
 import signal
 import time
 from collections.abc import Mapping, Sequence
 from http import HTTPStatus
-from pathlib import Path
 from typing import Any, ClassVar, Final
 
 import gevent
@@ -22,7 +22,7 @@ from swarmproof.records._read_protocol import skip_clean_up_file
 from swarmproof.records.events import EventLog
 from swarmproof.records.plain_text import printable
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.records.step_progress import StallTimer
+from swarmproof.records.step_progress import StallTimer, publishing
 from swarmproof.records.steps import tracked
 from swarmproof.redaction import redact
 from swarmproof.workloads.mixed_load._objects import GONE, OUR_TEXT
@@ -30,6 +30,8 @@ from swarmproof.workloads.resources._api import Api, Exchange
 from swarmproof.workloads.resources._final_steps import ResourceProofs, ResourceRaces
 from swarmproof.workloads.resources._proof import ResourceProof
 from swarmproof.workloads.resources._routes import key_of
+
+logger = logging.getLogger("swarmproof.fleet")
 
 _PROCESS: Final = "resource-clean-up"
 #: The clean-up stops after so many requests in a row without a response.
@@ -55,8 +57,7 @@ class CleanUp:
         self._is_due = False
         #: The paths that are known to be gone, so that an interrupted clean-up continues where it was.
         self._removed: set[str] = set()
-        self._was_interrupted = False
-        self._skip_file: Path | None = None
+        self._run: RunDirectory | None = None
         events.init.add_listener(self._on_init)
 
     def add(self, name: str) -> None:
@@ -73,7 +74,7 @@ class CleanUp:
         else:
             environment.stop_timeout = environment.stop_timeout or _STOP_TIMEOUT_S
             hooks.worker_report.add_listener(self._receive)
-            hooks.quit.add_listener(lambda **_: self.run(environment.host))  # if the final reads never began
+            hooks.quit.add_listener(lambda **_: self._run_at_exit(environment.host))
 
     def _report(self, data: dict[str, Any], **_: Any) -> None:
         data[self._report_key] = dict(self.existing)
@@ -86,21 +87,27 @@ class CleanUp:
         return f"objects of {self._names[:1]}"
 
     def begin_test(self, run: RunDirectory) -> None:
-        self._is_due, self._was_interrupted, self._removed = True, False, set()
-        self._skip_file = skip_clean_up_file(run)
+        self._is_due, self._run, self._removed = True, run, set()
+
+    def _run_at_exit(self, host: str | None) -> None:
+        """Clean up if the final reads never began."""
+        if self._is_due and self._run:
+            with publishing(self._run, logger.info):
+                self.run(host)
 
     def run(self, host: str | None) -> dict[str, list[str]]:
         """Clean up once for each test. Return the keys that remain, by resource; nothing if it was done before."""
         if not self._is_due:
             return {}
         objects, reasons = self._objects()[::-1], dict[str, str]()
+        interruption = None
         try:
             self._remove(objects, host or "", reasons)
-        except KeyboardInterrupt:
-            if not self._was_interrupted:  # that one ends the checks, and the clean-up is called again
-                self._was_interrupted = True
-                print(f"{_DELETING}; press Ctrl-C to list them instead", flush=True)
-                raise
+        except KeyboardInterrupt as error:
+            interruption = error
+            with contextlib.suppress(KeyboardInterrupt):
+                logger.warning("%s; press Ctrl-C to list them instead", _DELETING)
+                self._remove(objects, host or "", reasons)
         remaining = [
             (path, name, reasons.get(path, "the clean-up was interrupted"))
             for path, name in objects
@@ -110,6 +117,8 @@ class CleanUp:
         with contextlib.suppress(OSError):  # the terminal may be gone
             for path, _, why in remaining:  # a run shows what a script prints, but not swarmproof's log
                 print(printable(redact(f"warning: {path} may be left behind; remove it yourself: {why}")), flush=True)
+        if interruption:
+            raise interruption
         return {one: [redact(key_of(path)) for path, name, _ in remaining if name == one] for one in self._names}
 
     def _remove(self, objects: Sequence[tuple[str, str]], host: str, reasons: dict[str, str]) -> None:
@@ -119,7 +128,7 @@ class CleanUp:
             remover = _Remover(Api(session, host))
             for _ in range(2):  # one that cannot be deleted may go with its parent, or once nothing refers to it
                 for path, name in tracked(_DELETING, objects):
-                    if self._skip_file and self._skip_file.exists():
+                    if self._run and skip_clean_up_file(self._run).exists():
                         return
                     if path not in self._removed and (why := remover.remove(path, name)):
                         reasons[path] = why
