@@ -51,7 +51,7 @@ class Row(NamedTuple):
     recorded: bool = True
 
 
-_ENVELOPE = "id, version, type, timestamp, payload"
+_ENVELOPE = "id, version, payload"
 _F00D = "msg_id of the acknowledgement"
 _ECHO = "id, type, payload"
 _RPC = "id, shape, result (of echo)"

@@ -131,7 +131,7 @@ def targets(kinds: Sequence[str] = HONEST) -> Iterator[dict[str, int]]:
 
 #: Our dearest rows: one request at a time. (client of benchmarks.client, target)
 ENGINE: Final = (
-    ("envelope", "echo", "id, version, type, timestamp, payload"),
+    ("envelope", "echo", "id, version, payload"),
     ("f00d", "f00d", "msg_id of the acknowledgement"),
     ("websocket_echo", "websocket_echo", "id, type, payload"),
     ("websocket_rpc", "websocket_rpc", "id, shape, result"),

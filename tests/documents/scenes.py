@@ -62,6 +62,10 @@ SCENES = {
             ),
         ),
     ),
+    "json-rpc": Scene(
+        "docs/guides/custom-protocols.md",
+        (Step("swarmproof run seats.toml", "swarmproof run seats.toml -t 7s", ("writes are missing",), code=1),),
+    ),
     "websocket messages": Scene(
         "docs/guides/custom-protocols.md",
         (
