@@ -146,6 +146,8 @@ RULES: Final[dict[str, Rule]] = {
     # The locustfile.
     load.FAILED_ASSERT: Rule("An `assert` of the script failed, in any task, greenlet or thread", INVALID, True),
     load.SETUP_NOT_REPEATED: Rule("A user reconnected without repeating the requests of `on_start`", NOTED),
+    load.NOT_RECONNECTED: Rule("A script kept using a lost connection for over 3 s", NOTED, True),
+    load.DOUBTFUL_ASSERT: Rule("An `assert` failed after one of the two above", UNKNOWN, True),
     load.ACCEPTED_ERRORS: Rule("A `check` accepted JSON-RPC errors under a name that had had no result", NOTED),
     load.UNFINISHED_CHECK: Rule(
         "A thread or greenlet of the script had yet to reach an `assert` when the test ended",

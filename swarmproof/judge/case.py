@@ -26,6 +26,7 @@ from swarmproof.outages.affected import Clients
 from swarmproof.outages.impact import RECOVERY_BOUND_S, Impact, _incidents_of, _unplanned, impacts_of
 from swarmproof.records._damage import cross_check, needs_cross_check, open_salvaged
 from swarmproof.records._formats import OBSERVATIONS_FORMAT, check_run_formats
+from swarmproof.records._load_kinds import SETUP_NOT_REPEATED
 from swarmproof.records._observations import Observation, read_observations
 from swarmproof.records._run_info import RunInfo
 from swarmproof.records._salvage import SalvagedRun, salvaging
@@ -227,6 +228,12 @@ class Case:
             with salvaging(self._run, self._run.file(OBSERVATIONS_FORMAT.files)):
                 stored = read_observations(self._run)
         return [*stored, *of_users]
+
+    @property
+    def without_setup_ns(self) -> int | None:
+        """The second in which a user first relied on a connection that lacked the requests of `on_start`."""
+        seconds = self.latency.evidence.seconds_observed(SETUP_NOT_REPEATED) if self.latency is not None else ()
+        return min(seconds) * NS_PER_S if seconds else None
 
     @cached_property
     def _traffic(self) -> Traffic | None:

@@ -69,6 +69,8 @@ class Asked:
     _is_stated: bool = True
     #: What to say of the `outdated` nodes, if they are not simply replicas that lag.
     _why_outdated: str = ""
+    #: Since when users had connections that lacked the requests of their `on_start`, if they did.
+    without_setup_ns: int | None = None
 
     @property
     def _is_run(self) -> bool:

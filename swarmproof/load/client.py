@@ -34,6 +34,7 @@ from swarmproof.load.timing import open_load
 from swarmproof.load.timing.pace import Pace
 from swarmproof.locust_adapter.users import never_thinks
 from swarmproof.records.call_outcomes import OBSERVERS, CallObserver
+from swarmproof.records.roles import Role
 
 options.offer("receive_times")
 
@@ -234,7 +235,7 @@ class Client(BaseClient):
                 return self._request(name, request, length, expect, allow_errors, observer=found)
         pace, connection, recording = self.pace, self.connection, self.recording
         if not connection.is_ready and self._is_direct(has_reply=True):
-            pace, recording = _UNSCHEDULED, recording.without_breaker()
+            pace, recording = _UNSCHEDULED, recording.in_role(Role.SETUP)
         intended_ns = pace.intended()
         if recording.breaker is not None and recording.refuses():
             pace.refused()
@@ -299,7 +300,7 @@ class Client(BaseClient):
     def _post(self, name: str, request: Any, observer: CallObserver | None) -> bool:
         pace, connection, recording = self.pace, self.connection, self.recording
         if not connection.is_ready and self._is_direct(has_reply=False):
-            pace, recording = _UNSCHEDULED, recording.without_breaker()
+            pace, recording = _UNSCHEDULED, recording.in_role(Role.SETUP)
         intended_ns, call_ns = pace.intended(), 0
         if recording.refuses():
             pace.refused()

@@ -217,7 +217,7 @@ class ProtocolUser(User):
         try:
             while True:
                 now_ns = monotonic_ns()
-                recording.failed("connect", now_ns, now_ns, now_ns, failure)
+                recording.connection_attempt(now_ns, now_ns, failure)
                 gevent.sleep(_MISTAKE_PAUSE_S)
         except GreenletExit:
             pass

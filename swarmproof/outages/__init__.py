@@ -4,6 +4,7 @@ _history     the users' recorded operations, as one table
 _timeline    the requests of one name over time: by seconds, and exact where there is a history
 _symptoms    the seconds of a timeline in which requests failed or hung
 _periods     their exact or rounded begin and end
+reconnects   whether the script may have caused an outage by how it reconnected
 _detection   the outages of a timeline after a disturbance, and whether it recovered
 _blackouts   faults during which no request succeeded
 _onsets      failures and hangs at any time, by stricter limits

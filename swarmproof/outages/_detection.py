@@ -13,6 +13,7 @@ from swarmproof.outages import _symptoms
 from swarmproof.outages._periods import Period, joined, period_of, split
 from swarmproof.outages._symptoms import Trouble
 from swarmproof.outages._timeline import Timeline
+from swarmproof.outages.reconnects import Reconnects, ScriptCause
 
 #: Requests must work again this long after a heal: twenty election timeouts.
 RECOVERY_BOUND_S: Final = 10.0
@@ -74,6 +75,8 @@ class Outage:
     #: Whether it had no more samples until the load ended, and what shows that the server was the cause.
     has_ceased: bool = False
     reason: str = ""
+    #: How the script may have prolonged it. The state is then never `FAILS`.
+    script_cause: ScriptCause | None = None
 
     @property
     def longest_s(self) -> float:
@@ -126,6 +129,10 @@ def _examine(line: Timeline, window: Window, failures: list[Trouble], silences: 
     first, stop, deadline_s = window.first, window.stop, window.healed_s + window.bound_s
     failed, is_exact = line.counts(first, stop).failed, line.history is not None
     injected_s, healed_s = int(window.injected_s), int(window.healed_s)
+    if line.history is None and line.name and not window.is_rolling:
+        # Users that were thinking meet the fault later. While they are refused, even a brief wait is due to it.
+        refused_s = Reconnects(line.latency, line.name, min(healed_s + 1, stop)).last_refusal_s(first)
+        injected_s = int(max(injected_s, refused_s))
     waits = list(
         _symptoms.waits(line, first, stop, injected_s=injected_s, healed_s=healed_s, patience_s=window.bound_s)
     )

@@ -21,10 +21,10 @@ from swarmproof.outages._stalls import Proof, find_stalls
 from swarmproof.outages._symptoms import Trouble
 from swarmproof.outages._timeline import BASELINE_S, HANGS_US, STALL_FACTOR, Timeline
 from swarmproof.outages._witnesses import Finding, finding_of
-from swarmproof.outages.affected import is_connection_attempt
 from swarmproof.records._load_info import LoadInfo
-from swarmproof.records.latency import LatencyStore
+from swarmproof.records.latency import OK, LatencyStore
 from swarmproof.records.request_names import _VARIABLE, is_folded
+from swarmproof.records.roles import Role
 from swarmproof.records.steps import tracked
 
 FAILED: Final = "failed"
@@ -96,9 +96,33 @@ class Incident:
 
 def request_names(latency: LatencyStore) -> list[str]:
     """Return the names to examine. Connection attempts count only if the users got no further than connecting."""
-    last = {name: max(latency.seconds(name), default=0) for name in latency.operations()}
-    last_call = max((at_s for name, at_s in last.items() if not is_connection_attempt(name)), default=0)
-    return [name for name, at_s in last.items() if not is_connection_attempt(name) or at_s > last_call + RELAPSE_S]
+    last = {
+        name: max(latency.seconds(name), default=0) for name in latency.operations() if not _is_setup(latency, name)
+    }
+    last_call = max(
+        (at_s for name, at_s in last.items() if not latency.evidence.is_connection_attempt(name)), default=0
+    )
+    return [
+        name
+        for name, at_s in last.items()
+        if not latency.evidence.is_connection_attempt(name) or at_s > last_call + RELAPSE_S
+    ]
+
+
+def _is_setup(latency: LatencyStore, name: str) -> bool:
+    """Whether a row occurs only when a connection opens: a request of `on_connect`, a greeting or a snapshot."""
+    if (role := latency.evidence.role_of(name)) is not Role.PUSH:
+        return role is Role.SETUP
+    attempts = (second for row in latency.rows_in(Role.CONNECT) for second in latency.counts_by_second(row))
+    opening = {at_s + late_s for at_s, _, outcomes in attempts if outcomes[OK] for late_s in (-1, 0, 1)}
+    seconds = latency.seconds(name)
+    if not seconds or not opening.issuperset(seconds) or any(latency.outcomes(name)[1:]):
+        return False
+    # It must have paused while connections stayed open, and come again with the latest ones. A feed does neither.
+    has_paused = any(
+        at_s not in opening and latency.outcomes(None, at_s, at_s + 1)[OK] for at_s in range(seconds[0], seconds[-1])
+    )
+    return has_paused and seconds[-1] >= max(opening) - 2
 
 
 def find_incidents(
@@ -119,7 +143,7 @@ def find_incidents(
                 (suspicions if one.is_suspicion else found).append(one)
             for one in _hung_past_end(name, line, around, patience_s, load.users or math.inf):
                 (suspicions if one.is_suspicion else past_end).append(one)
-            if not is_connection_attempt(name):
+            if not latency.evidence.is_connection_attempt(name):
                 gaps += [(name, members, gap) for gap in around.gaps(line)]
         suspicions += _never_worked(name, line, around)
         if len(subjects) <= _FAMILY or sum(line.outcomes()) >= _BUSY:  # of many rare names, some end with a failure

@@ -14,19 +14,18 @@ from bisect import bisect_left
 from collections.abc import Iterator, Sequence
 from enum import Enum
 from functools import cached_property
-from http import HTTPMethod
 from itertools import accumulate, pairwise
 from typing import Final, NamedTuple
 
 from swarmproof.outages._detection import MISSING_REQUESTS, ON_START_REQUESTS, RELAPSE_S
 from swarmproof.outages._symptoms import MIN_FAILURES
 from swarmproof.outages._timeline import NS_PER_S, Timeline
-from swarmproof.outages.affected import is_connection_attempt
 from swarmproof.records._load_info import LoadInfo
 from swarmproof.records.evidence import _CONNECTS, _USERS_ASLEEP, _USERS_ENDED, _USERS_QUIET, _USERS_STARTED
 from swarmproof.records.latency import LatencyStore
 from swarmproof.records.rates import Stages, parse_stages, rate_at
 from swarmproof.records.request_names import _NOT_DONE
+from swarmproof.records.roles import Role, is_http
 
 #: The rate before a silence is that of so many seconds.
 _RECENT_S: Final = 10
@@ -151,8 +150,10 @@ class Surroundings:
     def reports_failures(self, name: str) -> bool:
         """Whether the client of a name is known to report failures and successes under that same name."""
         evidence = self._latency.evidence
-        is_ours = name not in evidence.heard and name not in evidence.intervals and not is_connection_attempt(name)
-        return is_ours or name.partition(" ")[0] in HTTPMethod.__members__
+        is_ours = (
+            name not in evidence.heard and name not in evidence.intervals and not evidence.is_connection_attempt(name)
+        )
+        return is_ours or is_http(name)
 
     def users_stopped(self, at_s: int) -> bool:
         """Whether users ended, or the script ended the load, right after this second and before the run time."""
@@ -168,7 +169,7 @@ class Surroundings:
         if not asleep or asleep < self._count(_USERS_QUIET, first, gap.before):
             return False
         earlier = self._count(_USERS_ASLEEP, since, gap.after + 1) / max(gap.after + 1 - since, 1)
-        related = [*names, *filter(is_connection_attempt, self._others(names))]
+        related = [*names, *filter(self._latency.evidence.is_connection_attempt, self._others(names))]
         has_failed = any(any(self._latency.outcomes(name, gap.after + 1, gap.before)[1:3]) for name in related)
         return asleep / (gap.before - first) > earlier and all(map(self.reports_failures, names)) and not has_failed
 
@@ -215,7 +216,7 @@ class Surroundings:
     def _failing_instead(self, names: Sequence[str], gap: Gap) -> Iterator[str]:
         """Yield the names that began to fail with the gap and only failed in it, unless they are other requests."""
         outcomes = self._latency.outcomes
-        request_type, _, what = names[0].partition(" ")
+        what = names[0].partition(" ")[2]
         for other in self._others(names):
             if not any(outcomes(other)[1:3]) or any(outcomes(other, gap.after - _RECENT_S, gap.after)[1:3]):
                 continue
@@ -223,8 +224,8 @@ class Surroundings:
             if ok or failed + unknown < MIN_FAILURES or not any(outcomes(other, gap.after, gap.after + 4)[1:3]):
                 continue
             # HTTP clients report a failure under the name of the request, so another page is another step.
-            is_alias = other.partition(" ")[2] == what or request_type not in HTTPMethod.__members__
-            if is_connection_attempt(other) or (is_alias and not outcomes(other)[0]):
+            is_alias = other.partition(" ")[2] == what or not is_http(names[0])
+            if self._latency.evidence.is_connection_attempt(other) or (is_alias and not outcomes(other)[0]):
                 yield other
 
     def _was_blocked(self, names: Sequence[str], gap: Gap) -> bool:
@@ -248,7 +249,8 @@ class Surroundings:
             if not outcomes(other, gap.after - 4, gap.after - 2)[0] or self._first_second(other) >= since
         ]
         stop = gap.before + 1
-        fresh = [other for other in fresh if self._ran_in(other, gap)]
+        role_of = self._latency.evidence.role_of
+        fresh = [other for other in fresh if role_of(other) in (Role.REQUEST, Role.PUSH) and self._ran_in(other, gap)]
         theirs = sum(outcomes(other, gap.after, stop)[0] for other in fresh)
         earlier = sum(outcomes(other, since - (stop - gap.after), since)[0] for other in fresh)
         if theirs - earlier >= max(gap.missing / 10, MISSING_REQUESTS / 4):

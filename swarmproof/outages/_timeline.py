@@ -16,7 +16,6 @@ from typing import Final, NamedTuple
 import numpy as np
 
 from swarmproof.outages._history import UserHistory, within
-from swarmproof.outages.affected import is_connection_attempt
 from swarmproof.records.histogram import Histogram, highest_equivalent_us, lowest_equivalent_us, merge
 from swarmproof.records.history import consumes
 from swarmproof.records.latency import RESPONSE, SERVICE, LatencyStore
@@ -103,7 +102,9 @@ class Timeline:
         self.usual_until = int(span.begin_s) + BASELINE_S if usual_until is None else usual_until
         self._names: Sequence[str | None] = [names] if names is None or isinstance(names, str) else names
         # A connection attempt is part of another request: its failure is an error, but it is no request by itself.
-        self._requests = [name for name in self._names if not is_connection_attempt(name or "")] or self._names
+        self._requests = [
+            name for name in self._names if not latency.evidence.is_connection_attempt(name or "")
+        ] or self._names
 
     def with_history(self, history: UserHistory) -> "Timeline":
         """Return an exact timeline of the same requests, which shares what has been read so far."""

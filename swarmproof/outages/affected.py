@@ -1,11 +1,12 @@
 """Which operations a fault can be felt in: those of the clients of its target, not of other servers in the run."""
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
 from swarmproof.records._run_info import RunInfo, TargetInfo
 from swarmproof.records.faults import FaultRecord
+from swarmproof.records.roles import is_connection_attempt  # noqa: F401  (it was released here)
 from swarmproof.stores.systems import SYSTEMS
 
 #: The protocol whose operations are written down one by one, in the history.
@@ -13,12 +14,6 @@ WITH_HISTORY: Final = "kv"
 COMMAND: Final = "command"
 
 _PORT: Final = re.compile(r":(\d{1,5})(?=[,/?]|$)")
-
-
-def is_connection_attempt(name: str) -> bool:
-    """Our clients record these as `kv connect`, beside the call that needed them. `GET connect` is a user's page."""
-    request_type, _, what = name.partition(" ")
-    return what == "connect" and not request_type.isupper()
 
 
 class Affected(NamedTuple):
@@ -74,6 +69,11 @@ class Clients:
         for _ in self._targets:
             names |= {name for target in self._targets if target.name in names for name in target.dependencies}
         return any(target.name in names for target in self._hit_by(fault))
+
+    def hit_all_behind(self, fault: FaultRecord, addresses: Iterable[str]) -> bool:
+        """Whether it hit every member of a target that has the port of one of these addresses."""
+        chosen, ports = set(fault.chosen.split(", ")), _ports(",".join(addresses))
+        return any(target.members <= chosen and target.ports & ports for target in self._targets)
 
     def misses(self, fault: FaultRecord) -> bool:
         """Whether it hit only clusters that neither the users nor another target use."""

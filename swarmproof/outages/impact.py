@@ -10,16 +10,19 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from swarmproof.outages import _blackouts
-from swarmproof.outages._detection import RECOVERY_BOUND_S, Outage, State, Window, find_outages
+from swarmproof.outages._detection import RECOVERY_BOUND_S, RELAPSE_S, Outage, State, Window, find_outages
 from swarmproof.outages._history import UserHistory
 from swarmproof.outages._incidents import ALL_NAMES, RARE_NAMES, SILENT, Incident, find_incidents, request_names
 from swarmproof.outages._periods import Period, joined
 from swarmproof.outages._stalls import Proof, StreamStall, find_stalls
 from swarmproof.outages._symptoms import Trouble
 from swarmproof.outages._timeline import NS_PER_S, Timeline
+from swarmproof.outages.affected import Clients
+from swarmproof.outages.reconnects import Reconnects, ScriptCause
 from swarmproof.records._run_info import RunInfo
 from swarmproof.records.faults import FaultRecord
 from swarmproof.records.latency import LatencyStore
+from swarmproof.records.roles import Role
 from swarmproof.records.steps import tracked
 
 __all__ = ["IN_TURN", "RECOVERY_BOUND_S", "ROLLING", "Impact", "Outage", "State", "impacts_of"]
@@ -28,6 +31,8 @@ __all__ = ["IN_TURN", "RECOVERY_BOUND_S", "ROLLING", "Impact", "Outage", "State"
 ROLLING: Final = "rolling-kill"
 IN_TURN: Final = (ROLLING, "rolling-restart", "restart")
 
+#: The kinds of fault that end a process, and so all its connections.
+_ENDING_KINDS: Final = frozenset({"kill", "term", "power", *IN_TURN})
 _SLOWING_KINDS: Final = frozenset({"slow-fsync", "cpu-limit"})
 _SLOWING_TOXICS: Final = frozenset({"latency", "jitter", "bandwidth", "slicer"})
 
@@ -46,6 +51,13 @@ class Impact:
     outages: dict[str, Outage] = field(default_factory=dict)
     #: Whether no request succeeded while the fault was in effect.
     _is_blackout: bool = False
+    #: When this and earlier faults restarted a server that the users had connected to, at the earliest.
+    restarts_s: tuple[float, ...] = ()
+
+    def script_cause(self, latency: LatencyStore, name: str, bound_s: float) -> ScriptCause | None:
+        """Return how the script may have prolonged an outage of this name; None if it cannot have."""
+        reconnects = Reconnects(latency, name, self.stop)
+        return reconnects.cause(self.begin_s, self.healed_s, self.healed_s + bound_s, self.restarts_s)
 
     @property
     def begin_s(self) -> float:
@@ -161,8 +173,26 @@ def impacts_of(
     for impact, _ in blackouts:
         impact._is_blackout = True
     for impact in impacts:
-        _excuse_untried(impact, end_s)
+        _excuse_untried(impact, end_s, latency.rows_in(Role.PUSH))
+    _add_script_causes(impacts, latency, Clients(facts, ()), bound_s)
     return impacts
+
+
+def _add_script_causes(impacts: Sequence[Impact], latency: LatencyStore, clients: Clients, bound_s: float) -> None:
+    restarts_s: tuple[float, ...] = ()
+    for impact in impacts:
+        fault = impact.fault
+        is_restart = fault.kind in _ENDING_KINDS and impact.healed_s < impact.stop - 1
+        if is_restart and clients.hit_all_behind(fault, latency.evidence.destinations):
+            restarts_s += (impact.begin_s + (0 if fault.kind in IN_TURN else fault.figures.get("away_s") or 0),)
+        impact.restarts_s = restarts_s
+        for name, outage in impact.outages.items():
+            # One that ended with the fault, give or take the clients' backoff, was not prolonged.
+            if not outage.has_ended or outage.end_s > impact.healed_s + RELAPSE_S:
+                cause = impact.script_cause(latency, name, bound_s)
+                if cause and (not outage.has_ended or outage.end_s > cause.since_s + RELAPSE_S):
+                    outage.script_cause = cause
+                    outage.state = State.OPEN if outage.state is State.FAILS else outage.state
 
 
 def _down_periods(impacts: Sequence[Impact], end_s: float) -> list[tuple[Impact, Period]]:
@@ -288,9 +318,11 @@ def _only_slows(fault: FaultRecord) -> bool:
     return fault.kind in _SLOWING_KINDS or (fault.kind == "link" and bool(toxics) and toxics <= _SLOWING_TOXICS)
 
 
-def _excuse_untried(impact: Impact, end_s: float) -> None:
+def _excuse_untried(impact: Impact, end_s: float, pushes: Sequence[str]) -> None:
     """Mark a name as untried if it failed only while that was to be expected, and was not sent again."""
-    working = [outage.end_s for outage in impact.outages.values() if outage.state is State.WORKS]
+    working = [
+        outage.end_s for name, outage in impact.outages.items() if outage.state is State.WORKS and name not in pushes
+    ]
     if not working:
         return
     expected_s = math.ceil(max(*working, impact.healed_s if impact.healed_s < end_s else 0.0))

@@ -16,5 +16,10 @@ STATISTICS_RESET: Final = "statistics reset"
 BLOCKED_USERS: Final = "blocked users"
 UNTIMED_EVENTS: Final = "untimed events"
 SETUP_NOT_REPEATED: Final = "on_start not repeated"
+NOT_RECONNECTED: Final = "not reconnected"
+DOUBTFUL_ASSERT: Final = "doubtful assert"
 ACCEPTED_ERRORS: Final = "accepted errors"
 SLOW_STOP: Final = "slow stop"
+
+#: Ends the reason of each finding that `SETUP_NOT_REPEATED` puts in doubt.
+SETUP_REMEDY: Final = "users reconnected without repeating the requests of on_start (send them in on_connect)"

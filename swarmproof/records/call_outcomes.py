@@ -64,7 +64,7 @@ class CallObserver(Protocol):
         """Surround a call whose outcome will be stated, so that its traffic and events are not counted too."""
 
     def add_outcome(self, outcome: CallOutcome) -> None:
-        """Take the outcome of a call."""
+        """Take the outcome of a call. A client that learns more later changes the record and states it again."""
 
     def suspended(self) -> contextlib.AbstractContextManager[None]:
         """Surround work that is not the script's call, such as a reconnect."""

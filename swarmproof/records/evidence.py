@@ -14,6 +14,7 @@ from typing import Any, Final, NamedTuple
 from swarmproof.records._lineage import note_failure
 from swarmproof.records._observations import Observation
 from swarmproof.records._stream_waits import StreamWaits
+from swarmproof.records.roles import Role, is_connection_attempt, role_by_name
 from swarmproof.redaction import redact
 
 #: Different exceptions, and different reasons, that are kept apart; what is beyond is counted under OTHERS.
@@ -24,6 +25,7 @@ _ADDRESSES_KEPT: Final = 1000
 TEXT_KEPT: Final = 300
 
 OTHERS: Final = "others"
+_ROLES: Final = tuple(Role)
 _NS_PER_S: Final = 1_000_000_000
 #: A word in a key of `Evidence.acknowledged_by`: a redirect led to those servers.
 REDIRECTED: Final = "redirected"
@@ -32,6 +34,8 @@ REDIRECTED: Final = "redirected"
 _USERS_STARTED: Final = "users started"
 _USERS_ENDED: Final = "users ended"
 _CONNECTS: Final = "connects"
+#: Those of them that only gave a datagram socket its address.
+DATAGRAM_CONNECTS: Final = "datagram connects"
 #: With a rate that counts tasks. `_TASK_US` is the duration of those that ended. `_LATE_UNMEASURED` counts the late
 #: starts of user classes that reported no request.
 _TASKS_STARTED: Final = "tasks started"
@@ -43,7 +47,8 @@ _OF_TASKS: Final = (_TASKS_STARTED, _TASKS_WITH_REQUEST, _TASKS_ENDED, _TASK_US,
 #: Users that have had no request since the previous second, and those of them that are known to sleep.
 _USERS_QUIET: Final = "users quiet"
 _USERS_ASLEEP: Final = "users asleep"
-_ACTIVITIES: Final = (*_OF_TASKS, _USERS_STARTED, _USERS_ENDED, _CONNECTS, _USERS_QUIET, _USERS_ASLEEP)
+_OF_USERS: Final = (_USERS_STARTED, _USERS_ENDED, _USERS_QUIET, _USERS_ASLEEP)
+_ACTIVITIES: Final = (*_OF_TASKS, *_OF_USERS, _CONNECTS, DATAGRAM_CONNECTS)
 
 #: A user that has waited for less when it is stopped does not count as blocked.
 BLOCKED_AFTER_S: Final = 1.0
@@ -96,6 +101,8 @@ class Place(NamedTuple):
     exception: str  # its type
     line: str  # "mine.py:12"
     task: str  # "MyUser.order"
+    #: The assert's user had used a connection that lacked the requests of `on_start`.
+    lacks_setup: bool = False
 
 
 @dataclass(slots=True)
@@ -122,6 +129,11 @@ class Evidence:
         self.idle: Counter[str] = Counter()
         #: Operations of others' clients, whose replies only they have looked at.
         self.heard: set[str] = set()
+        #: What our clients count under each operation.
+        self.roles: dict[str, Role] = {}
+        self._new_roles: dict[str, str] = {}
+        #: Operations of users whose `on_start` may have prepared their connection.
+        self.after_on_start: set[str] = set()
         #: Operations that the protocol does not answer.
         self.one_way: set[str] = set()
         #: Operations with replies whose content neither `expect=` nor a `check` examined.
@@ -146,12 +158,30 @@ class Evidence:
         self.streams = StreamWaits()
         self._taken: dict[str, set[str]] = {}
 
+    def note_role(self, operation: str, role: Role) -> None:
+        """Record what is counted under an operation."""
+        known = self.roles.get(operation)
+        if known is not role and (known is None or _ROLES.index(role) < _ROLES.index(known)):
+            self.roles[operation], self._new_roles[operation] = role, role.value
+
+    def role_of(self, operation: str) -> Role:
+        """Return what is counted under an operation. Whatever other clients report is a request."""
+        if role := self.roles.get(operation):
+            return role
+        if operation in self.heard:
+            return Role.REQUEST
+        return Role.PUSH if operation in self.intervals else role_by_name(operation)
+
+    def is_connection_attempt(self, operation: str) -> bool:
+        """Return whether an operation counts the connection attempts of any client, ours or not."""
+        return self.role_of(operation) is Role.CONNECT or (operation in self.heard and is_connection_attempt(operation))
+
     def add_raised(self, place: Place, message: str, after_loss_s: int | None) -> None:
         """One exception; `after_loss_s` is the monotonic second, if a failed request came right before it."""
         raised = self.raised.get(place)
         if raised is None:
             if len(self.raised) >= KINDS_KEPT:
-                place, message = Place(place.is_check, OTHERS, "", ""), ""
+                place, message = Place(place.is_check, OTHERS, "", "", place.lacks_setup), ""
             raised = self.raised.setdefault(place, Raised(message=redact(message)[:TEXT_KEPT]))
         raised.count += 1
         if after_loss_s is not None:
@@ -174,6 +204,14 @@ class Evidence:
         for (kind, subject), (text, seconds) in self.observed.items():
             for second, count in sorted(seconds.items()):
                 yield Observation(kind, subject, text, second * _NS_PER_S, None, count)
+
+    def seconds_observed(self, kind: str, subject: str | None = None) -> Counter[int]:
+        """Count the observations of one kind by their monotonic second."""
+        found: Counter[int] = Counter()
+        for (its_kind, its_subject), (_, seconds) in self.observed.items():
+            if its_kind == kind and subject in (None, its_subject):
+                found.update(seconds)
+        return found
 
     def count_activity(self, key: str, count: int) -> None:
         """Add to the current second of `activity`."""
@@ -215,10 +253,12 @@ class Evidence:
             if counter := getattr(self, name):
                 taken[name] = dict(counter)
                 setattr(self, name, Counter())
-        for name in ("heard", "one_way", "unchecked", "intervals"):
+        for name in ("heard", "one_way", "unchecked", "intervals", "after_on_start"):
             if new := getattr(self, name) - self._taken.setdefault(name, set()):
                 taken[name] = sorted(new)
                 self._taken[name] |= new
+        if self._new_roles:
+            taken["roles"], self._new_roles = self._new_roles, {}
         if self._diverted:
             taken["diverted"], self._diverted = dict(self._diverted), Counter()
         if self.observed:
@@ -237,8 +277,8 @@ class Evidence:
 
     def add(self, taken: dict[str, Any], shift_s: int = 0) -> None:
         """What another has taken, whose clock is so many seconds behind. Errors: ValueError, TypeError."""
-        for is_check, exception, line, task, count, message, after_loss in taken.get("raised", ()):
-            place = Place(bool(is_check), str(exception), str(line), str(task))
+        for is_check, exception, line, task, *lacks_setup, count, message, after_loss in taken.get("raised", ()):
+            place = Place(bool(is_check), str(exception), str(line), str(task), any(lacks_setup))
             raised = self.raised.setdefault(place, Raised(message=redact(str(message))))
             raised.count += int(count)
             for second, number in after_loss.items():
@@ -256,6 +296,9 @@ class Evidence:
         _count_bounded(self.acknowledged_by, _counts(taken.get("acknowledged_by", {})))
         _count_bounded(self._diverted, _counts(taken.get("diverted", {})))
         self.heard.update(_names(taken.get("heard", ())))
+        for operation, role in taken.get("roles", {}).items():
+            self.note_role(redact(str(operation)), Role(role))
+        self.after_on_start.update(_names(taken.get("after_on_start", ())))
         self.one_way.update(_names(taken.get("one_way", ())))
         self.unchecked.update(_names(taken.get("unchecked", ())))
         self.intervals.update(_names(taken.get("intervals", ())))

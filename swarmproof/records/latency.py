@@ -44,6 +44,7 @@ from swarmproof.records.latency_recorder import (
 )
 from swarmproof.records.plain_text import write_csv
 from swarmproof.records.request_names import FLEET_FACTOR, OTHER_MESSAGES, OTHER_NAMES, RequestNames
+from swarmproof.records.roles import Role
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
 from swarmproof.records.span import Span
 from swarmproof.records.steps import advance
@@ -242,9 +243,11 @@ class LatencyStore:
         if self._name_limit is not None and gap:
             others = OTHER_MESSAGES if operation in evidence.intervals else OTHER_NAMES
             row = self._name_limit.operation(request_type, name, others)
-        for names in (evidence.heard, evidence.one_way, evidence.intervals):
+        for names in (evidence.heard, evidence.one_way, evidence.intervals, evidence.after_on_start):
             if operation in names:
                 names.add(row)
+        if operation in evidence.roles:
+            evidence.note_role(row, evidence.roles[operation])
         return row
 
     def _add_waits(self, operation: str, at_s: int, response: Histogram, service: Histogram) -> None:
@@ -284,6 +287,29 @@ class LatencyStore:
 
     def operations(self) -> list[str]:
         return sorted(self._totals)
+
+    def rows_in(self, role: Role) -> list[str]:
+        """Return the operations that have this role."""
+        return [name for name in self._totals if self.evidence.role_of(name) is role]
+
+    def count_in(self, role: Role, outcome: int, start_s: int | None = None) -> int:
+        """Count one outcome, such as `FAILED`, in the operations that have this role."""
+        return sum(self.outcomes(name, start_s)[outcome] for name in self.rows_in(role))
+
+    def final_refusals(self) -> Counter[int]:
+        """Count, by second, the failed connection attempts after which the server accepted no other.
+
+        While the load runs, a server that has accepted one before may only be restarting, and is left out.
+        """
+        found: Counter[int] = Counter()
+        for name in self.rows_in(Role.CONNECT):
+            ok, failed, *_ = self.outcomes(name)
+            if failed and (self.end_ns is not None or not ok):
+                for at_s, _, outcomes in reversed(list(self.counts_by_second(name))):
+                    if outcomes[OK]:
+                        break
+                    found[at_s] += outcomes[FAILED]
+        return found
 
     def seconds(self, operation: str | None = None) -> list[int]:
         """The monotonic seconds in which something ended, of one operation or of all."""
@@ -393,9 +419,11 @@ class LatencyStore:
         for second, rows in self._pages.by_second(self._names(operation), start_s, None):
             yield second, histogram_of(rows, kind), outcomes_of(row[0] for row in rows)
 
-    def counts_by_second(self, operation: str | None = None) -> Iterator[tuple[int, int, tuple[int, int, int, int]]]:
+    def counts_by_second(
+        self, operation: str | None = None, start_s: int | None = None, end_s: int | None = None
+    ) -> Iterator[tuple[int, int, tuple[int, int, int, int]]]:
         """As `by_second` and much quicker, with only the longest response time (us) in place of the histogram."""
-        for second, rows in self._pages.by_second(self._names(operation), None, None):
+        for second, rows in self._pages.by_second(self._names(operation), start_s, end_s):
             yield second, max([row[1][3] for row in rows]), outcomes_of([row[0] for row in rows])
 
     def write_csv(self, path: Path) -> None:
@@ -416,12 +444,16 @@ class LatencyStore:
                 yield {"operation": values.pop("operation"), "time": kind, **values}
 
     def _names(self, operation: str | None) -> list[str]:
-        """One operation, or those that make up "all". Intervals are left out, unless the users only listen."""
+        """One operation, or those of "all": no connection attempts, and intervals only if users just listen."""
         if operation is not None:
             return [operation]
-        requests = [name for name in self._totals if name not in self.evidence.intervals]
-        only_listens = all(name.endswith((" connect", " listen")) for name in requests)
-        return list(self._totals) if only_listens else requests
+        role_of, intervals = self.evidence.role_of, self.evidence.intervals
+        names = [name for name in self._totals if role_of(name) is not Role.CONNECT]
+        timed = [name for name in names if name not in intervals]
+        has_responses = any(
+            role_of(name) is Role.REQUEST or (role_of(name) is Role.PUSH and self.outcomes(name)[OK]) for name in timed
+        )
+        return timed if has_responses else names
 
     def _totals_of(self, operation: str | None) -> list[Total]:
         names = self._names(operation)

@@ -7,7 +7,7 @@
     delete   the same, with null as the value
     saw      [ref or id, value, how many nanoseconds ago the read began or null, the name of its request]
     detail   [ref, id, attempts] of a write that was not acknowledged, or whose id was assigned later;
-             a fourth item, such as `PARTIAL` or `STOPPED`, says why it is indeterminate
+             a fourth item, such as `PARTIAL` or `STOPPED`, says why it is indeterminate; see also `WITHOUT_SETUP`
     proof    the ref that the reader found; if it failed, `error` is the cause
     found    [number of the read, a chunk of its result]
     values   [number of the read, a chunk of pairs of a ref or id and its value]
@@ -60,6 +60,8 @@ _CONFIRMED: Final = "confirmed"
 #: A request succeeded, and the last one got a status in `refused`. The second: it is also `PARTIAL` or `_AMBIGUOUS`.
 _REFUSED_LAST: Final = "refused last"
 _CONTRADICTED: Final = "contradicted"
+#: Not a cause: the write or edit that is open on this key used a connection that lacked the requests of `on_start`.
+WITHOUT_SETUP: Final = "without setup"
 
 #: The kinds of observation that the checks of ledgers report.
 _VANISHED_WRITES: Final = "vanished writes"
@@ -211,6 +213,10 @@ class LedgerLog(NamedTuple):
     def _retract(self, ref: str, cause: str = _UNOBSERVED) -> None:
         """Make an acknowledged write indeterminate: its request was sent after its block had ended."""
         self._note(DETAIL, [ref, None, 1, cause])
+
+    def note_missing_setup(self, key: str) -> None:
+        """Call it before the end of a write or edit whose connection lacked the requests of `on_start`."""
+        self._note(DETAIL, [key, None, 1, WITHOUT_SETUP])
 
     def proof(self, ref: str | None, *, error: str = "") -> None:
         """The reader found this write or, with `error`, did not. One success proves it."""

@@ -55,8 +55,6 @@ class Recorder:
         self.think_ns = 0
         #: How long replies had been in the kernel when they were read, in microseconds, where that is known.
         self.unread = GrowingHistogram()
-        #: Operations that nobody asked for: what servers say by themselves fills no user's time.
-        self.unasked: set[str] = set()
         #: Those who keep records in batches: `gather` has them hand on what they have.
         self.gatherers: WeakSet[Gatherer] = WeakSet()
         #: Whether users have had calls that go on beside their tasks, to which Little's law does not apply.

@@ -9,6 +9,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable
 from typing import Any, Final
 
+from swarmproof.records.roles import CONNECT, LISTEN
 from swarmproof.redaction import redact
 
 MAX_NAMES: Final = 200
@@ -25,8 +26,8 @@ ADVICE: Final = 'group URLs that contain ids with name=, as in name="/items/{id}
 
 #: Request types with a folded row of their own, and names that one threshold protects by their ending.
 _FEW: Final = 20
-#: Outage analysis and totals recognise these by name.
-_ALWAYS_KEPT: Final = ("connect", "listen")
+#: These rows are not those of requests.
+_ALWAYS_KEPT: Final = (CONNECT, LISTEN)
 #: The variable parts of a name: a query, and words with a digit.
 _VARIABLE: Final = re.compile(r"\?.*|\b[^\W\d]*\d[\w-]*")
 

@@ -26,10 +26,14 @@ ACK = "wrong acknowledgement"
 TYPE = "wrong message type"
 NOTIFICATION = "message of the server's own"
 STATUS = "wrong status"
+#: Takes the place of another kind on a connection that lacked the requests of `on_start`, such as a login.
+WITHOUT_SETUP = "wrong reply after a reconnect"
 
 #: Told for completeness, no fault of the server: an answer that came after its request had timed out, and what a
-#: protocol lets the server say unasked.
-INFORMATIONAL = frozenset({LATE, NOTIFICATION})
+#: protocol lets the server say unasked. `WITHOUT_SETUP` may be the script's fault.
+INFORMATIONAL = frozenset({LATE, NOTIFICATION, WITHOUT_SETUP})
+#: The kinds that no state of a connection can explain.
+UNRELATED_TO_SETUP = INFORMATIONAL | {DUPLICATE, CROSSED}
 
 #: Examples kept of each kind: enough to see the pattern, bounded whatever the server does.
 EXAMPLES_PER_KIND = 100

@@ -9,7 +9,6 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any, Final, TypeVar
 
-from swarmproof.outages.affected import is_connection_attempt
 from swarmproof.records._damage import needs_cross_check, open_salvaged
 from swarmproof.records._formats import check_run_formats
 from swarmproof.records._observations import Observation, read_observations
@@ -18,11 +17,12 @@ from swarmproof.records._salvage import SalvagedRun
 from swarmproof.records._service_kinds import EXIT
 from swarmproof.records.breakers import Breakers, read_breakers
 from swarmproof.records.faults import FaultRecord, read_faults
-from swarmproof.records.latency import LatencyStore
+from swarmproof.records.latency import FAILED, LatencyStore
 from swarmproof.records.leadership import Leader, read_leaders
 from swarmproof.records.operations import HistoryError
 from swarmproof.records.progress import read_totals
 from swarmproof.records.resources import RESOURCES_JSONL, ResourceReader, ServiceUsage
+from swarmproof.records.roles import Role
 from swarmproof.records.run_directory import (
     CONTROL_SOCKET,
     COUNTEREXAMPLE_JSON,
@@ -92,10 +92,8 @@ class Contents:
             return "no requests were recorded"
         total = self.latency.summary()
         parts = [f"{count(total.failed)} of {count(total.count)} requests failed"]
-        connects = filter(is_connection_attempt, self.latency.operations())
-        if attempts := sum(self.latency.summary(name).failed for name in connects):
-            what = "were connection attempts" if attempts > 1 else "was a connection attempt"
-            parts[0] += f" ({count(attempts)} of the failures {what})"
+        if attempts := self.latency.count_in(Role.CONNECT, FAILED):
+            parts[0] += f" (besides {count(attempts)} failed connection attempt{'s' * (attempts > 1)})"
         if total.unknown:
             parts.append(f"{count(total.unknown)} with unknown outcome")
         parts.append(f"p99 {times_of(total, [total.p99_us])[0]}")

@@ -19,7 +19,6 @@ from swarmproof.faults.probe_history import SupervisorHistory
 from swarmproof.faults.schedule import parse_fault
 from swarmproof.fleet._startup.launch import Launch
 from swarmproof.network.links import LinkControl, NetworkFactory, is_client_link
-from swarmproof.outages.affected import is_connection_attempt
 from swarmproof.outages.impact import RECOVERY_BOUND_S
 from swarmproof.plan._services import Services
 from swarmproof.plan.outside import assigned_ports
@@ -145,8 +144,8 @@ class Supervisor(AbstractContextManager["Supervisor"]):
     def _successes(self) -> int:
         return sum(
             one["count"] - one["failed"] - one["unknown"]
-            for name, one in self.progress.get("operations", {}).items()
-            if not is_connection_attempt(name)
+            for one in self.progress.get("operations", {}).values()
+            if not one.get("is_connection_attempt")
         )
 
     def begin_records(self, run: RunDirectory) -> None:

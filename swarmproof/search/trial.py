@@ -9,7 +9,6 @@ from swarmproof.api.result import RunResult
 from swarmproof.exit_codes import _BY_SEVERITY, EXIT_HARNESS, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.judge._rules import NOTED
 from swarmproof.judge.verdict import _NOTHING_CLAIMED
-from swarmproof.outages.affected import is_connection_attempt
 from swarmproof.records.run_directory import REPORT_HTML
 from swarmproof.report.result import headline_of
 from swarmproof.search.violations import violations_of
@@ -90,10 +89,7 @@ class Trial:
 
     def requests(self, outcome: str) -> int | None:
         """How many were `failed` or `unknown`. A refused connection is no request: the call that needed it counts."""
-        if self.result is None:
-            return None
-        counted = (stats for name, stats in self.result.requests.items() if not is_connection_attempt(name))
-        return sum(int(getattr(stats, outcome)) for stats in counted)
+        return None if self.result is None else int(getattr(self.result.total, outcome))
 
     def writes(self, kind: str) -> int | None:
         """How many were `lost` or `duplicated`; None if no check could count them."""

@@ -180,7 +180,7 @@ def test_a_slow_command_on_an_existing_store_under_open_load(tmp_path: Path) -> 
     with run.file(OUTAGES_CSV).open(encoding="utf-8") as file:
         (row,) = csv.DictReader(file)
     assert (row["first_ack_s"], row["delayed"], row["failed"]) == ("2.501", str(delayed), "0")
-    assert "4 of the failures were connection attempts" in read_contents(run).clients_saw
+    assert "4 failed connection attempts" in read_contents(run).clients_saw
 
 
 def test_a_longer_second_outage_does_not_postpone_the_first_write(tmp_path: Path) -> None:

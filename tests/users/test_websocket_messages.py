@@ -12,6 +12,7 @@ from swarmproof import WebSocketMessagesUser
 from swarmproof.records.evidence import Evidence
 from swarmproof.records.latency import LatencyStore
 from swarmproof.records.recorder import recorder
+from swarmproof.records.roles import Role
 from swarmproof.records.violations import PAYLOAD
 from tests.documents import ticker_server
 from tests.documents.ticker_server import TRADES
@@ -99,7 +100,7 @@ def test_what_the_server_says_by_itself_is_counted_and_timed(server: Server) -> 
         assert user.client.request({"op": "price"}, name="price")
         assert told.good == {"connect": 1, "subscribed": 1, "trade": TRADES, "price": 1}
         assert not told.bad
-        assert {"websocket trade", "websocket subscribed"} <= recorder.unasked
+        assert {recorder.evidence.roles[f"websocket {name}"] for name in ("trade", "subscribed")} == {Role.PUSH}
 
 
 def test_intervals_between_the_servers_messages_are_not_part_of_all(server: Server) -> None:
@@ -119,7 +120,7 @@ def test_intervals_between_the_servers_messages_are_not_part_of_all(server: Serv
     store = LatencyStore()
     store.add(recorder.flush())
     assert store.histogram("websocket trade").total == TRADES
-    assert store.histogram().total == 2, "connect and price"
+    assert store.histogram().total == 1, "only price"
 
 
 def test_a_connection_that_ends_while_a_user_listens_is_a_failure(server: Server) -> None:

@@ -412,14 +412,15 @@ class KvClient(BaseClient):
         if attempts.refusals == len(self.cluster.nodes):
             attempts.refusals = 0
             # An error from the server is no failure to connect. A write was not sent, so it counts only if it gives up.
-            counted_as = attempts.read_as if isinstance(attempts.failure, _ReadFailed) else (self.recording, "connect")
-            if counted_as is not None:
-                recording, name = counted_as
+            if not isinstance(attempts.failure, _ReadFailed):
+                self.recording.connection_attempt(intended_ns, monotonic_ns(), attempts.failure)
+            elif attempts.read_as is not None:
+                recording, name = attempts.read_as
                 recording.failed(name, intended_ns, intended_ns, monotonic_ns(), attempts.failure)
 
     def _on_connect(self, started_ns: int, ended_ns: int, failure: ConnectFailed | None) -> None:
         if failure is None and self.reading is None:  # one that fails is told of when all nodes do
-            self.recording.succeeded("connect", started_ns, started_ns, ended_ns)
+            self.recording.connection_attempt(started_ns, ended_ns)
 
     def _wrong_result(self, op: str, reply: KvReply, node: Node) -> CheckFailed:
         self.recording.violation(

@@ -23,11 +23,18 @@ from websocket import ABNF
 from swarmproof.fleet import _attachment  # noqa: F401  (adds --threshold and the records to plain `locust`)
 from swarmproof.load.connections.call import Call
 from swarmproof.load.connections.opening import CLOSED_BY_SERVER, loss
-from swarmproof.load.recording.failures import ConnectFailed, ConnectionLost, ReplyTimeout, RequestFailure
-from swarmproof.load.recording.requests import CONNECT, Recording
+from swarmproof.load.recording.failures import ConnectFailed, ConnectionLost, ReplyTimeout, RequestFailure, ServerError
+from swarmproof.load.recording.requests import Recording
+from swarmproof.protocols.calls.json_rpc import error_object_in
+from swarmproof.records._load_kinds import NOT_RECONNECTED
+from swarmproof.records.call_outcomes import unobserved
+from swarmproof.records.recorder import recorder
+from swarmproof.users.websocket.library_calls import LibraryCalls, stated
 
 #: Messages that wait for an answer. A script that only sends never takes one.
 MAX_UNANSWERED: Final = 1_024
+#: A script that reconnects may first run into its lost connection a few more times.
+_RECONNECT_WITHIN_NS: Final = 3_000_000_000
 _MESSAGES: Final = (ABNF.OPCODE_TEXT, ABNF.OPCODE_BINARY)
 
 
@@ -35,36 +42,48 @@ class RecordedWebSocket(websocket.WebSocket):
     """A `websocket.WebSocket` that records the time from each `send` to the `recv` of its reply.
 
     Replies are matched in order. Set `name` before a `send` to choose its name in the statistics. The library's
-    exceptions are recorded as failures and raised as usual.
+    exceptions are recorded as failures and raised as usual. A JSON-RPC error is a failure, and is returned.
     """
 
-    def __init__(self, recording: Recording, name: str, **library_options: Any) -> None:
+    def __init__(
+        self, recording: Recording, name: str, *, calls: LibraryCalls | None = None, **library_options: Any
+    ) -> None:
         super().__init__(**library_options)
         self.name = name
         self._recording = recording
         self._sent: deque[tuple[str, int]] = deque(maxlen=MAX_UNANSWERED)
+        self._calls = calls or LibraryCalls(recording.request_type)
+        self._lost_ns = 0
 
     def connect(self, url: str, **library_options: Any) -> None:
         """Connect as the library does, and record the attempt as "connect"."""
         begun_ns = monotonic_ns()
+        self._lost_ns = 0
         try:
-            super().connect(url, **library_options)  # type: ignore[no-untyped-call]
+            with unobserved():
+                super().connect(url, **library_options)  # type: ignore[no-untyped-call]
         except Exception as error:
             failure = ConnectFailed(_reason(error, "connection failed"))
-            self._recording.failed(CONNECT, begun_ns, begun_ns, monotonic_ns(), failure)
+            with unobserved():
+                self._recording.connection_attempt(begun_ns, monotonic_ns(), failure)
+            self._calls.refused(self.name)
             raise
-        self._recording.succeeded(CONNECT, begun_ns, begun_ns, monotonic_ns())
+        with unobserved():
+            self._recording.connection_attempt(begun_ns, monotonic_ns())
 
+    @stated
     def send_frame(self, frame: ABNF) -> int:
         """Send a frame as the library does. A text or binary frame starts a round trip."""
         if frame.opcode in _MESSAGES:
             self._sent.append((self.name, monotonic_ns()))
+            self._calls.sent(self, self.name, frame.data)
         try:
             return int(super().send_frame(frame))
         except Exception as error:
             self._fail(error)
             raise
 
+    @stated
     def recv_data_frame(self, control_frame: bool = False) -> Any:
         """Receive a frame as the library does. A text or binary message ends the oldest open round trip."""
         begun_ns = monotonic_ns()
@@ -74,6 +93,7 @@ class RecordedWebSocket(websocket.WebSocket):
             self._fail(error, begun_ns)
             raise
         except BaseException as error:  # its user is stopped
+            self._calls.unanswered(self, is_lost=True)
             while self._sent:
                 name, call_ns = self._sent.popleft()
                 self._recording.interrupted(name, call_ns, Call(), error, call_ns=call_ns)
@@ -81,7 +101,12 @@ class RecordedWebSocket(websocket.WebSocket):
         if opcode in _MESSAGES:
             name, call_ns = self._sent.popleft() if self._sent else ("message", begun_ns)
             size = len(frame.data)
-            self._recording.succeeded(name, call_ns, call_ns, monotonic_ns(), length=size, response=frame.data)
+            return_ns, reported = monotonic_ns(), error_object_in(frame.data)
+            self._calls.answered(self, reported)
+            if reported is None:
+                self._recording.succeeded(name, call_ns, call_ns, return_ns, length=size, response=frame.data)
+            else:
+                self._failed(name, call_ns, ServerError.of(reported))
         elif opcode == ABNF.OPCODE_CLOSE:
             code = int.from_bytes(frame.data[:2], "big")
             self._lose(ConnectionLost(f"websocket closed by server with code {code}" if code else CLOSED_BY_SERVER))
@@ -101,15 +126,24 @@ class RecordedWebSocket(websocket.WebSocket):
             failure = ReplyTimeout()
             # The others may still be answered.
             name, call_ns = self._sent.popleft() if self._sent else ("message", begun_ns)
-            self._recording.failed(name, call_ns, call_ns, monotonic_ns(), failure, unknown=True)
+            self._calls.unanswered(self, is_lost=False)
+            self._failed(name, call_ns, failure)
             return
         self._lose(ConnectionLost(_reason(error, "connection lost")))
 
     def _lose(self, failure: RequestFailure) -> None:
         """Nothing that was sent on this connection will be answered."""
+        self._calls.unanswered(self, is_lost=True)
+        self._lost_ns = self._lost_ns or monotonic_ns()
+        if monotonic_ns() - self._lost_ns > _RECONNECT_WITHIN_NS:
+            operation = self._recording.operation(self.name if self._sent else "message")
+            recorder.evidence.observe(NOT_RECONNECTED, operation, f"{operation} kept using a lost connection")
         while self._sent:
-            name, call_ns = self._sent.popleft()
-            self._recording.failed(name, call_ns, call_ns, monotonic_ns(), failure, unknown=True)
+            self._failed(*self._sent.popleft(), failure)
+
+    def _failed(self, name: str, call_ns: int, failure: RequestFailure) -> None:
+        is_unknown = not isinstance(failure, ServerError)
+        self._recording.failed(name, call_ns, call_ns, monotonic_ns(), failure, unknown=is_unknown)
 
 
 def _reason(error: Exception, what: str) -> str:
@@ -126,6 +160,7 @@ class WebSocketClient:
 
     def __init__(self, user: User) -> None:
         self._user = user
+        self._calls = LibraryCalls("websocket")
 
     def connect(self, url: str = "", *, name: str = "message", **library_options: Any) -> RecordedWebSocket:
         """Open a recorded connection to `url`, by default the user's host. Raises the library's exceptions.
@@ -135,8 +170,8 @@ class WebSocketClient:
         """
         url = url or self._user.host or ""
         recording = Recording(self._user.environment, "websocket", url, self._user.context)
-        recording.breaker = None
-        recorded: Any = partial(RecordedWebSocket, recording, name)
+        recording.breaker, recording.reserves_connect = None, True
+        recorded: Any = partial(RecordedWebSocket, recording, name, calls=self._calls)
         connection: Any = websocket.create_connection(url, class_=recorded, **library_options)
         return cast(RecordedWebSocket, connection)
 

@@ -12,7 +12,6 @@ from typing import Any, Final
 
 from swarmproof.fleet._final_reads import declared_reads
 from swarmproof.fleet._load.rate_scope import rate_scope
-from swarmproof.outages.affected import is_connection_attempt
 from swarmproof.own_options import own_option
 from swarmproof.records.latency import LatencyStore
 from swarmproof.records.offered import TASKS
@@ -39,7 +38,9 @@ def needs_verdict(environment: Any, recorded: LatencyStore | None = None) -> boo
     """Whether the test is more than a load test. After it, `recorded` shows whether there were replies to check."""
     checks_replies = any(getattr(user, "_checks_replies", False) for user in environment.user_classes)
     if recorded is not None and (one_way := recorded.evidence.one_way):
-        checks_replies &= not all(name in one_way or is_connection_attempt(name) for name in recorded.operations())
+        checks_replies &= not all(
+            name in one_way or recorded.evidence.is_connection_attempt(name) for name in recorded.operations()
+        )
     has_option = any(own_option(environment.parsed_options, name) for name in ("junit_xml", "tolerate"))
     return has_claims(environment) or checks_replies or has_option
 

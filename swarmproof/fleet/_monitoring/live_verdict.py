@@ -10,6 +10,8 @@ from swarmproof.judge.checks.limits import RECOVERY, Limit, ThresholdError, _sto
 from swarmproof.judge.checks.thresholds import limits_of
 from swarmproof.judge.claims import LINEARIZABLE, claim_in
 from swarmproof.judge.verdict import INVALID, MISSED, UNKNOWN, VALID, grouped
+from swarmproof.records.latency import OK
+from swarmproof.records.roles import Role
 from swarmproof.records.violations import INFORMATIONAL
 from swarmproof.report.json_values import mapping, objects
 from swarmproof.report.result import result_of
@@ -97,7 +99,7 @@ def _judged(verdict: dict[str, Any], problems: Sequence[str] = ()) -> Standing:
 
 def _checks_so_far(live: Live) -> Iterator[tuple[str, str, str]]:
     total = live.total()
-    answered = total.count - total.failed - total.unknown
+    answered = sum(live.store.count_in(role, OK) for role in (Role.REQUEST, Role.SETUP))
     counts, _ = live.violations()
     broken = [
         f"{number} × {kind} in {operation}" for (kind, operation), number in counts.items() if kind not in INFORMATIONAL

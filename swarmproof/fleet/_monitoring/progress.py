@@ -11,6 +11,7 @@ from swarmproof.fleet._load.abort_thresholds import WORKERS_LAG_S
 from swarmproof.fleet._recording.generator_health import Health
 from swarmproof.records.latency import LatencyStore
 from swarmproof.records.offered import Offered
+from swarmproof.records.roles import Role
 
 #: The current rate is averaged over this many whole seconds.
 _RECENT_S: Final = 3
@@ -38,8 +39,10 @@ def progress_line(
         one = store.summary(name)
         summaries.append(one)
         operations[name] = {key: getattr(one, key) for key in _FIELDS}
+        if store.evidence.is_connection_attempt(name):
+            operations[name]["is_connection_attempt"] = True
         yield
-    summary = summaries[0] if len(summaries) == 1 else store.summary()
+    summary = summaries[0] if len(summaries) == 1 and not store.rows_in(Role.CONNECT) else store.summary()
     yield
     is_master = isinstance(runner, MasterRunner)
     return {

@@ -25,6 +25,7 @@ from swarmproof.fleet._recording.listener_errors import listener_errors
 from swarmproof.fleet._recording.script_exceptions import (
     is_ours,
     is_users,
+    lacked_setup,
     observe_internal_error,
     place_of,
     second_of_loss,
@@ -54,6 +55,7 @@ class _Failure:
     loss_s: int | None
     is_spawned_by_script: bool
     is_task: bool
+    lacks_setup: bool
 
     @property
     def is_handled(self) -> bool:
@@ -95,7 +97,7 @@ class BackgroundErrors:
             held: Callable[[], Any] = weakref.ref(holder)
         except TypeError:  # None; or a job of gevent's thread pool, whose result is not at hand
             held = functools.partial(_constant, None if holder is None else True)
-        origin = _by_script(holder), hasattr(holder, "_log_traceback")
+        origin = _by_script(holder), hasattr(holder, "_log_traceback"), lacked_setup()
         self._pending.append(_Failure(error, error.__traceback__, held, time.monotonic(), second_of_loss(), *origin))
         if len(self._pending) > _MAX_PENDING:
             self._hub.loop.run_callback_threadsafe(self._trim)
@@ -180,7 +182,7 @@ def _count(failure: _Failure) -> None:
         tb = tb.tb_next
     is_scripts = any(is_users(frame) for frame, _ in traceback.walk_tb(tb))
     is_internal = tb is not None and (is_ours(tb.tb_frame) or is_locusts(tb.tb_frame))
-    place, loss_s = place_of(error, tb), failure.loss_s
+    place, loss_s = place_of(error, tb, lacks_setup=is_scripts and failure.lacks_setup), failure.loss_s
     if not is_scripts:
         place = place._replace(is_check=False)  # a library's assert is not a check of the server
         if isinstance(error, OSError | EOFError):  # a client's own thread has lost its connection

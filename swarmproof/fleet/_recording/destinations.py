@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from swarmproof.fleet._recording.observers import is_observing
 from swarmproof.records._traffic import UNIX, address_of
-from swarmproof.records.evidence import _CONNECTS, Evidence
+from swarmproof.records.evidence import _CONNECTS, DATAGRAM_CONNECTS, Evidence
 from swarmproof.records.run_directory import CONTROL_SOCKET
 
 _EVENTS: Final = frozenset({"socket.connect", "socket.sendto", "socket.sendmsg"})
@@ -26,7 +26,7 @@ class Destinations:
         self._is_installed = self._is_counting = False
         self._pending: Counter[Any] = Counter()
         #: How many of them are connections of the load. A datagram, such as a metric, is no attempt to reach a server.
-        self._connects = 0
+        self._connects = self._datagram_connects = 0
 
     def start(self) -> None:
         self._is_counting = True
@@ -48,6 +48,8 @@ class Destinations:
         """Add the destinations counted since the last call to `evidence`, except the supervisor's socket."""
         pending, self._pending = self._pending, Counter()
         connects, self._connects = self._connects, 0
+        evidence.count_activity(DATAGRAM_CONNECTS, self._datagram_connects)
+        self._datagram_connects = 0
         for address, count in list(pending.items()):
             if not (text := spelled(address)).endswith(f"/{CONTROL_SOCKET}"):  # the live page asks the supervisor
                 evidence.count_destination(text, count)
@@ -56,7 +58,9 @@ class Destinations:
 
     def _note(self, event: str, sender: socket.socket, address: Any) -> None:
         if self._is_counting and len(self._pending) < _MAX_PENDING and not is_observing():
-            self._connects += event == "socket.connect"
+            if event == "socket.connect":
+                self._connects += 1
+                self._datagram_connects += sender.type == socket.SOCK_DGRAM
             if isinstance(address, tuple) and sender.family in (socket.AF_INET, socket.AF_INET6):
                 host = address[0]
                 self._pending[bytes(host) if isinstance(host, bytearray) else host, address[1]] += 1

@@ -11,6 +11,7 @@ from swarmproof.own_options import own_option
 from swarmproof.records._load_info import CrossCheck, LoadInfo
 from swarmproof.records.histogram import Histogram
 from swarmproof.records.recorder import recorder
+from swarmproof.records.roles import Role
 from swarmproof.report.generator import cross_check
 
 #: The relative tolerance. An allowance for requests cut off at the start and the end is added to it.
@@ -19,7 +20,6 @@ WITHIN: Final = 0.02
 #: With fewer requests per lane, the cut-off requests matter too much and the check is undecided.
 LEAST_CYCLES: Final = 50
 
-_CONNECT: Final = " connect"  # part of the request that it was made for
 _RESPONSE: Final = 1
 _US_PER_NS: Final = 1e-3
 
@@ -46,8 +46,10 @@ class LittlesLaw:
     def gather(self, delta: dict[str, Any]) -> None:
         """Count the requests and response times in a delta from the recorder."""
         count, response_us = self._gathered
+        evidence = recorder.evidence
         for operation, seconds in delta["operations"].items():
-            if not operation.endswith(_CONNECT) and operation not in recorder.unasked:
+            # Connecting is part of the request that needed it, and pushes fill no user's time.
+            if evidence.role_of(operation) is Role.REQUEST and not evidence.is_connection_attempt(operation):
                 for (ok, failed, unknown, _), response, _service in seconds.values():
                     count += ok + failed + unknown
                     response_us += response[4]  # the sum of a packed histogram

@@ -16,6 +16,7 @@ from locust import TaskSet, User
 
 from swarmproof.locust_adapter.listeners import ENDINGS
 from swarmproof.own_options import own_option
+from swarmproof.records._lineage import lineage
 from swarmproof.records._load_kinds import INTERNAL_ERROR
 from swarmproof.records.evidence import Evidence, Place, loss_of
 from swarmproof.records.recorder import recorder
@@ -46,7 +47,9 @@ def on_user_error(user_instance: Any = None, exception: Any = None, tb: Any = No
         observe_internal_error(recorder.evidence, exception, tb)
         return
     message = ": ".join(filter(None, (plugin, str(exception))))
-    recorder.evidence.add_raised(place_of(exception, tb), message, second_of_loss(user_instance))
+    recorder.evidence.add_raised(
+        place_of(exception, tb, lacks_setup=lacked_setup(user_instance)), message, second_of_loss(user_instance)
+    )
 
 
 def _on_store_error(error: Exception) -> None:
@@ -77,7 +80,7 @@ def _plugin_of_workload(user_instance: Any) -> str:
     return SPECS.plugin(str(own_option(user.environment.parsed_options, "workload")))
 
 
-def place_of(exception: BaseException, tb: TracebackType | None) -> Place:
+def place_of(exception: BaseException, tb: TracebackType | None, *, lacks_setup: bool = False) -> Place:
     """Return where in the scenario's code the exception was raised, and whether it is a failed check."""
     steps = list(traceback.walk_tb(tb))
     own = [index for index, (frame, _) in enumerate(steps) if is_users(frame)]
@@ -91,7 +94,17 @@ def place_of(exception: BaseException, tb: TracebackType | None) -> Place:
             steps[index][0].f_code.co_name in _OF_CODECS and (not index or index - 1 not in own) for index in own
         )
     is_check = isinstance(exception, AssertionError) and not in_codec
-    return Place(is_check, type(exception).__name__, line, task)
+    return Place(is_check, type(exception).__name__, line, task, is_check and lacks_setup)
+
+
+def lacked_setup(user_instance: Any = None) -> bool:
+    """Whether this user, or the one whose greenlet started the current one, went on without its `on_start` requests."""
+    arguments = (argument for greenlet in lineage(getcurrent()) for argument in getattr(greenlet, "args", ()))
+    for owner in (user_instance, *arguments):
+        if isinstance(owner, User | TaskSet):
+            connector = getattr(getattr(owner, "client", None), "connector", None)
+            return getattr(getattr(connector, "start_requests", None), "were_missed", False) is True
+    return False
 
 
 def second_of_loss(user_instance: Any = None) -> int | None:

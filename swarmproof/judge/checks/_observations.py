@@ -13,6 +13,7 @@ from swarmproof.judge.checks.thresholds import limited_failures
 from swarmproof.judge.verdict import VALID, Check, Examined, grouped, plural
 from swarmproof.records._observations import Observation
 from swarmproof.records.latency import LatencyStore
+from swarmproof.records.roles import Role
 
 NAME: Final = "observations"
 
@@ -46,15 +47,19 @@ def _failed_requests(case: Case) -> Iterator[Observation]:
         return
     latency, accounting = case.latency.measured(), Accounting(case)
     tolerated = {one.subject for one in accounting.tolerances if one.name in ("failures", OVERLOAD) and one.subject}
+    attempts = case.latency.rows_in(Role.CONNECT)
     if latency is not case.latency:  # no threshold covers the warm-up
-        names = [name for name in case.latency.operations() if name not in tolerated]
+        names = [name for name in case.latency.operations() if name not in tolerated and name not in attempts]
         whole, later = (_outside_faults(store, names, accounting) for store in (case.latency, latency))
         if whole > later:
             yield Observation(FAILED_REQUESTS, "", f"{plural(whole - later, 'request')} failed in the warm-up")
     limited = limited_failures(case) | tolerated
+    if refused := _outside_faults(case.latency, [name for name in attempts if name not in limited], accounting):
+        where = " outside the faults" if accounting.windows else ""
+        yield Observation(FAILED_REQUESTS, "", f"{plural(refused, 'connection attempt')} failed{where}")
     if None in limited:
         return
-    names = [name for name in latency.operations() if name not in limited]
+    names = [name for name in latency.operations() if name not in limited and name not in attempts]
     yield from never_worked(case, latency, names)
     total = sum(latency.outcomes()[:3])
     failed = sum(latency.outcomes(name)[1] for name in names)

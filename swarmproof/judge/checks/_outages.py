@@ -2,7 +2,7 @@
 
 import heapq
 import math
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from swarmproof.judge._rules import LASTING_OUTAGE, NO_RECOVERY, OPEN_OUTAGE, OUTAGE, SILENCE, UNPROVEN_RECOVERY
@@ -11,7 +11,8 @@ from swarmproof.judge.verdict import INVALID, plural
 from swarmproof.outages._charts import MAX_PERIODS
 from swarmproof.outages._incidents import FAILED, HUNG, IDLE, SILENT, STALLED, Incident
 from swarmproof.outages._timeline import NS_PER_S
-from swarmproof.outages.impact import Impact, State, _beside_faults
+from swarmproof.outages.impact import IN_TURN, Impact, State, _beside_faults
+from swarmproof.outages.reconnects import Reconnects, ScriptCause
 from swarmproof.records._observations import Observation
 
 if TYPE_CHECKING:
@@ -41,6 +42,8 @@ def of_impacts(impacts: Sequence[Impact], bound_s: float) -> Iterator[Observatio
             if outage.state in (State.FAILS, State.OPEN):
                 is_late = outage.state is State.FAILS
                 text = "did not recover by the deadline" if is_late else "had not recovered when the load ended"
+                if outage.script_cause:
+                    text = f"did not recover in time, but {outage.script_cause.omission.value}"
                 kind = _UNRECOVERED[is_late, outage.has_resumed]
                 yield Observation(kind, name, f"{name} {text}", _ns(begin_s), _ns(end_s))
             elif outage.periods:
@@ -77,7 +80,32 @@ def of_incidents(case: "Case", incidents: Sequence[Incident]) -> Iterator[Observ
             kind = LASTING_OUTAGE if is_late else OPEN_OUTAGE
             ending = f"did not recover within {bound_s:g} s" if is_late else "had not recovered when the load ended"
             text = f"{one.name} had worked, then {_VERBS[one.symptom]}{why}, and {ending}"
+            if cause := _script_cause(case, one):
+                kind, text = OPEN_OUTAGE, f"{text}, but {cause.omission.value}"
         yield Observation(kind, one.name, text, _ns(one.begin_s), _ns(one.end_s))
+
+
+def _script_cause(case: "Case", incident: Incident) -> ScriptCause | None:
+    if case.latency is None or incident.has_ended:
+        return None
+    reconnects = Reconnects(case.latency, incident.name, int(incident.end_s) + 1)
+    return reconnects.cause(incident.begin_s, incident.begin_s, incident.begin_s + case._recovery_bound_s)
+
+
+def why_script_may_miss(case: "Case", holds: Callable[[float], bool]) -> str:
+    """Return the script's omission, if a limit on the recovery time could hold without it; otherwise ""."""
+    outages: list[tuple[float, float, ScriptCause | None]] = []
+    for impact in case.impacts:
+        for outage in impact.outages.values():
+            took_s = outage.longest_s if impact.fault.kind in IN_TURN else outage.end_s - impact.begin_s
+            outages.append((impact.begin_s, took_s if outage.has_ended else math.inf, outage.script_cause))
+    for incident in case.unplanned_outages:
+        if not incident.is_doubtful:
+            took_s = incident.length_s if incident.has_ended else math.inf
+            outages.append((incident.begin_s, took_s, _script_cause(case, incident)))
+    if not all(holds(cause.since_s - begin_s if cause else took_s) for begin_s, took_s, cause in outages):
+        return ""
+    return next((cause.omission.value for _, _, cause in outages if cause), "")
 
 
 def rows(case: "Case", incidents: Sequence[Incident]) -> list[dict[str, Any]]:

@@ -8,7 +8,6 @@ from swarmproof.judge.case import NS_PER_S, Case
 from swarmproof.judge.verdict import grouped, plural
 from swarmproof.outages._detection import RELAPSE_S
 from swarmproof.outages._incidents import LEAST_FAILURES
-from swarmproof.outages.affected import is_connection_attempt
 from swarmproof.records._load_kinds import UNFINISHED_BODY
 from swarmproof.records._observations import Observation
 from swarmproof.records.latency import LatencyStore, _Abandoned
@@ -51,6 +50,6 @@ def never_worked(case: Case, latency: LatencyStore, names: list[str]) -> Iterato
             not ok
             and failed >= LEAST_FAILURES
             and latency.outcomes(name, since_s)[1]
-            and not is_connection_attempt(name)
+            and not latency.evidence.is_connection_attempt(name)
         ):
             yield Observation(FAILED_REQUESTS, name, f"all {grouped(failed)} requests of {name} failed")

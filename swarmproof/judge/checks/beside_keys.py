@@ -37,6 +37,7 @@ def _run_checker(case: Case, workload: str) -> list[Check]:
         outdated=case.read_back.outdated,
         _is_stated=bool(case.stated),
         _why_outdated=case.read_back._late_leaders,
+        without_setup_ns=case.without_setup_ns,
     )
     windows = [(begin, end) for begin, end, _ in Accounting(case).windows]
     asked = replace(asked, faults=case.fault_periods, lost_workers=case.unsalvaged_workers, _fault_windows=windows)

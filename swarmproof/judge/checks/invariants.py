@@ -10,9 +10,11 @@ from swarmproof.judge.checks import beside_keys
 from swarmproof.judge.history import FAILED_CAS, GET, STATUS_OK
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined, grouped
 from swarmproof.records._invariants import _BLIND, _UNTESTED_INVARIANTS, _WORKER_ONLY_STATE, HELD, VIOLATED
+from swarmproof.records._load_kinds import SETUP_REMEDY
 from swarmproof.records._observations import Observation
 from swarmproof.records._run_info import InvariantOutcome
 from swarmproof.records.ledgers import _STALLED_LEDGER, LEDGER
+from swarmproof.records.roles import Role
 
 #: Requests that are taken to change nothing that an invariant is about: reads, by their method or name, and logins.
 _NO_WRITE: Final = re.compile(
@@ -23,7 +25,7 @@ _NO_WRITE: Final = re.compile(
 
 
 def checks(case: Case) -> list[Check]:
-    found = [_check(entry) for entry in case.info.invariants]
+    found = [_check(entry, lacked_setup=case.without_setup_ns is not None) for entry in case.info.invariants]
     stalled = _stalled_ledgers(case) if any(check.verdict == VALID for check in found) else []
     return [_with_load(check, case, stalled) if check.verdict == VALID else check for check in found]
 
@@ -39,7 +41,10 @@ def _stalled_ledgers(case: Case) -> list[str]:
 def _with_load(check: Check, case: Case, stalled: list[str]) -> Check:
     """Qualify an invariant that held: if the load changed nothing, it merely still holds."""
     latency, history, activity = case.latency, case.history, case.events.activity
-    outcomes = {name: latency.outcomes(name) for name in latency.operations()} if latency is not None else {}
+    outcomes = {}
+    if latency is not None:
+        names = latency.rows_in(Role.REQUEST) or latency.operations()
+        outcomes = {name: latency.outcomes(name) for name in sorted(names)}
     writes = {name: counts for name, counts in outcomes.items() if not _NO_WRITE.search(name)}
     # A load that only reads has been tested if a read succeeded.
     tried = {name: counts for name, counts in (writes or outcomes).items() if any(counts[:3])}
@@ -66,7 +71,7 @@ def _with_load(check: Check, case: Case, stalled: list[str]) -> Check:
     return replace(check, observations=(Observation(_UNTESTED_INVARIANTS, title, text),))
 
 
-def _check(entry: InvariantOutcome) -> Check:
+def _check(entry: InvariantOutcome, *, lacked_setup: bool = False) -> Check:
     title, message = entry.name, entry.message
     name, evidence = f"invariant {title}", {"invariant": title, "message": message}
     examined = Examined(1, "final states")
@@ -83,5 +88,7 @@ def _check(entry: InvariantOutcome) -> Check:
     if entry.outcome != VIOLATED:
         return Check(name, UNKNOWN, f"the invariant {title!r} could not be checked: {message}", evidence)
     sentence = f"the invariant {title!r} is violated: {message}"
+    if lacked_setup:
+        return Check(name, UNKNOWN, f"{sentence}, but {SETUP_REMEDY}", evidence, examined=examined)
     example: dict[str, Any] = {"kind": "failed assert", "sentence": sentence, "operations": [], "fault": None}
     return Check(name, INVALID, sentence, evidence, example, examined=examined)

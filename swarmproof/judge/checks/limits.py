@@ -336,9 +336,19 @@ def measure(store: LatencyStore, limit: Limit, stretches: Sequence[Stretch], loa
         name = None if limit.operation is None else find_operation(store.operations(), limit.operation)
         if name is None and limit.operation is not None:
             return None
-        values = (_measure(store, limit.metric, name, stretches=window, load=load) for window in windows)
+        # Users that only listen, or are still dialling, have no failed request to show that the server is gone.
+        refusals = store.final_refusals() if name is None and limit.metric in ("rate", "fail_ratio") else {}
+        values = (
+            _measure(store, limit.metric, name, stretches=window, load=load, refused=refusals_in(refusals, window))
+            for window in windows
+        )
     found = [value for value in values if value is not None]
     return limit.worst(found) if found else None
+
+
+def refusals_in(refusals: Mapping[int, int], stretches: Sequence[Stretch]) -> int:
+    """Count those of `LatencyStore.final_refusals` that lie in these stretches."""
+    return sum(refusals.get(at_s, 0) for start, end in stretches for at_s in range(start, end)) if refusals else 0
 
 
 def _length_s(stretches: Sequence[Stretch], load: Span | None) -> float:
@@ -393,12 +403,15 @@ def _measure(
     *,
     stretches: Sequence[Stretch],
     load: Span | None,
+    refused: int = 0,
 ) -> float | None:
     rows = [store.outcomes(name, start, end) for start, end in stretches]
     ok, failed, unknown = (sum(row[column] for row in rows) for column in range(3))
     if metric == "rate":
         length_s = _length_s(stretches, load)
-        return (ok + failed + unknown) / length_s if length_s else None
+        sent = 0 if refused and not ok else ok + failed + unknown
+        return sent / length_s if length_s else None
+    failed += refused
     if not ok + failed + unknown:
         return None
     if metric in _RATIOS:

@@ -23,9 +23,11 @@ from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Ch
 from swarmproof.outages._detection import MISSING_REQUESTS, ON_START_REQUESTS, RELAPSE_S
 from swarmproof.outages.affected import WITH_HISTORY
 from swarmproof.outages.impact import Impact, Outage, State
+from swarmproof.records._load_kinds import ACCEPTED_ERRORS
 from swarmproof.records._observations import Observation
-from swarmproof.records.latency import LatencyStore
+from swarmproof.records.latency import FAILED, OK, LatencyStore
 from swarmproof.records.ledgers import LEDGER
+from swarmproof.records.roles import Role
 from swarmproof.records.workloads import installed
 
 NAME = "liveness"
@@ -84,8 +86,16 @@ def _check_faults(case: Case, impacts: Sequence[Impact]) -> Check:
     untimed = [
         name for name in names[State.WORKS] if latency._untimed(name, since_s) and not latency._responses(name, since_s)
     ]
-    names[State.WORKS] = [name for name in names[State.WORKS] if name not in untimed]
+    names[State.WORKS] = [
+        name for name in names[State.WORKS] if name not in untimed and _shows_recovery(latency, name, since_s)
+    ]
     verdict, reason = _verdict_on_names(names, impacts[-1], bound_s, end_s - impacts[-1].healed_s)
+    causes = {
+        name: outage.script_cause for name in names[State.OPEN] for outage in by_name[name] if outage.script_cause
+    }
+    if causes and verdict == UNKNOWN:
+        omissions = "; ".join(dict.fromkeys(cause.omission.value for cause in causes.values()))
+        reason = f"{_listed(list(causes))} did not recover in time, but {omissions}"
     if tolerated and not decisive:
         verdict, reason = VALID, f"{_listed(tolerated)} did not recover, which is tolerated"
     elif by_name and verdict == UNKNOWN and not decisive:
@@ -124,6 +134,14 @@ def _check_faults(case: Case, impacts: Sequence[Impact]) -> Check:
     return replace(result, observations=tuple(observations))
 
 
+def _shows_recovery(latency: LatencyStore, name: str, since_s: int) -> bool:
+    """Errors that a `check` accepted show none, and neither do pushes while every request fails."""
+    if latency.evidence.role_of(name) is not Role.REQUEST:
+        return bool(latency.count_in(Role.REQUEST, OK, since_s)) or not latency.count_in(Role.REQUEST, FAILED, since_s)
+    errors = latency.evidence.seconds_observed(ACCEPTED_ERRORS, name).total()
+    return not errors or errors < latency.outcomes(name)[OK]
+
+
 def _unrecovered_writes(case: Case, impacts: Sequence[Impact]) -> list[Observation]:
     return [
         _outages.of_others(name, UNKNOWN, f"writes to {name} had not recovered when the load ended", has_resumed=True)
@@ -143,11 +161,13 @@ def _state_of(outages: Sequence[Outage]) -> State:
 
 
 def _row(name: str, outages: Sequence[Outage]) -> dict[str, Any]:
+    causes = [outage.script_cause.omission.name.lower() for outage in outages if outage.script_cause]
     return {
         "name": name,
         "outage_s": round(max(outage.longest_s for outage in outages), 3),
         "failed": sum(outage.failed for outage in outages),
         "recovered": {State.WORKS: True, State.FAILS: False}.get(_state_of(outages)),
+        **({"script_omitted": causes[0]} if causes else {}),
     }
 
 
@@ -229,6 +249,12 @@ def _check_writes(case: Case, bound_s: float) -> Check | None:
         reason = f"no write succeeded after the last heal, but the load ended {max(watched_s, 0):.1f} s after it"
         return Check(NAME, UNKNOWN, reason, evidence)
     reason = f"no write succeeded within {bound_s:g} s of the last heal, though {tried} were tried"
+    if (
+        case.latency
+        and case.workloads == [LEDGER]
+        and (cause := case.impacts[-1].script_cause(case.latency, "", bound_s))
+    ):
+        return Check(NAME, UNKNOWN, f"{reason}, but {cause.omission.value}", evidence)
     return Check(NAME, INVALID, f"{reason}: the store did not recover", evidence)
 
 

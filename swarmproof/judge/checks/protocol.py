@@ -9,13 +9,24 @@ import numpy as np
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks._untimed import unverified_events
 from swarmproof.judge.history import STATUS_OK
-from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, grouped, plural
-from swarmproof.records.violations import INFORMATIONAL, MISSING, PAYLOAD, Violation
+from swarmproof.judge.verdict import (
+    INVALID,
+    NOT_APPLICABLE,
+    UNKNOWN,
+    VALID,
+    Check,
+    Examined,
+    _name_some,
+    grouped,
+    plural,
+)
+from swarmproof.records._load_kinds import ACCEPTED_ERRORS, SETUP_REMEDY
+from swarmproof.records.latency import OK, LatencyStore
+from swarmproof.records.roles import Role
+from swarmproof.records.violations import INFORMATIONAL, MISSING, PAYLOAD, WITHOUT_SETUP, Violation
 
 NAME = "protocol"
 
-#: The end of the name of each operation that is an attempt to connect.
-_CONNECT = " connect"
 #: Kinds named in the reason; the evidence has them all.
 _KINDS_NAMED = 4
 #: Examples that go into the evidence; the run directory keeps more of them.
@@ -37,12 +48,14 @@ def check(case: Case) -> Check | None:
     checked, failed, (accepted, rejected, unknown) = _answered(case)
     of_others = accepted + rejected + unknown
     unanswered, waited = _waiting(case)
-    omitted = unverified_events(case.latency) if case.latency is not None else ""
+    latency = case.latency or LatencyStore()
+    omitted, pushes = unverified_events(latency), latency.count_in(Role.PUSH, OK)
     # Each violation is of a reply that came, but for those that are of one that did not.
     came = checked + sum(count for kind, count in by_kind.items() if kind != MISSING)
     evidence: dict[str, Any] = {
         "replies_checked": checked,
         "replies": came,
+        **({"pushes": pushes} if pushes else {}),
         "accepted_by_others": accepted,
         "unanswered": unanswered,
         "violations": sum(broken.values()),
@@ -56,8 +69,9 @@ def check(case: Case) -> Check | None:
     }
     end_ns = case.info.load.end_ns
     end_s = round(case.seconds(end_ns), 3) if end_ns is not None else None
-    answer = partial(Check, NAME, examined=Examined(came + of_others, "replies", from_s=0.0, to_s=end_s))
-    answer = partial(answer, not_checked=(omitted,) if omitted else ())
+    what = "replies and pushes" if pushes else "replies"
+    answer = partial(Check, NAME, examined=Examined(came + of_others + pushes, what, from_s=0.0, to_s=end_s))
+    answer = partial(answer, not_checked=tuple(filter(None, (omitted, _unchecked_contents(latency)))))
     if broken:
         examples = [example for example in case.protocol.examples if example.kind in broken]
         others = crossed_replies(examples)
@@ -69,8 +83,15 @@ def check(case: Case) -> Check | None:
         crossed = f" (crossed: {_replies(len(others))} matched a different request)" if others else ""
         chosen = next((number for number in others if others[number] in others), next(iter(others), 0))
         shown = _counterexample(case, examples, chosen, others) if examples else None
-        return answer(INVALID, f"{named}{more}, in {grouped(came)} replies{crossed}", evidence, shown)
-    if not checked and not accepted:
+        return answer(INVALID, f"{named}{more}, in {grouped(came + pushes)} {what}{crossed}", evidence, shown)
+    if doubtful := told.get(WITHOUT_SETUP):
+        details = (
+            f" ({wrong.operation}: {wrong.detail})" for wrong in case.protocol.examples if wrong.kind == WITHOUT_SETUP
+        )
+        return answer(UNKNOWN, f"{doubtful} × wrong reply{next(details, '')}, but {SETUP_REMEDY}", evidence)
+    if why := _why_no_result(latency):
+        return answer(UNKNOWN, f"{why}{waited}", evidence)
+    if not checked and not accepted and not pushes:
         if len(case.events.ledger_acknowledgements):
             return answer(NOT_APPLICABLE, "the client that wrote to the ledgers reported no requests", evidence)
         why = "events without a response time are not replies" if omitted else "there is no data"
@@ -78,6 +99,8 @@ def check(case: Case) -> Check | None:
     late = f" ({', '.join(f'{count} × {kind}' for kind, count in told.items())})" if told else ""
     besides = f", {plural(failed, 'request')} failed" if failed else ""
     said = [f"{grouped(checked)} replies matched their requests{late}{besides}"] if checked else []
+    if pushes:
+        said.append(f"{plural(pushes, 'pushed message')} arrived")
     if accepted:
         said.append(f"{grouped(accepted)} responses passed their clients' checks")
         if rejected:
@@ -85,18 +108,38 @@ def check(case: Case) -> Check | None:
     return answer(VALID, f"{'; '.join(said)}{waited}", evidence)
 
 
+def _unchecked_contents(latency: LatencyStore) -> str:
+    """Return a line for `not_checked`, or "". That the tasks work is check enough for a login in `on_connect`."""
+    names = sorted(name for name in latency.evidence.unchecked if latency.evidence.role_of(name) is Role.REQUEST)
+    return f"the contents of replies to {_name_some(names)}: there was no expect= or check" if names else ""
+
+
+def _why_no_result(latency: LatencyStore) -> str:
+    """Explain why the successes of a run do not show that the server did anything for the tasks; "" if they do."""
+    evidence = latency.evidence
+    outcomes = [latency.outcomes(name) for name in latency.rows_in(Role.REQUEST) if name not in evidence.one_way]
+    errors = evidence.seconds_observed(ACCEPTED_ERRORS).total()
+    if sum(counts[OK] for counts in outcomes) > errors:
+        return ""
+    if errors:
+        return "every reply was an error that check accepted; reject them there, and pass allow_errors="
+    has_others = latency.count_in(Role.SETUP, OK) or latency.count_in(Role.PUSH, OK)
+    has_tried = any(sum(counts[:3]) for counts in outcomes)
+    return "no request of a task got a valid reply" if has_others and has_tried else ""
+
+
 def _answered(case: Case) -> tuple[int, int, list[int]]:
     """How many replies were parsed and compared and were right, and how many such requests failed; how many requests
     of other clients succeeded, failed and have an unknown outcome.
 
-    A connection that was made is no reply, and neither is a message that could be sent, or an untimed event.
+    A connection that was made is no reply, and neither is a push, a message that could be sent, or an untimed event.
     """
     latency = case.latency
     from_history = int(np.count_nonzero((case.history.status == STATUS_OK) & ~case.history.final))
     if latency is None:
         return from_history, 0, [0, 0, 0]
     known = latency.evidence
-    names = [name for name in latency.operations() if name in known.heard or not name.endswith(_CONNECT)]
+    names = [*latency.rows_in(Role.REQUEST), *latency.rows_in(Role.SETUP)]
     ended = {name: latency.outcomes(name) for name in names}
     others = [(latency._responses(name), *ended[name][1:]) for name in ended if name in known.heard]
     own = [outcomes for name, outcomes in ended.items() if name not in known.heard | known.one_way]

@@ -41,6 +41,7 @@ from swarmproof.judge.checks.limits import (
     _why_inapplicable,
     find_operation,
     measure,
+    refusals_in,
 )
 from swarmproof.judge.verdict import MISSED, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, plural
 from swarmproof.records._during import joined, periods_of, touched_seconds
@@ -108,6 +109,10 @@ def _why_unknown(case: "Case", limit: Limit, *, holds: bool) -> str:
     """Return why a limit is neither passed nor missed, whatever its measured value says; "" if it is decided."""
     if holds and limit.metric == RECOVERY:
         return _why_recovery_is_unknown(case, limit)
+    if limit.metric == RECOVERY and limit._is_upper:
+        from swarmproof.judge.checks._outages import why_script_may_miss
+
+        return why_script_may_miss(case, limit.holds)
     if holds and (why := why_merged(limit.operation)):
         return why
     samples = _samples(case, limit)
@@ -151,7 +156,7 @@ def _evaluate(case: "Case", limit: Limit) -> tuple[float | None, bool, str]:
     if limit.metric == RECOVERY:
         return _recovery(case, limit)
     measured = _measure(case, limit)
-    remark = _left_out(case, limit) + _incomplete(case, limit)
+    remark = _left_out(case, limit) + _incomplete(case, limit) + _refusals(case, limit)
     if measured is None:
         return (
             None,
@@ -201,6 +206,14 @@ def _incomplete(case: "Case", limit: Limit) -> str:
     if not values.failed and not (values.unfinished and (is_late or not values.complete.count)):
         return ""
     return f" ({values.complete.count} blocks completed, {values.failed} failed, {values.unfinished} unfinished)"
+
+
+def _refusals(case: "Case", limit: Limit) -> str:
+    """Say that `fail_ratio` includes connection attempts, if it does."""
+    if limit.metric != "fail_ratio" or limit.operation or (samples := _samples(case, limit)) is None:
+        return ""
+    count = refusals_in(samples[0].final_refusals(), samples[1])
+    return f" (including {plural(count, 'failed connection attempt')} after which none succeeded)" if count else ""
 
 
 def _left_out(case: "Case", limit: Limit) -> str:

@@ -11,7 +11,8 @@ from typing import Any
 from swarmproof.judge._accounting import Accounting
 from swarmproof.judge.case import NS_PER_S, Case
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined, grouped, plural
-from swarmproof.records._load_kinds import FAILED_ASSERT, SCRIPT_EXCEPTION
+from swarmproof.outages.reconnects import Omission
+from swarmproof.records._load_kinds import DOUBTFUL_ASSERT, FAILED_ASSERT, SCRIPT_EXCEPTION
 from swarmproof.records._observations import Observation
 from swarmproof.records.evidence import Place, Raised
 
@@ -33,8 +34,9 @@ def check(case: Case) -> Check | None:
     observations: list[Observation] = []
     found: _Found = []
     excused = 0
+    doubts = {place: omission for place, what in raised.items() if (omission := _omission(case, place, what))}
     for place, what in raised.items():
-        observed = list(_observations(place, what))
+        observed = list(_observations(place, what, is_in_doubt=place in doubts))
         observations += observed
         explanations = [(accounting.explanation(one), one.count) for one in observed]
         excused += sum(count for why, count in explanations if why.startswith("the fault"))
@@ -42,7 +44,7 @@ def check(case: Case) -> Check | None:
             found.append((place, what, unexplained))
     found.sort(key=lambda item: (not item[0].is_check, -item[2], item[0]))
     evidence: dict[str, Any] = {
-        "failed_asserts": sum(count for place, _, count in found if place.is_check),
+        "failed_asserts": sum(count for place, _, count in found if place.is_check and place not in doubts),
         "exceptions": sum(count for place, _, count in found if not place.is_check),
         "after_requests_broken_by_faults": excused,
         "raised": [
@@ -54,15 +56,30 @@ def check(case: Case) -> Check | None:
     if not found:
         why = "caused by planned faults" if excused == examined.operations else "tolerated or caused by planned faults"
         return answer(VALID, f"the scenario's exceptions ({grouped(examined.operations)}) were {why}", evidence)
-    asserts = [item for item in found if item[0].is_check]
+    asserts = [item for item in found if item[0].is_check and item[0] not in doubts]
     if asserts:
         place, what, _ = asserts[0]
         sentence = f"an assert of the scenario failed in {place.task} ({place.line})" + _said(what)
         example: dict[str, Any] = {"kind": "failed assert", "sentence": sentence, "operations": [], "fault": None}
         reason = f"{plural(evidence['failed_asserts'], 'assert')} of the scenario failed: {_named(asserts)}"
         return answer(INVALID, reason, evidence, example)
+    if doubtful := [item for item in found if item[0] in doubts]:
+        return answer(UNKNOWN, f"{_named(doubtful)}, but {doubts[doubtful[0][0]].value}", evidence)
     reason = f"the scenario's own code raised {plural(evidence['exceptions'], 'exception')}: {_named(found)}"
     return answer(UNKNOWN, reason, evidence)
+
+
+def _omission(case: Case, place: Place, what: Raised) -> Omission | None:
+    """Return what the script omitted before every failure of an assert, if anything."""
+    if place.lacks_setup:
+        return Omission.SETUP
+    if not place.is_check or what.after_loss.total() < what.count:
+        return None
+    first_s = min(what.after_loss, default=0)
+    causes = (
+        outage.script_cause for impact in case.impacts if impact.first <= first_s for outage in impact.outages.values()
+    )
+    return Omission.DIAL if any(cause and cause.omission is Omission.DIAL for cause in causes) else None
 
 
 def _named(found: _Found) -> str:
@@ -78,10 +95,11 @@ def _said(what: Raised) -> str:
     return f": {' '.join(what.message.split())}" if what.message.strip() else ""
 
 
-def _observations(place: Place, what: Raised) -> Iterator[Observation]:
+def _observations(place: Place, what: Raised, *, is_in_doubt: bool) -> Iterator[Observation]:
     """Only exceptions that followed a failed request have a time, so that no fault explains the others."""
     where = f" at {place.line} in {place.task}" if place.line else ""
     kind, event = (FAILED_ASSERT, "an assert failed") if place.is_check else (SCRIPT_EXCEPTION, place.exception)
+    kind = DOUBTFUL_ASSERT if is_in_doubt else kind
     observation = partial(Observation, kind, place.exception, f"{event}{where}{_said(what)}")
     for second, count in sorted(what.after_loss.items()):
         yield observation(second * NS_PER_S, None, count)

@@ -24,7 +24,7 @@ from swarmproof.load.recording.failures import (
 )
 from swarmproof.load.recording.requests import Recording
 from swarmproof.protocols.calls.messages import ErrorReply, Push, as_bytes
-from swarmproof.records.request_names import OTHER_MESSAGES
+from swarmproof.records.roles import Role
 from swarmproof.records.violations import PAYLOAD
 from swarmproof.stores.store import NotDone
 
@@ -127,10 +127,7 @@ class CallClient(Client):
     @cached_property
     def push_recording(self) -> Recording:
         """Pushes say nothing about requests, so the circuit breaker does not see them."""
-        user = self.user
-        recording = Recording(user.environment, self.request_type, self.connection.endpoint.address, user.context)
-        recording.breaker, recording.others = None, OTHER_MESSAGES
-        return recording
+        return self.recording.in_role(Role.PUSH)
 
     def row_of(self, push: Push) -> str:
         """Return the name of a push in the statistics, which must differ from those of requests."""

@@ -22,7 +22,7 @@ from swarmproof.load.recording.failures import (
     SetupFailed,
     UserCodeRaised,
 )
-from swarmproof.load.recording.requests import CONNECT, ends_a_user
+from swarmproof.load.recording.requests import ends_a_user
 from swarmproof.records.call_outcomes import unobserved
 
 if TYPE_CHECKING:
@@ -54,6 +54,7 @@ class Connector:
         self._opener = Opener()
         self.has_on_connect = defines(client.user.__class__, "on_connect")
         self.start_requests = StartRequests(type(client.user).__name__)
+        client.recording.start_requests, client.recording.reserves_connect = self.start_requests, True
         #: The greenlet that is running `on_connect`.
         self.preparing: Any = None
         #: The script is handling a push, in the event loop.
@@ -123,18 +124,18 @@ class Connector:
             failure = SetupFailed(cause, "on_connect" if self.has_on_connect else "subscribing")
             recorded = cause if isinstance(cause, UserCodeRaised) else failure
             began_ns = began_ns or monotonic_ns()
-            client.recording.failed(CONNECT, began_ns, began_ns, monotonic_ns(), recorded)
+            client.recording.connection_attempt(began_ns, monotonic_ns(), recorded)
             raise failure from None
         self._prepared, self._prepared_ns = client.connection.session, monotonic_ns()
         self.update_readiness()
         if began_ns:
-            client.recording.succeeded(CONNECT, began_ns, began_ns, self._prepared_ns)
+            client.recording.connection_attempt(began_ns, self._prepared_ns)
 
     def _on_attempt(self, started_ns: int, ended_ns: int, failure: ConnectFailed | None) -> None:
         if failure is None:
             self._dialled_ns = started_ns
         else:
-            self._client.recording.failed(CONNECT, started_ns, started_ns, ended_ns, failure)
+            self._client.recording.connection_attempt(started_ns, ended_ns, failure)
 
     def _prepare(self) -> None:
         """Run `on_connect`. Raises RequestFailure, after closing the connection."""

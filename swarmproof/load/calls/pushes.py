@@ -210,12 +210,10 @@ class Inbox:
             connection.is_ready, connector.is_in_push = was_ready and connection.is_open, False
         if connector.is_reader:
             return
-        operation = recording.operation(name)
-        recorder.unasked.add(operation)
         if age_ns is not None:
             since_ns = now_ns - age_ns
         elif failure is None:
-            recorder.evidence.intervals.add(operation)
+            recorder.evidence.intervals.add(recording.operation(name))
         else:
             since_ns = now_ns
         if failure is None:

@@ -17,7 +17,7 @@ _MAX_KEPT: Final = 16
 class StartRequests:
     """The requests of one user's `on_start`, each as its name and a hash of its content."""
 
-    __slots__ = ("_sent", "_user_class", "is_collecting", "missing")
+    __slots__ = ("_sent", "_user_class", "is_collecting", "missing", "were_missed")
 
     def __init__(self, user_class: str) -> None:
         self._user_class = user_class
@@ -25,6 +25,13 @@ class StartRequests:
         #: Those that the current connection has not carried.
         self.missing: list[tuple[str, int]] = []
         self.is_collecting = False
+        #: Whether the script has ever relied on a connection that lacked them.
+        self.were_missed = False
+
+    @property
+    def may_prepare(self) -> bool:
+        """Whether `on_start` has sent a request, or still can."""
+        return self.is_collecting or bool(self._sent)
 
     def note_connection(self) -> None:
         """A new connection has been opened."""
@@ -46,6 +53,7 @@ class StartRequests:
     def note_use(self) -> None:
         """The script relies on the connection now."""
         if self.missing:
+            self.were_missed = True
             names = ", ".join(dict.fromkeys(name for name, _ in self.missing))
             text = (
                 f"{self._user_class} reconnected without repeating the requests of on_start ({names}); "

@@ -23,6 +23,7 @@ from typing import Any, Final
 
 from gevent import Timeout, getcurrent
 
+from swarmproof.load.calls.start_requests import StartRequests
 from swarmproof.load.connections.call import Call
 from swarmproof.load.connections.session import Stray
 from swarmproof.load.recording.breakers import breaker_of
@@ -37,7 +38,8 @@ from swarmproof.records._stream_life import waiting_since_ns
 from swarmproof.records.evidence import note_loss, shortage_in
 from swarmproof.records.latency import FAILED, OK, UNKNOWN
 from swarmproof.records.recorder import Recorded, recorder
-from swarmproof.records.request_names import OTHER_NAMES
+from swarmproof.records.request_names import OTHER_MESSAGES, OTHER_NAMES
+from swarmproof.records.roles import CONNECT, Role
 
 _NS_PER_MS: Final = 1e6
 _NS_PER_S: Final = 1e9
@@ -46,7 +48,6 @@ _NS_PER_S: Final = 1e9
 _EPOCH_OFFSET_S: Final = time.time() - monotonic_ns() / _NS_PER_S
 
 
-CONNECT: Final = "connect"  # an attempt to connect is part of some call
 UNASKED: Final = "unasked reply"
 
 
@@ -55,6 +56,12 @@ class Recording:
 
     #: The row for names beyond the limit.
     others = OTHER_NAMES
+    role = Role.REQUEST
+    #: Whether the row "connect" is taken by connection attempts, so that a request of that name needs another.
+    reserves_connect = False
+    #: Those of the client's user, if it has one connection.
+    start_requests: StartRequests | None = None
+    _attempts: "Recording | None" = None
 
     def __init__(self, environment: Any, request_type: str, url: str, context: Callable[[], dict[str, Any]]) -> None:
         self.request_type = request_type
@@ -75,17 +82,38 @@ class Recording:
         """
         return self.breaker is not None and self.breaker.refuses()
 
-    def without_breaker(self) -> "Recording":
-        """Return a recording for requests that are made within a call which the breaker has already permitted."""
-        if self.breaker is None:
-            return self
+    def in_role(self, role: Role) -> "Recording":
+        """Return a recording for something other than the tasks' requests. The circuit breaker does not see it."""
         recording = copy.copy(self)
-        recording.breaker = None
+        recording.role, recording.breaker, recording._tallies = role, None, {}
+        if role is Role.PUSH:
+            recording.others = OTHER_MESSAGES
         return recording
+
+    def connection_attempt(self, began_ns: int, ended_ns: int, failure: RequestFailure | None = None) -> None:
+        """Record an attempt to connect. It has its own row, and is not a request."""
+        attempts = self._attempts = self._attempts or self.in_role(Role.CONNECT)
+        if failure is None:
+            attempts.succeeded(CONNECT, began_ns, began_ns, ended_ns)
+        else:
+            attempts.failed(CONNECT, began_ns, began_ns, ended_ns, failure)
+
+    def _shown(self, name: str) -> str:
+        is_taken = name == CONNECT and self.reserves_connect and self.role is not Role.CONNECT
+        return f"{name} ({'push' if self.role is Role.PUSH else 'request'})" if is_taken else name
 
     def operation(self, name: str) -> str:
         """What the histograms call it: "envelope echo"."""
-        return recorder.names.operation(self.request_type, name, self.others)
+        return recorder.names.operation(self.request_type, self._shown(name), self.others)
+
+    def _row(self, name: str) -> tuple[str, str, str]:
+        """Return the operation, type and name under which something is about to be counted, and record its role."""
+        request_type, row_name = recorder.names.row(self.request_type, self._shown(name), self.others)
+        operation = f"{request_type} {row_name}"
+        recorder.evidence.note_role(operation, self.role)
+        if self.start_requests is not None and self.start_requests.may_prepare:
+            recorder.evidence.after_on_start.add(operation)
+        return operation, request_type, row_name
 
     @property
     def statistics(self) -> Statistics:
@@ -94,18 +122,16 @@ class Recording:
 
     def tally(self, name: str, length: int) -> Tally:
         """The batch of operation `name` with responses of this size."""
-        request_type, row_name = recorder.names.row(self.request_type, name, self.others)
-        return self.statistics.tally(f"{request_type} {row_name}", request_type, row_name, length)
+        return self.statistics.tally(*self._row(name), length)
 
     def tally_of(self, name: str) -> Any:
         """The batch of operation `name`, and what adds to it: when a request was meant to go, went, was answered."""
         known = self._tallies.get(name)
         if known is not None:
             return known
-        request_type, row_name = recorder.names.row(self.request_type, name, self.others)
-        tally = self.statistics.tally(f"{request_type} {row_name}", request_type, row_name, 0, singly=True)
+        tally = self.statistics.tally(*self._row(name), 0, singly=True)
         known = (tally, tally.intended.append, tally.call.append, tally.returned.append)
-        if row_name == name:  # there is no end to the others
+        if tally.name == self._shown(name):  # there is no end to the others
             self._tallies[name] = known
         return known
 
@@ -113,7 +139,7 @@ class Recording:
         self, name: str, intended_ns: int, call_ns: int, return_ns: int, *, length: int = 0, response: Any = None
     ) -> None:
         """A request that was answered as it should be."""
-        if self.breaker is not None and name != CONNECT:
+        if self.breaker is not None:
             self.breaker.succeeded()
         if self._listeners == self._locust_alone:
             tally, add_intended, add_call, add_returned = self._tallies.get(name) or self.tally_of(name)
@@ -122,10 +148,10 @@ class Recording:
             add_call(call_ns)
             add_returned(return_ns)
             return
-        self._record(self.operation(name), intended_ns, call_ns, return_ns, OK)
+        self._record(self._row(name)[0], intended_ns, call_ns, return_ns, OK)
         self._fire(
             request_type=self.request_type,
-            name=name,
+            name=self._shown(name),
             response_time=(return_ns - intended_ns) / _NS_PER_MS,
             response_length=length,
             response=response,
@@ -155,15 +181,15 @@ class Recording:
             self._tell_user_error(failure)
             if self.breaker is not None:
                 self.breaker.cancelled(caller)  # it says nothing of the server's health
-        elif self.breaker is not None and name != CONNECT:
+        elif self.breaker is not None:
             self.breaker.failed(failure.text, caller)
         self._note_failure(failure)
         call_ns = call_ns or intended_ns
         outcome = UNKNOWN if unknown else FAILED
-        self._record(self.operation(name), intended_ns, call_ns, return_ns, outcome)
+        self._record(self._row(name)[0], intended_ns, call_ns, return_ns, outcome)
         self._fire(
             request_type=self.request_type,
-            name=name,
+            name=self._shown(name),
             response_time=(return_ns - intended_ns) / _NS_PER_MS,
             response_length=0,
             response=None,
@@ -187,7 +213,7 @@ class Recording:
         now_ns = monotonic_ns()
         if caller is None:  # it is the current greenlet, which may be reading the response
             intended_ns = waiting_since_ns(intended_ns, now_ns)
-        recorder.latency.cancelled(self.operation(name), intended_ns, max(call_ns, intended_ns), now_ns)
+        recorder.latency.cancelled(self._row(name)[0], intended_ns, max(call_ns, intended_ns), now_ns)
 
     def interrupted(
         self,
@@ -254,6 +280,8 @@ class Recording:
         """The particulars of a reply that broke the protocol."""
         if request_id is not None and not isinstance(request_id, (int, str)):
             request_id = repr(request_id)
+        if self.start_requests and self.start_requests.missing and kind not in violations.UNRELATED_TO_SETUP:
+            kind, detail = violations.WITHOUT_SETUP, f"{kind}, {detail}" if detail else kind
         recorder.violations.add(
             kind,
             self.operation(name),

@@ -10,7 +10,6 @@ from typing import Final, NamedTuple
 
 from swarmproof.judge.checks._limit_names import find_request
 from swarmproof.judge.checks.limits import Limit, _why_inapplicable, measure
-from swarmproof.outages.affected import is_connection_attempt
 from swarmproof.records.evidence import _TASK_US, _TASKS_ENDED, _TASKS_STARTED
 from swarmproof.records.histogram import Histogram, merge
 from swarmproof.records.latency import RESPONSE, SERVICE, LatencyStore
@@ -48,7 +47,11 @@ class Window:
     def _requests(self) -> list[str]:
         """Connection attempts and the gaps between pushed messages are no requests."""
         intervals = self.store.evidence.intervals
-        return [name for name in self.store.operations() if not is_connection_attempt(name) and name not in intervals]
+        return [
+            name
+            for name in self.store.operations()
+            if not self.store.evidence.is_connection_attempt(name) and name not in intervals
+        ]
 
     @cached_property
     def names(self) -> list[str]:

@@ -55,8 +55,10 @@ class Scope:
         return attempt
 
     def add_outcome(self, outcome: CallOutcome) -> None:
-        """Add the attempt that a client has stated."""
-        attempt = self.begin(outcome.request_type, "")
+        """Add the attempt that a client has stated, or update it if the same record is stated again."""
+        known = (attempt for attempt in reversed(self.attempts) if attempt.stated is outcome)
+        attempt = next(known, None) or self.begin(outcome.request_type, "")
+        attempt.body = b""
         attempt.path, attempt.stated, attempt.peer = outcome.name, outcome, outcome.peer
         attempt.is_http, attempt.reported = False, True
         attempt.unsent = outcome.delivery is Delivery.NOT_SENT

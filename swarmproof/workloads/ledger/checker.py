@@ -52,6 +52,7 @@ from swarmproof.workloads.ledger.history import (
     _Step,
     ledgers_in,
 )
+from swarmproof.workloads.ledger.missing_setup import excuse_missing_setup
 from swarmproof.workloads.ledger.tally import Tally, tally
 
 
@@ -171,6 +172,7 @@ class _Audit:
             return
         if self.how.has_values or (self._entries and not leader):
             self._edits = EntryAudit(self._entries, self.writes, ledger, counted, asked)
+        self.gap = excuse_missing_setup(self.writes, counted, self._edits, asked.without_setup_ns) or self.gap
         self._undecided = "" if ledger.follows else why_undecided(self.writes, counted, asked)
         self.gap = self.gap or self._undecided
         if not leader:

@@ -26,6 +26,7 @@ from swarmproof.records.ledgers import (
     FOUND,
     PROOF,
     READ,
+    WITHOUT_SETUP,
     WRITE,
     Reading,
     as_text,
@@ -84,6 +85,8 @@ class Writes:
     causes: dict[str, str] = field(default_factory=dict)
     #: By row, for the writes that have a value.
     _values: dict[int, Values] = field(default_factory=dict)
+    #: By ref or id, a moment within each write or edit whose connection lacked the requests of `on_start`.
+    without_setup: dict[str, list[int]] = field(default_factory=dict)
 
     def ends(self) -> Ints:
         """When the client stopped waiting for each; `LARGEST` if it never did."""
@@ -218,6 +221,9 @@ def _add_details(writes: Writes, details: list[Event]) -> None:
     ids: dict[str, list[str]] = defaultdict(list)
     for event in details:
         ref, server_id, attempts, *cause = event.value
+        if cause == [WITHOUT_SETUP]:
+            writes.without_setup.setdefault(ref, []).append(event.call_ns)
+            continue
         if cause:
             (writes.causes[ref],) = cause
         writes.waited_until_ns.setdefault(ref, event.call_ns)

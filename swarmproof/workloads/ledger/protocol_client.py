@@ -16,7 +16,7 @@ from swarmproof.load.recording.failures import (
     UnexpectedResult,
     UserCodeRaised,
 )
-from swarmproof.load.recording.requests import CONNECT, Recording
+from swarmproof.load.recording.requests import Recording
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.workloads.ledger.read_client import STALL_S, BrokenReader, ReadClient, ReadError, describe
 
@@ -34,19 +34,19 @@ class _ReaderRecording(Recording):
         self.request_type, self.breaker = client.request_type, None
 
     def succeeded(self, name: str, *_: Any, **__: Any) -> None:
-        if name != CONNECT and self._connector.preparing is None:
+        if self._connector.preparing is None:
             self._reader.note_protocol_call()
 
     def failed(
         self, name: str, intended_ns: int, call_ns: int, return_ns: int, failure: RequestFailure, **_: Any
     ) -> None:
-        if name != CONNECT and self._connector.preparing is None and not isinstance(failure, UnexpectedResult):
+        if self._connector.preparing is None and not isinstance(failure, UnexpectedResult):
             self._reader.error = _read_error(f"{name} failed: {failure}", failure)
 
     def _ignore(self, *_: Any, **__: Any) -> None:
         pass
 
-    interrupted = violation = stray = goes_one_way = note_unchecked = _resends = _ignore
+    connection_attempt = interrupted = violation = stray = goes_one_way = note_unchecked = _resends = _ignore
 
 
 def _read_error(message: str, failure: RequestFailure) -> ReadError:

@@ -245,6 +245,8 @@ class Write:
         parts.append(_BY_SCRIPT if writing and (self._override == OK or is_declared) else "")
         request = as_text("; ".join(filter(None, parts)))
         if log := self._writer.log:
+            if status == OK and any(attempt.stated and attempt.stated.lacks_setup for attempt in writing):
+                log.note_missing_setup(self._ref)
             self._log_end(log, status, request, writing, kind)
             if status == OK:
                 self._note_servers(writing)
