@@ -93,7 +93,8 @@ def measure_idle(bounds: Bounds, short: bool) -> None:
             finally:
                 worker.terminate()
                 worker.wait()
-    failed = f" ({line['failed']} attempts failed)" if line["failed"] else ""
+    failures = sum(row["failed"] for row in line["operations"].values())
+    failed = f" ({failures} attempts failed)" if failures else ""
     print(f"idle: {users:,} connected users{failed}: worker {worker_mb:,.0f} MB, server {server_mb:,.0f} MB")
     bounds.say("both together", worker_mb + server_mb, 2_000, "MB")
 

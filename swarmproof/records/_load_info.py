@@ -72,6 +72,8 @@ class UserError(JsonRecord):
     exception: str = ""
     #: Whether it was a failed `assert`.
     is_check: bool = False
+    #: Whether the assert failed after its user had reconnected without the requests of `on_start`.
+    lacks_setup: bool = False
     message: str = ""
     count: int | None = None
 

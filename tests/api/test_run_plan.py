@@ -45,7 +45,7 @@ def test_the_result_agrees_with_the_stored_run(tmp_path, capfd) -> None:
     assert result.ok is bool(result) is False
     assert (result.checks["protocol"].verdict, result.checks["thresholds"].verdict) == ("valid", "missed")
     assert 300 < result.percentiles.max_ms < 60_000
-    assert result.total.count == sum(one.count for one in result.requests.values()) > 0
+    assert result.total.count == result.requests["envelope echo"].count > 0
     (row,) = csv.DictReader((result.directory / "outages.csv").read_text().splitlines())
     assert [(one.kind, one.healed_after_s) for one in result.outages] == [("pause", float(row["healed_after_s"]))]
     assert result.report.is_file()

@@ -113,7 +113,7 @@ def test_only_a_finished_search_says_not_reproduced(folder, tmp_path, monkeypatc
             outages=(),
             observations=(),
             not_checked=(),
-            requests={},
+            total=SimpleNamespace(failed=0, unknown=0),
             output="",
         )
 

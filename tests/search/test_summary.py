@@ -20,7 +20,12 @@ VERDICTS = {0: "valid", 1: "invalid", 2: "unknown", 3: "unknown", 4: "valid"}
 
 def trial_in(folder, number, code, reason="", checks=(), *, observations=()):
     result = SimpleNamespace(
-        exit_code=code, verdict=VERDICTS[code], reason=reason, checks=dict(enumerate(checks)), outages=(), requests={}
+        exit_code=code,
+        verdict=VERDICTS[code],
+        reason=reason,
+        checks=dict(enumerate(checks)),
+        outages=(),
+        total=SimpleNamespace(failed=0, unknown=0),
     )
     result.observations = observations
     trial = Trial(number, f"seed {number}", number, folder / f"{number:03}-run", result)
