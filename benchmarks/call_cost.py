@@ -109,7 +109,8 @@ class Benchmark:
             wait_for(lambda: self.handled(port) >= WARM_UP_CALLS, process)
             measured = self._window(port, process, seconds, profile=profile)
             # Each user may have had one call in flight at the end. Stock Locust counts it as a success.
-            if abs((calls := stop(process, folder)) - self.handled(port)) > USERS:
+            # k6 also drops the samples of the calls that it makes while it stops.
+            if abs((calls := stop(process, folder)) - self.handled(port)) > (5 * USERS if tool == "k6" else USERS):
                 raise InvalidRun(f"it counted {calls} calls, and the server {self.handled(port)}")
         if profile:
             print((folder / "profile.txt").read_text(encoding="utf-8"), file=sys.stderr)

@@ -108,7 +108,8 @@ class ScriptOptions:
     def _parse(self, name: str, text: str) -> Any:
         parse: Callable[[str], Any]
         if name == self._run_dir:
-            parse, expected = _subdirectory, "a relative path below the working directory, without hidden folders"
+            parse = _subdirectory
+            expected = "a relative path below the working directory, without hidden folders"
         elif name in _FORMATS:
             parse, expected = _FORMATS[name]
         else:

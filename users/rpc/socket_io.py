@@ -26,12 +26,11 @@ _PARAMETERS: Final = {"EIO": "4", "transport": "websocket"}
 class _CustomPathSession(WebSocketRpcSession):
     """JavaScript's client reads a URL's path as the namespace, so a failed upgrade may be that confusion."""
 
-    @property
-    def error(self) -> RemoteProtocolError | None:  # type: ignore[override]
-        error = super().error
-        if error is None or self._is_upgraded or isinstance(error, AccessDenied):
-            return error
-        return RemoteProtocolError(f"{error.reason} (if the host's path is a namespace, set `namespace`)", error.detail)
+    def _note_websocket_state(self) -> None:
+        super()._note_websocket_state()
+        if (error := self._ws.error) and not self._is_upgraded and not isinstance(error, AccessDenied):
+            hint = "if the host's path is a namespace, set `namespace`"
+            self.error = RemoteProtocolError(f"{error.reason} ({hint})", error.detail)
 
 
 class SocketIOClient(RpcClient):

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 import gevent
 from gevent import getcurrent
 
-from swarmproof.load.calls.hooks import defines
+from swarmproof.load.calls.hooks import ConnectionHooks, defines
 from swarmproof.load.calls.start_requests import StartRequests
 from swarmproof.load.connections.opening import CLOSED_BY_SERVER, CONNECT_BACKOFF_MAX_S, CONNECT_BACKOFF_S, Opener
 from swarmproof.load.recording.failures import (
@@ -92,7 +92,7 @@ class Connector:
     def starting(self) -> Iterator[None]:
         """Surround `on_start`. A script with `on_connect` has declared what a connection needs."""
         was_collecting = self.start_requests.is_collecting
-        self.start_requests.is_collecting = not self.has_on_connect
+        self.start_requests.is_collecting = isinstance(self._client.user, ConnectionHooks) and not self.has_on_connect
         self.update_readiness()
         try:
             yield

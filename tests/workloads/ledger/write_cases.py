@@ -309,7 +309,7 @@ def misuse():
         *({"name": name} for name in ("", 5, "a\nb", "misused")),
         *({"read": read} for read in (None, "/orders", lambda: 1)),
         *({"within": within} for within in ("soon", -1, 0, True)),
-        *({"refused": refused} for refused in ("4xx", [42], [True])),
+        *({"refused": refused} for refused in ("4xx", [4.2], [True])),
         {"refused": [409], "acknowledged": 409},
         {"follows": "misused"},
         {"host": "shop"},
