@@ -292,6 +292,21 @@ class Client(BaseClient):
         self._give_up(pace, failure, pauses=not call_ns)
         return None
 
+    def _end_without_result(
+        self, name: str, intended_ns: int, call: Call, error: BaseException, allow_errors: Collection[int | str]
+    ) -> None:
+        """For a fast path: record a scheduled, unobserved request as `_request` would. Raises what is no failure."""
+        return_ns = call.return_ns or monotonic_ns()
+        self.pace.returned(return_ns)
+        if not isinstance(error, RequestFailure):
+            self.recording.interrupted(name, intended_ns, call, error)
+            raise error
+        if _allow(error, allow_errors):
+            self.recording.succeeded(name, intended_ns, call.call_ns, return_ns, response=call.reply)
+        else:
+            self.recording.failed(name, intended_ns, call.call_ns, return_ns, error)
+        self._give_up(self.pace, error, pauses=not call.call_ns)
+
     def post(self, name: str, request: Any) -> bool:
         """Send a request that gets no reply, and record it as `name`. Returns whether it could be sent."""
         if not OBSERVERS or (observer := OBSERVERS.get(getcurrent())) is None:

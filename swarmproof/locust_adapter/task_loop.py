@@ -14,7 +14,7 @@ from typing import Any, ClassVar, Final
 from locust.exception import StopUser
 from locust.user.task import LOCUST_STATE_RUNNING, LOCUST_STATE_STOPPING, LOCUST_STATE_WAITING, DefaultTaskSet
 
-_choose: Final = random.choice
+_random_bits: Final = random.getrandbits
 _SKIPPED: Final = ("execute_next_task", "execute_task", "get_next_task", "schedule_task", "wait", "wait_time")
 
 
@@ -71,4 +71,9 @@ class TaskLoop(DefaultTaskSet):
             tasks = user.tasks
             if not tasks:
                 return
-            task = tasks[0] if len(tasks) == 1 else _choose(tasks)
+            count, index = len(tasks), 0
+            if count > 1:  # the draws of `random.choice`, without its two Python frames
+                bits = count.bit_length()
+                while (index := _random_bits(bits)) >= count:
+                    pass
+            task = tasks[index]

@@ -87,6 +87,7 @@ _TOKEN = re.compile(r"[!#$%&'*+.^_`|~0-9A-Za-z-]+")
 _OWN_HEADERS = frozenset(
     ["connection", "upgrade", *(f"sec-websocket-{name}" for name in ("key", "version", "extensions", "protocol"))]
 )
+_split_masks = struct.Struct("4s" * (MASK_POOL_BYTES // 4)).unpack
 _pack_head = struct.Struct(">BB").pack
 _pack_head_16 = struct.Struct(">BBH").pack
 _pack_head_64 = struct.Struct(">BBQ").pack
@@ -109,17 +110,14 @@ class ClientFrames:
 
     def forget_masks(self) -> None:
         """Draw new ones for the next frame."""
-        self._masks = b""
-        self._next_mask = 0
+        self._masks: list[bytes] = []
 
     def frame(self, first: int, data: bytes) -> bytes:
         """The bytes of one uncompressed message; `first` is FIN and the opcode."""
-        start = self._next_mask
-        if start == len(self._masks):
-            self._masks = self._random_bytes(MASK_POOL_BYTES)
-            start = 0
-        self._next_mask = start + 4
-        mask = self._masks[start : start + 4]
+        masks = self._masks
+        if not masks:
+            masks += reversed(_split_masks(self._random_bytes(MASK_POOL_BYTES)))
+        mask = masks.pop()
         length = len(data)
         if length < 126:
             head = _pack_head(first, MASKED | length)

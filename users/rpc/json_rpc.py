@@ -2,16 +2,20 @@
 
 from typing import ClassVar, Final
 
+from swarmproof.load.client import wants_kernel_times
+from swarmproof.load.connections.batched import BatchedConnection
+from swarmproof.load.connections.connection import RECV_BYTES
 from swarmproof.load.connections.transport import Endpoint
 from swarmproof.load.options import OptionMistake
 from swarmproof.protocols.calls.framing import ContentLength, Framing, Lines
 from swarmproof.protocols.calls.json_rpc import JsonRpcCodec
-from swarmproof.users.rpc.user import MethodClient, RpcUser
+from swarmproof.users.rpc.json_rpc_fast_path import FastPathClient, JsonRpcConnection
+from swarmproof.users.rpc.user import RpcUser
 
 _FRAMINGS: Final[dict[str, type[Framing]]] = {"lines": Lines, "content-length": ContentLength}
 
 
-class JsonRpcClient(MethodClient):
+class JsonRpcClient(FastPathClient):
     """`self.client` of a `JsonRpcUser`."""
 
     request_type = "jsonrpc"
@@ -20,6 +24,12 @@ class JsonRpcClient(MethodClient):
         if user.framing not in _FRAMINGS:
             raise OptionMistake(f"framing must be {' or '.join(map(repr, _FRAMINGS))}, not {user.framing!r}")
         super().__init__(user, endpoint)
+        is_batched = user.uses_websocket and isinstance(self.connection, BatchedConnection)
+        self.has_fast_path = is_batched and not self._has_check and self.recording.breaker is None
+
+    def _batched_connection_class(self, user: RpcUser, endpoint: Endpoint) -> type[BatchedConnection]:
+        is_plain = user.uses_websocket and not endpoint.tls and endpoint.max_message_bytes >= RECV_BYTES
+        return JsonRpcConnection if is_plain and not wants_kernel_times(user) else BatchedConnection
 
     def _codec(self) -> JsonRpcCodec:
         return JsonRpcCodec()

@@ -64,7 +64,7 @@ class WebSocketRpcSession(_DecodingSession, WebSocketSession):
         self._is_upgraded = False
         self._first_byte = FIN_TEXT if codec.is_text else FIN_BINARY
         #: Whether the next read can bypass the WebSocket state machine, and the next message too.
-        self._is_plain = False
+        self.is_plain = False
 
     def _on_opened(self) -> None:
         super()._on_opened()
@@ -74,7 +74,7 @@ class WebSocketRpcSession(_DecodingSession, WebSocketSession):
         return self._decode(payload.encode(), True) if isinstance(payload, str) else self._decode(payload, False)
 
     def receive_data(self, data: bytes) -> Sequence[Any]:
-        if self._is_plain and data[0] == self._first_byte and 4 < (size := len(data)) <= self._ws.max_size:
+        if self.is_plain and data[0] == self._first_byte and 4 < (size := len(data)) <= self._ws.max_size:
             # Most reads are one whole frame, with a length of 7 or 16 bits.
             length = data[1]
             start = 2 if length < 126 else 4
@@ -91,18 +91,18 @@ class WebSocketRpcSession(_DecodingSession, WebSocketSession):
         self._note_websocket_state()
 
     def closing(self) -> bytes:
-        self._is_plain = False
+        self.is_plain = False
         return super().closing()
 
     def _note_websocket_state(self) -> None:
-        self._is_plain = self.ready and self._ws.between_messages
+        self.is_plain = self.ready and self._ws.between_messages
         if self._ws.error is not None and self._ws.error.reason == MESSAGE_TOO_BIG:
             self.finished = TOO_LARGE
         else:
             self.error = self.error or self._ws.error
 
     def pack(self, message: bytes | list[bytes]) -> bytes:
-        if self._is_plain and type(message) is bytes:
+        if self.is_plain and type(message) is bytes:
             return _frame(self._first_byte, message)
         self._must_be_open()
         first, *attachments = message if isinstance(message, list) else [message]

@@ -89,6 +89,9 @@ class Connection(ExchangingConnection):
         except OSError as error:
             self._break(ConnectionLost(loss(error)))
             return
+        self._take_data(data)
+
+    def _take_data(self, data: bytes) -> None:
         if not data:
             self._on_eof()
             return

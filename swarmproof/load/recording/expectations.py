@@ -91,7 +91,7 @@ def ask(function: Any, response: Any, passed_on: tuple[type[Exception], ...] = (
         return Wrong(PAYLOAD, str(error) or "an assertion failed")
     except Exception as error:  # the response is not what the function thought
         return Wrong(PAYLOAD, f"{type(error).__name__} in the check", str(error))
-    return Wrong(PAYLOAD, text) if (text := error_in(said)) else None
+    return Wrong(PAYLOAD, text) if said is not True and (text := error_in(said)) else None
 
 
 def _redacted(path: str, value: Any) -> str:
