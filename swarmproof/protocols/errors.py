@@ -3,6 +3,7 @@
     ProtocolError
     ├── LocalProtocolError     our caller asked for something that cannot be sent: a bug on this side
     └── RemoteProtocolError    the peer sent something that cannot be read: its fault, and its connection's end
+        └── AccessDenied       the peer answered the opening handshake with HTTP 401 or 403
 
 The two are never mixed (as in h11): a local error is raised where the mistake is made; a remote one is
 *recorded*, because a hostile byte must not blow up a loop that serves a thousand other connections.
@@ -41,3 +42,7 @@ class RemoteProtocolError(ProtocolError):
 
     def __str__(self) -> str:
         return f"{self.reason}: {self.detail}" if self.detail else self.reason
+
+
+class AccessDenied(RemoteProtocolError):
+    """The server has rejected the credentials of the opening handshake."""

@@ -27,7 +27,7 @@ from websockets.http11 import Request, Response
 from websockets.protocol import Protocol, State
 from websockets.server import ServerProtocol
 
-from swarmproof.protocols.errors import LocalProtocolError, RemoteProtocolError
+from swarmproof.protocols.errors import AccessDenied, LocalProtocolError, RemoteProtocolError
 from swarmproof.protocols.websocket_events import (
     ABNORMAL_CLOSURE,
     BAD_HANDSHAKE,
@@ -344,7 +344,8 @@ class Connection:
         if isinstance(problem, EOFError):
             self._close(ABNORMAL_CLOSURE, "connection lost without a close frame")
         elif isinstance(problem, InvalidStatus):
-            self._fail(HANDSHAKE_REFUSED, code, _refusal(problem.response))
+            kind = AccessDenied if problem.response.status_code in (401, 403) else RemoteProtocolError
+            self._fail(HANDSHAKE_REFUSED, code, _refusal(problem.response), kind)
         elif isinstance(problem, InvalidHandshake):
             detail = problem.__cause__ if isinstance(problem, InvalidMessage) else problem
             self._fail(BAD_HANDSHAKE, code, str(detail))
@@ -357,9 +358,9 @@ class Connection:
         else:
             self._fail(INTERNAL, code, repr(problem))
 
-    def _fail(self, reason: str, code: int, detail: str) -> None:
+    def _fail(self, reason: str, code: int, detail: str, kind: type[RemoteProtocolError] = RemoteProtocolError) -> None:
         if self.error is None:
-            self.error = RemoteProtocolError(reason, redact(detail)[:MAX_DETAIL_CHARS])
+            self.error = kind(reason, redact(detail)[:MAX_DETAIL_CHARS])
         if self._protocol.state is State.OPEN:
             self._protocol.fail(code, reason)
         self._close(code, reason)

@@ -16,9 +16,9 @@ from gevent.event import AsyncResult
 
 from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.transport import Endpoint, TlsFilter, dial, raw_socket
-from swarmproof.load.recording.failures import ConnectFailed
+from swarmproof.load.recording.failures import ConnectFailed, SessionRefused
 from swarmproof.load.recording.servers_words import servers_words
-from swarmproof.protocols.errors import RemoteProtocolError
+from swarmproof.protocols.errors import AccessDenied, RemoteProtocolError
 
 if TYPE_CHECKING:
     import _socket
@@ -73,13 +73,12 @@ def _shake_hands(sock: Any, tls: TlsFilter | None, session: Session, replies: li
             data = sock.recv(_HANDSHAKE_RECV_BYTES)
             if not data:
                 session.receive_eof()
-                reason = _told(session.error) if session.error is not None else CLOSED_BY_SERVER
-                raise ConnectFailed(f"opening handshake failed: {reason}")
+                raise _handshake_failure(session.error)
             replies += session.receive_data(tls.receive(data) if tls is not None else data)
             if session.error is not None:
-                raise ConnectFailed(f"opening handshake failed: {_told(session.error)}")
+                raise _handshake_failure(session.error)
             if session.finished and not session.ready:
-                raise ConnectFailed(f"opening handshake failed: {session.finished}")
+                raise SessionRefused(f"opening handshake failed: {session.finished}")
             if len(replies) > _MAX_EARLY_MESSAGES and not session.ready:
                 raise ConnectFailed("opening handshake failed: a flood of messages came before its end")
             said = session.output()  # a protocol upon the protocol may have a greeting of its own
@@ -87,6 +86,11 @@ def _shake_hands(sock: Any, tls: TlsFilter | None, session: Session, replies: li
                 sock.sendall(tls.send(said) if tls is not None else said)
     except OSError as error:
         raise ConnectFailed(f"opening handshake failed: {loss(error)}") from None
+
+
+def _handshake_failure(error: RemoteProtocolError | None) -> ConnectFailed:
+    kind = SessionRefused if isinstance(error, AccessDenied) else ConnectFailed
+    return kind(f"opening handshake failed: {CLOSED_BY_SERVER if error is None else _told(error)}")
 
 
 def _told(error: RemoteProtocolError) -> str:

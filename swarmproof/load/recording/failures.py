@@ -5,6 +5,7 @@
     ├── ReplyTimeout       nothing came in time
     ├── ConnectionLost     the stream ended while the request was under way
     ├── ConnectFailed      there was no connection to send it on
+    │   ├── SessionRefused the server ended it during its protocol's handshake, as after a wrong token
     │   └── SetupFailed    there was one, but its `on_connect` failed
     ├── ServerRefused      the server answered, and said no
     │   └── ServerError    with the code and the details of its error
@@ -66,6 +67,10 @@ class ConnectionLost(RequestFailure):
 
 class ConnectFailed(RequestFailure):
     """No connection could be made: the request was never sent."""
+
+
+class SessionRefused(ConnectFailed):
+    """The server was reached, and declined the protocol's handshake."""
 
 
 class SetupFailed(ConnectFailed):
