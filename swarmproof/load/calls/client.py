@@ -73,6 +73,8 @@ class CallClient(Client):
         return pushes
 
     def _open_to_listen(self) -> bool:
+        if not self.connector.is_prepared:
+            self.pace.release()  # or another user's request would be late by this reconnect
         try:
             self._open()
         except ConnectFailed as failure:  # recorded as "connect"
