@@ -102,8 +102,12 @@ class WebSocketSession(Session):
                 elif isinstance(event, Pong):
                     self._take_pong(event)
                 elif isinstance(event, Closed) and not self.finished:
-                    self.finished = f"websocket closed by server with code {event.code}"
+                    self.finished = self.describe_close(event)
         return replies
+
+    def describe_close(self, closed: Closed) -> str:
+        """Return the failure text for the requests that a close interrupts."""
+        return f"websocket closed by server with code {closed.code}"
 
     def _on_opened(self) -> None:
         if self._wants_compression and not self._ws.compressed and self._address not in _uncompressed:
@@ -128,7 +132,7 @@ class WebSocketSession(Session):
     def receive_eof(self) -> None:
         for event in self._ws.receive_eof() or ():
             if isinstance(event, Closed) and not self.finished:
-                self.finished = f"websocket closed by server with code {event.code}"
+                self.finished = self.describe_close(event)
 
     def frame(self, payload: str | bytes) -> bytes:
         """The bytes of one message: text for str, binary for bytes.
