@@ -6,6 +6,7 @@ from collections.abc import Callable
 from time import monotonic_ns
 from typing import TYPE_CHECKING, Any, Final, Self
 
+import gevent
 from gevent.event import Event
 
 from swarmproof.load.recording.failures import RequestFailure, ServerError, UserCodeRaised
@@ -54,6 +55,9 @@ class _Backlog:
 class Pushes:
     """An iterator over the payloads of pushed messages. It ends with its timeout, subscription or connection."""
 
+    #: Called by `close`, to end the subscription.
+    on_close: Callable[[], None] | None = None
+
     def __init__(self, client: "CallClient", name: str | None, timeout_s: float | None, stream: Any = None) -> None:
         self._client, self._name, self._stream = client, name, stream
         self._began_ns = monotonic_ns()
@@ -61,15 +65,23 @@ class Pushes:
         self._session = getattr(client.connection, "session", None)
         self._backlog = _Backlog(client.inbox.limit_bytes)
         self._arrived = Event()
-        self._is_closed = False
-        #: Called by `close`, to end the subscription.
-        self.on_close: Callable[[], None] | None = None
+        self._is_closed = self._was_read = False
+
+    def __del__(self) -> None:
+        """End the subscription after a `break`. One that was never read may be meant for `on_push`."""
+        if self.on_close is None or self._is_closed or not self._client.connection.is_open:
+            return
+        if self._was_read:
+            gevent.spawn(self.on_close)
+        elif self._deadline_ns is not None:
+            gevent.spawn_later(max(0, self._deadline_ns - monotonic_ns()) / 1e9, self.on_close)
 
     def __iter__(self) -> Self:
         return self
 
     def __next__(self) -> Any:
         client, backlog = self._client, self._backlog
+        self._was_read = True
         while not self._is_closed:
             left_s = None if self._deadline_ns is None else (self._deadline_ns - monotonic_ns()) / 1e9
             if backlog.pushes:
@@ -106,13 +118,15 @@ class Pushes:
             if self.on_close is not None:
                 self.on_close()
 
+    @property
+    def _is_overdue(self) -> bool:
+        return self._deadline_ns is not None and monotonic_ns() > self._deadline_ns
+
     def _offer(self, push: Push, size_bytes: int) -> bool:
         """Keep a push if it is wanted, and return whether it was."""
         if self._is_closed or self._name not in (None, push.name) or self._stream not in (None, push.stream):
             return False
         if self._session is not self._client.connection.session:
-            return False
-        if self._deadline_ns is not None and monotonic_ns() > self._deadline_ns and self._backlog.pushes:
             return False
         self._backlog.add(push, size_bytes)
         self._arrived.set()
@@ -151,7 +165,7 @@ class Inbox:
         self._iterators = [known for known in self._iterators if known() is not None]
         self._iterators.append(weakref.ref(iterator))
         self._forget_old()
-        if (early := self._early) is not None:
+        if (early := self._early) is not None and iterator._stream is None:
             self._early = _Backlog(self.limit_bytes)
             for push, size_bytes in early.pushes:
                 if not iterator._offer(push, size_bytes):
@@ -170,7 +184,7 @@ class Inbox:
             self._record(push, size_bytes)
         is_taken = False
         for known in self._iterators:
-            if (iterator := known()) is not None:
+            if (iterator := known()) is not None and not iterator._is_overdue:
                 is_taken |= iterator._offer(push, size_bytes)
         if not is_taken and (is_during_request or connector.is_reader or not connector.is_prepared):
             if self._early is None:
