@@ -45,6 +45,9 @@ class _WaitingClient(ReadClient):
         return response
 
     def _protocol_method(self, name: str) -> Any:
+        if self.protocol is not None and not self.protocol.connection.is_open:
+            self.close_protocol()  # after a silent reconnect, the function would wait without its subscription
+            raise ReadError("the connection was lost")
         self.is_subscribing = True  # `on_connect` may take a while
         try:
             return super()._protocol_method(name)

@@ -12,6 +12,7 @@ from swarmproof.load.recording.failures import (
     ConnectionLost,
     ReplyTimeout,
     RequestFailure,
+    SessionRefused,
     SetupFailed,
     UnexpectedResult,
     UserCodeRaised,
@@ -51,14 +52,17 @@ class _ReaderRecording(Recording):
 
 def _read_error(message: str, failure: RequestFailure) -> ReadError:
     cause = failure.cause if isinstance(failure, SetupFailed) else failure
-    return ReadError(message, 0 if isinstance(cause, ConnectFailed | ConnectionLost | ReplyTimeout) else _REJECTED)
+    is_cut = isinstance(cause, ConnectFailed | ConnectionLost | ReplyTimeout) and not isinstance(cause, SessionRefused)
+    return ReadError(message, 0 if is_cut else _REJECTED)
 
 
 def open_client(reader: ReadClient, environment: Any, user_classes: list[Any], host: str | None) -> CallClient:
     """Return a connected client of one of these classes, after its `on_connect`. Raises ReadError or BrokenReader."""
     user_class = _choose(user_classes, environment, host)
+    if type(reader.protocol_user) is not user_class:
+        reader.protocol_user = user_class(environment)
     try:
-        client: CallClient = user_class(environment).separate_client(host)
+        client: CallClient = reader.protocol_user.separate_client(host)
     except (LocalProtocolError, OptionMistake) as mistake:
         raise BrokenReader(str(mistake)) from None
     client.serve_reader(_ReaderRecording(reader, client), STALL_S)
@@ -81,11 +85,19 @@ def _choose(user_classes: list[Any], environment: Any, host: str | None) -> Any:
     if host is not None:
         user_classes = [user for user in user_classes if user._host_text(environment) == host] or user_classes
     servers = {
-        (user.client_class, getattr(user, "codec", None), host or user._host_text(environment)) for user in user_classes
+        (
+            user.client_class,
+            getattr(user, "codec", None),
+            getattr(user, "namespace", None),
+            host or user._host_text(environment),
+        )
+        for user in user_classes
     }
     if len(servers) > 1:
         names = ", ".join(user.__name__ for user in user_classes)
-        raise BrokenReader(f"{names} differ in their protocol or host; pass the class to connect like as user=")
+        raise BrokenReader(
+            f"{names} differ in their protocol, host or namespace; pass the class to connect like as user="
+        )
     if len({user.on_connect for user in user_classes}) > 1:
         _announce(user_classes[0].__name__)
     return user_classes[0]

@@ -111,6 +111,8 @@ class ReadClient(requests.Session):
         self.protocol_users: list[Any] = [user] if user else list(filter(has_call_client, users))
         #: The client of one of those, once the script has used it.
         self.protocol: Any = None
+        #: Its user outlives a connection, because `on_connect` may resume from what the last one has received.
+        self.protocol_user: Any = None
 
     def __getattr__(self, name: str) -> Any:
         if name == "last_failure" and self.protocol is not None:
@@ -126,8 +128,10 @@ class ReadClient(requests.Session):
         if self.protocol is None:
             from swarmproof.workloads.ledger.protocol_client import open_client
 
-            host = self._host if str(self._host).startswith(PROTOCOL_SCHEMES) else None
-            self.protocol = open_client(self, self._environment, self._users_with(name), host)
+            users = self._users_with(name)
+            schemes = (*PROTOCOL_SCHEMES, *(f"{scheme}://" for user in users for scheme in user.schemes))
+            host = self._host if str(self._host).startswith(schemes) else None
+            self.protocol = open_client(self, self._environment, users, host)
         return getattr(self.protocol, name)
 
     def note_protocol_call(self) -> None:
