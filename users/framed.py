@@ -45,6 +45,8 @@ options.offer("payload_bytes", "depth", "timeout", "connect_deadline", "engine",
 
 #: A codec keeps an unfinished message in memory, and a server that never ends one must not exhaust that.
 MAX_MESSAGE_BYTES: Final = 64 << 20
+#: A codec that returns ids has done so after this many requests.
+_MAX_EARLY_IDS: Final = 64
 
 
 class _ReplyWithoutId(Push):
@@ -73,6 +75,10 @@ class FramedSession(CodecSession):
         self._limit_bytes, self._unfinished_bytes = limit_bytes, 0
         self._checks_pushes = checks_pushes and self.matches_by_id
         self._has_seen_id = False
+        #: The first requests. Until a reply has had an id, a push may be mistaken for the answer to one of them.
+        self._early_ids: list[int] = []
+        self.collects_ids = self._checks_pushes
+        self._replies_without_id = 0
         self.receive_data = self._receive_guarded  # type: ignore[method-assign]
 
     def _receive_guarded(self, data: bytes) -> Sequence[Any]:
@@ -87,19 +93,37 @@ class FramedSession(CodecSession):
         else:
             if replies:
                 self._unfinished_bytes = 0
-                return [self._classify(reply) for reply in replies] if self._checks_pushes else replies
+                return self._classify(replies) if self._checks_pushes else replies
             self._unfinished_bytes += len(data)
             if self._unfinished_bytes > self._limit_bytes:
                 self._fault = RemoteProtocolError(f"the codec found no message in {self._limit_bytes >> 20} MiB")
         return []
 
-    def _classify(self, reply: Any) -> Any:
+    def _classify(self, replies: Sequence[Any]) -> Sequence[Any]:
         """Among replies with ids, one without cannot be taken for the answer to the oldest request."""
-        if reply.request_id is not None:
-            self._has_seen_id |= reply.request_id is not NO_REQUEST
-        elif self._has_seen_id and not isinstance(reply, ErrorReply):
-            return _ReplyWithoutId("message", reply.payload)
-        return reply
+        if not self._has_seen_id:
+            ids = [reply.request_id for reply in replies if reply.request_id is not NO_REQUEST]
+            if ids.count(None) == len(ids):
+                self._replies_without_id += len(ids)
+                return replies
+            self._has_seen_id, self.collects_ids = True, False
+            del self._early_ids[self._replies_without_id :]
+        return [
+            _ReplyWithoutId("message", reply.payload)
+            if reply.request_id is None and not isinstance(reply, ErrorReply)
+            else reply
+            for reply in replies
+        ]
+
+    def note_request(self, request_id: int) -> None:
+        self._early_ids.append(request_id)
+        self.collects_ids = len(self._early_ids) < _MAX_EARLY_IDS
+
+    def speaks_unasked(self, reply: Any) -> bool:
+        """The real reply to a request that was given a push is no duplicate."""
+        if is_displaced := reply.request_id in self._early_ids:
+            self._early_ids.remove(reply.request_id)
+        return is_displaced
 
     @property
     def error(self) -> RemoteProtocolError | None:  # type: ignore[override]
@@ -142,6 +166,8 @@ class FramedClient(CallClient):
 
     def _encode(self, request_id: int, request: Any) -> tuple[Any, bytes, Any]:
         session: Any = self.connection.session
+        if type(session) is FramedSession and session.collects_ids:
+            session.note_request(request_id)
         return request_id, session.codec.encode(request_id, request), request
 
     def _check(self, name: str, reply: Any, expected: Any) -> RequestFailure | None:

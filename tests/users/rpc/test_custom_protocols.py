@@ -9,6 +9,7 @@ import pytest
 from swarmproof import ErrorReply, FramedUser, NotDone, Push, Refusal, Reply, WebSocketMessagesUser
 from swarmproof.load.recording.failures import ConnectFailed
 from swarmproof.records.recorder import recorder
+from swarmproof.records.violations import DUPLICATE, NOTIFICATION
 from tests.certificates import make_certificates
 from tests.load.in_process import in_process
 from tests.users.rpc.scripted_server import ScriptedServer
@@ -77,6 +78,31 @@ def test_a_reply_without_an_id_among_replies_with_ids_is_a_push(server):
     with in_process(Older, server.url) as (user, _):
         assert [user.client.request(call) for call in (["echo", 7], ["ticks", 1])] == [7, True]
     assert (checked, recorder.violations.examples) == ([["echo", 7], None, ["ticks", 1]], [])
+
+
+@on_tcp
+@pytest.mark.parametrize("is_one_read", [True, False])
+def test_such_a_push_before_the_first_reply_makes_that_no_duplicate(server, is_one_read):
+    class Older(Codec):
+        held = ()
+
+        def read(self, message):
+            return Reply(message.get("id"), message.get("result"))
+
+        def receive_data(self, data):
+            replies, self.held = [*self.held, *super().receive_data(data)], ()
+            if replies[0].request_id is None and not is_one_read:
+                replies, self.held = replies[:1], replies[1:]
+            return replies
+
+    with in_process(type("User", (FramedUser,), {"codec": Older, "check": lambda *_: True}), server.url) as (user, _):
+        assert user.client.request(["ticks", 1]) is (True if is_one_read else None)
+        first_id = user.client.connection.last_id
+        assert user.client.request(["echo", 7]) == 7
+        assert {example.kind for example in recorder.violations.examples} <= {NOTIFICATION}
+        user.client.send(["raw", json.dumps({"id": first_id})])
+        user.client.request(["echo", 8])
+    assert recorder.violations.examples[-1].kind == DUPLICATE
 
 
 def test_tls_verifies_the_server(tmp_path):
