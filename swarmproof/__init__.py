@@ -6,7 +6,7 @@ Running plans
     PlanError, OverrideError, RunError, RunTimeout  its errors
 
 RPC servers
-    JsonRpcUser, MsgpackRpcUser
+    JsonRpcUser, MsgpackRpcUser, SocketIOUser, GraphQLWebSocketUser
     ServerError    the error that a server answered with; a `check` raises it for a reply that reports one
 
 Custom protocols
@@ -82,8 +82,10 @@ if TYPE_CHECKING:
     from swarmproof.users.framed import FramedUser, Reply
     from swarmproof.users.http import FastHttpUser, FixedRequest
     from swarmproof.users.kv.raft import RaftKvUser
+    from swarmproof.users.rpc.graphql import GraphQLWebSocketUser
     from swarmproof.users.rpc.json_rpc import JsonRpcUser
     from swarmproof.users.rpc.msgpack_rpc import MsgpackRpcUser
+    from swarmproof.users.rpc.socket_io import SocketIOUser
     from swarmproof.users.store.user import StoreUser
     from swarmproof.users.websocket.echo import WebSocketEchoUser
     from swarmproof.users.websocket.library import WebSocketClientUser
@@ -104,6 +106,7 @@ __all__ = [
     "FeedUsedUp",
     "FixedRequest",
     "FramedUser",
+    "GraphQLWebSocketUser",
     "GrpcUser",
     "JsonRpcUser",
     "Ledger",
@@ -129,6 +132,7 @@ __all__ = [
     "RunTimeout",
     "ServerError",
     "ServiceStats",
+    "SocketIOUser",
     "StoreUser",
     "WebSocketClientUser",
     "WebSocketEchoUser",
@@ -174,6 +178,8 @@ _HOMES = {
     "Reply": "users.framed",
     "JsonRpcUser": "users.rpc.json_rpc",
     "MsgpackRpcUser": "users.rpc.msgpack_rpc",
+    "SocketIOUser": "users.rpc.socket_io",
+    "GraphQLWebSocketUser": "users.rpc.graphql",
     "ServerError": "load.recording.failures",
     "ErrorReply": "protocols.calls.messages",
     "Push": "protocols.calls.messages",

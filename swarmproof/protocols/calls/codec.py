@@ -21,7 +21,7 @@ class MessageCodec:
 
     def __init__(self) -> None:
         #: What the protocol sends by itself, such as a greeting or a pong. The transport empties the list.
-        self.outbox: list[bytes] = []
+        self.outbox: list[bytes | list[bytes]] = []
 
     def encode(self, request_id: int, request: Any) -> bytes | list[bytes]:
         """Return one message. In a list, the first is followed by binary attachments."""
