@@ -122,7 +122,8 @@ def yaml_data(text: str) -> Any:
 def require_npm_peers() -> str:
     """The path of node, where the packages of tests/npm are installed; skips or fails as `require`."""
     node = require("node")
-    if not (NPM_DIRECTORY / "node_modules").is_dir():
+    packages = json.loads((NPM_DIRECTORY / "package.json").read_text())["dependencies"]
+    if not all((NPM_DIRECTORY / "node_modules" / package).is_dir() for package in packages):
         _miss("the npm packages of tests/npm are not installed (`npm ci --prefix tests/npm`)")
     return node
 
