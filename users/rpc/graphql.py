@@ -33,6 +33,8 @@ _FORBIDDEN: Final = 4403
 class _GraphQLSession(WebSocketRpcSession):
     """This protocol reports its errors by closing the WebSocket."""
 
+    codec: GraphQLCodec
+
     def _on_opened(self) -> None:
         super()._on_opened()
         if self._ws.subprotocol is None:
@@ -105,12 +107,13 @@ class GraphQLClient(RpcClient):
         is_sent = self.post(f"subscribe {name}", Request(query, variables, operation_name, name, is_stream=True))
         pushes = Pushes(self, None, timeout, self._stream)
         if is_sent:
-            pushes.on_close = partial(self._unsubscribe, self.connection.session, self._stream)
+            session: Any = self.connection.session
+            pushes.on_close = partial(self._unsubscribe, session, self._stream)
         return self._iterate(pushes, is_open=is_sent)
 
-    def _unsubscribe(self, session: Any, stream: str) -> None:
-        connection = self.connection
-        if connection.is_open and connection.session is session and (message := session.codec.unsubscribe(stream)):
+    def _unsubscribe(self, session: _GraphQLSession, stream: str) -> None:
+        connection, message = self.connection, session.codec.unsubscribe(stream)
+        if connection.is_open and session is connection.session and message:
             with contextlib.suppress(ConnectionLost):
                 connection.post(stream, session.pack(message))
 
