@@ -4,8 +4,8 @@ VENV   := .venv
 BIN    := $(VENV)/bin
 STAMP  := $(VENV)/.installed
 
-# Without cached bytecode, every process that a test starts would compile the package again.
-unexport PYTHONDONTWRITEBYTECODE
+# Python runs with its defaults. Its settings can hide bugs, and without cached bytecode every process would compile the package again.
+unexport $(filter PYTHON%,$(.VARIABLES))
 
 # Three workers keep two cores busy; a fourth starves tests that depend on timing.
 JOBS ?= 3
@@ -13,7 +13,7 @@ JOBS ?= 3
 # Offline tests of the codecs, records, plans and checkers.
 QUICK := $(addprefix tests/,judge/checks outages plan protocols records)
 
-.PHONY: setup demo shop quick test test-extended test-truth release-check zoo lint format soak soak-truth soak-judge soak-disk soak-power soak-fleet soak-shop soak-rollout soak-search soak-healthy clean help
+.PHONY: setup demo shop quick test test-extended test-root test-truth release-check zoo lint format soak soak-truth soak-judge soak-disk soak-power soak-fleet soak-shop soak-rollout soak-search soak-healthy clean help
 
 help:
 	@echo "make demo   run the main job: all protocols under load, the Raft leader killed twice, percentiles and a verdict"
@@ -21,6 +21,7 @@ help:
 	@echo "make quick  run the fast offline tests"
 	@echo "make test   run the main suite in JOBS=3 processes; TESTS=tests/judge selects some"
 	@echo "make test-extended   run the tests marked extended: further end-to-end cases"
+	@echo "make test-root   as root, run the tests marked root"
 	@echo "make test-truth   run the tests marked truth: verdicts and counts of simulated runs against the simulation's log"
 	@echo "make release-check   as root, run every CI job on HEAD and print one table (hours; it resumes; ONLY='run soak' selects jobs)"
 	@echo "make zoo    plant every known bug, 20 seeds each with healthy twins, and see whether the judge notices (hours; SEEDS=2 is short)"
@@ -73,6 +74,9 @@ test: setup
 
 test-extended: setup
 	@$(BIN)/python -m pytest -q -n $(JOBS) --job extended --durations=20
+
+test-root: setup
+	@$(BIN)/python -m pytest -q --job root
 
 # These only compute, so the cases of one file can be spread over both cores.
 test-truth: setup

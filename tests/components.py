@@ -1,5 +1,6 @@
 """Programs that tests need and a machine may lack: skip with the reason, but fail in CI, which installs them."""
 
+import importlib.util
 import json
 import os
 import shutil
@@ -31,6 +32,12 @@ PACKAGES = {
     "nginx": "nginx",
     "haproxy": "haproxy",
     "curl": "curl",
+    "git": "git",
+    "ip": "iproute2",
+    "unshare": "util-linux",
+    "mkfs.ext4": "e2fsprogs",
+    "e2fsck": "e2fsprogs",
+    "debugfs": "e2fsprogs",
     "openssl": "openssl",
     "node": "nodejs",
     "redis-server": "redis-server",
@@ -42,10 +49,22 @@ NPM_DIRECTORY = Path(__file__).parent / "npm"
 
 def require(program: str) -> str:
     """The path of ``program``; skips the test (fails it in CI) where there is none."""
-    path = shutil.which(program)
+    path = shutil.which(program) or shutil.which(program, path="/usr/sbin")  # Debian has it in root's PATH only
     if path is None:
-        _miss(f"{program} is not installed (distribution package {PACKAGES[program]})")
+        missing(f"{program} is not installed (distribution package {PACKAGES[program]})")
     return path
+
+
+def require_root() -> None:
+    """For the tests marked `root`."""
+    if os.geteuid() != 0:
+        missing("this test needs root")
+
+
+def require_pysyncobj() -> None:
+    """Does not import it: that replaces `socket.inet_ntop` with a function that works only on Windows."""
+    if importlib.util.find_spec("pysyncobj") is None:
+        missing("pysyncobj is not installed (extra `controls`)")
 
 
 def require_postgres() -> None:
@@ -53,22 +72,19 @@ def require_postgres() -> None:
     try:
         find_postgres()
     except TargetNotStarted as error:
-        _miss(str(error))
+        missing(str(error))
 
 
 def require_disks() -> None:
-    """Skips the test (fails it in CI) without the packages; a machine that forbids to mount cannot have them at all."""
-    reason = why_unavailable()
-    if reason and "install" not in reason:
-        pytest.skip(reason)
-    if reason:
-        _miss(reason)
+    """Skips the test (fails it in CI) without the packages, or without the permission to use FUSE."""
+    if reason := why_unavailable():
+        missing(reason)
 
 
 def require_namespaces() -> None:
     """Skips the test (fails it in CI) on a machine that forbids network namespaces."""
     if reason := availability.why_unavailable():
-        _miss(reason)
+        missing(reason)
 
 
 def require_clocks() -> None:
@@ -76,14 +92,14 @@ def require_clocks() -> None:
     try:
         clock_library()
     except TargetError as error:
-        _miss(str(error))
+        missing(str(error))
 
 
 def require_zookeeper() -> None:
     """Skips the test (fails it in CI) without ZooKeeper or Java."""
     require("java")
     if not LIBRARY.exists():
-        _miss("ZooKeeper is not installed (distribution package zookeeper)")
+        missing("ZooKeeper is not installed (distribution package zookeeper)")
 
 
 def require_galera() -> None:
@@ -91,7 +107,7 @@ def require_galera() -> None:
     try:
         find_mariadb()
     except TargetNotStarted as error:
-        _miss(str(error))
+        missing(str(error))
 
 
 def require_nats() -> None:
@@ -99,7 +115,7 @@ def require_nats() -> None:
     try:
         find_nats()
     except TargetNotStarted as error:
-        _miss(str(error))
+        missing(str(error))
 
 
 def require_rabbitmq() -> None:
@@ -107,7 +123,7 @@ def require_rabbitmq() -> None:
     try:
         find_rabbitmq()
     except TargetNotStarted as error:
-        _miss(str(error))
+        missing(str(error))
 
 
 def yaml_data(text: str) -> Any:
@@ -123,11 +139,12 @@ def require_npm_peers() -> str:
     """The path of node, where the packages of tests/npm are installed; skips or fails as `require`."""
     node = require("node")
     if not (NPM_DIRECTORY / "node_modules").is_dir():
-        _miss("the npm packages of tests/npm are not installed (`npm ci --prefix tests/npm`)")
+        missing("the npm packages of tests/npm are not installed (`npm ci --prefix tests/npm`)")
     return node
 
 
-def _miss(reason: str) -> NoReturn:
+def missing(reason: str) -> NoReturn:
+    """Skip the test, or fail it in CI."""
     if os.environ.get("CI"):
         pytest.fail(reason + ", and CI must have it")
     pytest.skip(reason)

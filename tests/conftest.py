@@ -26,7 +26,7 @@ from _pytest.faulthandler import fault_handler_stderr_fd_key
 from hypothesis import HealthCheck, settings
 
 from swarmproof.redaction.known import forget
-from tests import jobs, performance, resume
+from tests import components, jobs, performance, resume
 
 settings.register_profile("repeatable", deadline=None, derandomize=True, suppress_health_check=[HealthCheck.too_slow])
 settings.load_profile("repeatable")
@@ -78,7 +78,9 @@ def no_leaked_runners() -> Iterator[None]:
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:
-    """`faulthandler_timeout` is one limit for all tests, and would end a test that has a longer `timeout`."""
+    if item.get_closest_marker("root"):
+        components.require_root()
+    # `faulthandler_timeout` is one limit for all tests, and would end a test that has a longer `timeout`.
     if marker := item.get_closest_marker("timeout"):
         limit_s = marker.args[0] + float(item.config.getini("faulthandler_timeout"))
         faulthandler.dump_traceback_later(limit_s, file=item.config.stash[fault_handler_stderr_fd_key], exit=True)
@@ -99,6 +101,12 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 def pytest_configure(config: pytest.Config) -> None:
     # A shell starts background jobs with SIGINT ignored, and the processes under test would inherit that.
     signal.signal(signal.SIGINT, signal.default_int_handler)
+    # The same for SIGHUP under `nohup`. A handler protects this process as well, but is not inherited.
+    if signal.getsignal(signal.SIGHUP) == signal.SIG_IGN:
+        signal.signal(signal.SIGHUP, lambda *_: None)
+    # Workers and the processes under test run with Python's defaults: PYTHONUNBUFFERED, for one, hides a missing flush.
+    for name in [name for name in os.environ if name.startswith("PYTHON")]:
+        del os.environ[name]
     performance.begin(config)
     resume.begin(config)
 

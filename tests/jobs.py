@@ -5,7 +5,7 @@ from collections.abc import Collection
 import pytest
 
 #: Markers that take a test out of the main suite, into the job of that name. The first that a test has decides.
-MARKERS = ("kubernetes", "containers", "soak", "stores", "truth", "extended")
+MARKERS = ("kubernetes", "containers", "soak", "stores", "truth", "extended", "root")
 MAIN = "main"
 JOBS = (MAIN, *MARKERS)
 

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof.old_names import MOVED, PACKAGES, new_name
+from tests.components import require
 from tests.processes import ROOT
 
 
@@ -17,7 +18,9 @@ from tests.processes import ROOT
 def installed(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The wheel of a source archive that lost its links, as on a system without them, unpacked."""
     source = tmp_path_factory.mktemp("source")
-    listed = subprocess.run(["git", "ls-files", "-co", "--exclude-standard"], cwd=ROOT, capture_output=True, check=True)
+    listed = subprocess.run(
+        [require("git"), "ls-files", "-co", "--exclude-standard"], cwd=ROOT, capture_output=True, check=True
+    )
     for name in listed.stdout.decode().splitlines():
         path = ROOT / name
         if path.is_file() and not path.is_symlink() and not name.startswith(("tests/", "docs/", "benchmarks/")):
@@ -105,7 +108,11 @@ except ModuleNotFoundError as error:
 def test_every_module_of_the_release_has_a_place(tmp_path: Path) -> None:
     """The table is held against the release's own list of files, as git has it; a shallow clone has only the table."""
     listed = subprocess.run(
-        ["git", "ls-tree", "-r", "--name-only", "aa1d0a8"], cwd=ROOT, capture_output=True, text=True, check=False
+        [require("git"), "ls-tree", "-r", "--name-only", "aa1d0a8"],
+        cwd=ROOT,
+        capture_output=True,
+        text=True,
+        check=False,
     )
     names = {
         path.removesuffix(".py").removesuffix("/__init__").replace("/", ".")

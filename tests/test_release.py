@@ -11,7 +11,7 @@ import pytest
 
 from scripts import release_check
 from tests import jobs, resume
-from tests.components import yaml_data
+from tests.components import require, yaml_data
 from tests.processes import ROOT
 
 NAMES = ("run", "soak")
@@ -29,7 +29,7 @@ def commit(root: Path, name: str, text: str) -> None:
 def root(tmp_path: Path) -> Path:
     """Each job adds its name to `calls`, and fails while a file of that name exists."""
     root = tmp_path / "checkout"
-    subprocess.run(["git", "init", "-q", root], check=True)
+    subprocess.run([require("git"), "init", "-q", root], check=True)
     commit(root, ".gitignore", "build/\n")
     for name in NAMES:
         commit(root, f".ci/{name}", f"#!/bin/sh\necho {name} >>{tmp_path}/calls\ntest ! -e {tmp_path}/{name}\n")

@@ -108,7 +108,7 @@ def test_a_disk_of_a_living_run_is_not_taken_away(disk: Disk, guard: Guard) -> N
     assert disk.is_healthy()
 
 
-@pytest.mark.skipif(os.getuid() != 0, reason="needs root, to make a mount namespace")
+@pytest.mark.root
 def test_a_copy_of_the_mount_elsewhere_holds_nobody_up(disk: Disk, guard: Guard) -> None:
     """As programs have one that were started meanwhile with `unshare -m`."""
     (disk.mount_point / "file").write_text("x")
@@ -129,7 +129,7 @@ def test_a_copy_of_the_mount_elsewhere_holds_nobody_up(disk: Disk, guard: Guard)
 AS_NOBODY = 'mount --bind "$0" /dev/fuse && exec setpriv --reuid nobody --regid nogroup --clear-groups "$@"'
 
 
-@pytest.mark.skipif(os.getuid() != 0, reason="needs root, to be somebody else")
+@pytest.mark.root
 def test_a_disk_needs_no_root(tmp_path: Path, guard: Guard) -> None:
     """fusermount3 mounts it for everybody, and takes it away."""
     require_disks()

@@ -17,6 +17,7 @@ from swarmproof.disks import disk as disks
 from swarmproof.disks import program
 from swarmproof.disks.disk import Disk, DiskError, why_unavailable
 from swarmproof.runtime.guard import Guard
+from tests.components import require_disks
 from tests.processes import wait_until
 
 PAGE = 4096
@@ -127,7 +128,7 @@ def test_a_program_may_write_past_the_page_cache(disk: Disk) -> None:
     assert (disk.mount_point / "file").read_bytes() == b"x" * PAGE
 
 
-@pytest.mark.skipif(os.getuid() != 0, reason="needs root, to be somebody else")
+@pytest.mark.root
 def test_files_belong_to_who_made_them(disk: Disk, guard: Guard, tmp_path: Path) -> None:
     disk.mount_point.chmod(0o777)
     secret = disk.mount_point / "secret"
@@ -161,17 +162,21 @@ def test_what_was_there_before_stays_and_what_was_written_is_there_after_unmount
             "programs",
             r"disk fault injection needs missing packages: install gcc, pkg-config, fuse3, lib",
         ),
-        ("permission", r"this user may not open /dev/fuse: run this as root, or `chmod 666 /dev/fuse`"),
+        ("permission", r"this user may not open (.*/fuse): run this as root, or `chmod 666 \1`"),
         ("cache", r"cannot store a compiled program in .*; set XDG_CACHE_HOME"),
     ],
 )
 def test_a_machine_that_cannot_have_a_disk_says_what_to_do(
     lacks: str, sentence: str, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
+    if lacks == "cache":
+        require_disks()  # missing packages are reported first
     why_unavailable.cache_clear()
     program.disk_program.cache_clear()
+    (device := tmp_path / "fuse").touch()
+    monkeypatch.setattr(disks, "DEVICE", device)
     if lacks == "device":
-        monkeypatch.setattr(disks, "DEVICE", tmp_path / "fuse")
+        device.unlink()
     elif lacks == "permission":
         monkeypatch.setattr(os, "access", lambda path, mode: False)
     elif lacks == "programs":
@@ -188,6 +193,7 @@ def test_a_machine_that_cannot_have_a_disk_says_what_to_do(
 
 @pytest.mark.extended
 def test_two_who_compile_at_the_same_time_get_the_same_program(tmp_path: Path) -> None:
+    require_disks()
     script = "from swarmproof.disks.program import disk_program; print(disk_program())"
     environment = {**os.environ, "XDG_CACHE_HOME": str(tmp_path)}
     both = [

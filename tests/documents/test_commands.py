@@ -103,11 +103,9 @@ class Folder:
         return re.sub(rf"(?<![\w.])({numbers})(?![\w.])", lambda match: self._ports[match[1]], text)
 
     def _environment(self) -> dict[str, str]:
-        environment = {
-            name: value for name, value in os.environ.items() if name not in ("PYTHONPATH", "SWARMPROOF_ZOO")
-        }
+        environment = {name: value for name, value in os.environ.items() if name != "SWARMPROOF_ZOO"}
         path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
-        return {**environment, "PATH": path, "PYTHONUNBUFFERED": "1", MARK: self.mark}
+        return {**environment, "PATH": path, MARK: self.mark}
 
 
 def perform(name: str, path: Path) -> None:

@@ -1,13 +1,12 @@
 """The positive control: a real library that loses acknowledged writes is convicted, and left in peace it is not."""
 
-import importlib.util
 import json
-import os
 from pathlib import Path
 
 import pytest
 
 from swarmproof.records.run_directory import RunDirectory
+from tests.components import require_pysyncobj
 from tests.leftovers import swarmproof
 
 pytestmark = pytest.mark.extended
@@ -37,11 +36,7 @@ RUN_TIME_S = 30
 
 @pytest.fixture(autouse=True)
 def _library() -> None:
-    if importlib.util.find_spec("pysyncobj") is None:
-        reason = "pysyncobj is not installed (extra `controls`)"
-        if os.environ.get("CI"):
-            pytest.fail(reason + ", and CI must have it")
-        pytest.skip(reason)
+    require_pysyncobj()
 
 
 def test_left_in_peace_it_is_valid(tmp_path: Path) -> None:

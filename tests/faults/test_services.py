@@ -1,7 +1,6 @@
 """Faults on an application's services, checked against what the services themselves log and receive."""
 
 import json
-import signal
 import socket
 import sys
 import time
@@ -36,14 +35,6 @@ Start = Callable[..., Supervisor]
 
 def planned(targets: str, *faults: str) -> Plan:
     return override(parse_plan(LOAD + targets, "plan"), Overrides(faults=[f"{text} @1s" for text in faults]))
-
-
-@pytest.fixture(autouse=True)
-def default_sighup() -> Iterator[None]:
-    """Under `nohup`, the services would inherit an ignored SIGHUP, which makes a fault with it ineffective."""
-    previous = signal.signal(signal.SIGHUP, signal.SIG_DFL)
-    yield
-    signal.signal(signal.SIGHUP, previous)
 
 
 @pytest.fixture

@@ -10,7 +10,6 @@ every process that was started within, and takes the namespaces away, whatever h
 
 import os
 import secrets
-import shutil
 import signal
 import subprocess
 from collections.abc import Sequence
@@ -18,8 +17,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import Self
 
-import pytest
-
+from tests.components import missing, require
 from tests.processes import Process, wait_until
 
 PREFIX = "swarmtest"
@@ -35,24 +33,16 @@ def ip(*arguments: str, check: bool = True) -> str:
 
 def require_namespaces() -> None:
     """Skip (in CI: fail) where namespaces cannot be made."""
-    reason = ""
-    if shutil.which("ip") is None or shutil.which("unshare") is None:
-        reason = "ip or unshare is not installed (distribution packages iproute2, util-linux)"
-    elif os.geteuid() != 0:
-        reason = "network namespaces need root"
-    else:
-        name = f"{PREFIX}-{secrets.token_hex(3)}"
-        made = subprocess.run(["ip", "netns", "add", name], capture_output=True, text=True, timeout=30, check=False)
-        if made.returncode == 0:
-            ip("netns", "del", name, check=False)
-            clock = ["unshare", "--time", "--mount", "--fork", "true"]
-            made = subprocess.run(clock, capture_output=True, text=True, timeout=30, check=False)
-        if made.returncode:
-            reason = f"namespaces are not permitted here: {made.stderr.strip()}"
-    if reason:
-        if os.environ.get("CI"):
-            pytest.fail(reason + ", and CI must be able to")
-        pytest.skip(reason)
+    require("ip")
+    require("unshare")
+    name = f"{PREFIX}-{secrets.token_hex(3)}"
+    made = subprocess.run(["ip", "netns", "add", name], capture_output=True, text=True, timeout=30, check=False)
+    if made.returncode == 0:
+        ip("netns", "del", name, check=False)
+        clock = ["unshare", "--time", "--mount", "--fork", "true"]
+        made = subprocess.run(clock, capture_output=True, text=True, timeout=30, check=False)
+    if made.returncode:
+        missing(f"namespaces are not permitted here: {made.stderr.strip()}")
 
 
 class Host:

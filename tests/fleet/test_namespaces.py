@@ -123,6 +123,7 @@ def folder(tmp_path: Path) -> Path:
 
 
 @pytest.mark.extended
+@pytest.mark.root
 def test_a_worker_host_that_is_cut_off_and_healed_loses_nothing(folder: Path) -> None:
     names = [*(f"raft{node}" for node in NODES), "servers", "master", *CLOCKS_S]
     with Network(*names) as network:
@@ -181,6 +182,7 @@ def test_a_worker_host_that_is_cut_off_and_healed_loses_nothing(folder: Path) ->
     assert "workers were lost" not in verdict.check("generator").reason
 
 
+@pytest.mark.root
 def test_whatever_fails_no_namespace_and_no_process_is_left(folder: Path) -> None:
     network = Network("a", "b")
 

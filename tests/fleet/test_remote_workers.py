@@ -15,7 +15,7 @@ from tests.fleet.test_main_job import WITHIN_S, assert_valid, wait_for_load
 from tests.fleet.test_namespaces import CLOCKS_S, NODES, Fleet, start_raft
 from tests.processes import wait_until
 
-pytestmark = pytest.mark.soak
+pytestmark = [pytest.mark.soak, pytest.mark.root]
 RAFT = [f"raft{node}" for node in NODES]
 
 

@@ -23,14 +23,14 @@ from tests.ground_truth.expected import (
 )
 from tests.ground_truth.live import USERS, LiveRun, Outcome
 
-#: Target kind -> what skips its case where the program is not installed. PySyncObj comes with the locked packages.
-#: Do not import it here: it replaces `socket.inet_ntop` with a function that works only on Windows.
+#: Target kind -> what skips its case where the program is not installed.
 REQUIRES = {
     "etcd": lambda: components.require("etcd"),
     "galera": components.require_galera,
     "nats": components.require_nats,
     "patroni": lambda: components.require("patroni"),
     "postgres": components.require_postgres,
+    "pysyncobj": components.require_pysyncobj,
     "rabbitmq": components.require_rabbitmq,
     "redis": lambda: components.require("redis-server"),
     "redis-cluster": lambda: components.require("redis-server"),

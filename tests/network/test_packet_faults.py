@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.network.namespaces.availability import why_unavailable
 from swarmproof.plan.errors import PlanError
 from swarmproof.plan.networks import choose_network
 from swarmproof.plan.overrides import Overrides, override
 from swarmproof.plan.schema import parse_plan
+from tests.components import require_namespaces
 from tests.network import fault_scenarios
 from tests.network.fault_scenarios import IDLE, PLAN
 
@@ -36,8 +36,7 @@ EXPECTED = {
 
 
 def test_faults_affect_exactly_their_routes_and_count_every_packet(tmp_path):
-    if reason := why_unavailable():
-        pytest.skip(reason)
+    require_namespaces()
     command = [sys.executable, "-m", fault_scenarios.__name__, str(tmp_path), IDLE, *EXPECTED]
     env = {**os.environ, "OPENBLAS_NUM_THREADS": "1"}  # a process with threads cannot enter a user namespace
     output = subprocess.check_output(command, env=env, cwd=Path(__file__).parents[2], text=True, timeout=150)

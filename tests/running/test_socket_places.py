@@ -97,7 +97,7 @@ def test_closing_removes_the_private_folder(tmp_path: Path) -> None:
     assert not os.path.lexists(server.path)
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root can give a file to another user")
+@pytest.mark.root
 def test_a_socket_that_another_user_put_at_a_stale_pointer_gets_no_request(tmp_path: Path) -> None:
     run = RunDirectory.create(tmp_path, "test")
     requests: list[object] = []

@@ -10,7 +10,6 @@ from typing import Any
 import pytest
 
 from swarmproof.faults.selection import choose
-from swarmproof.network.namespaces.availability import why_unavailable
 from swarmproof.plan.errors import PlanError
 from swarmproof.plan.schema import parse_plan
 from swarmproof.plan.toml import dump_toml
@@ -19,6 +18,7 @@ from swarmproof.records.faults import read_faults
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.runtime.errors import NoSuchTarget, TargetError
 from swarmproof.systems.command.config import CommandTable
+from tests.components import require_namespaces
 from tests.processes import wait_until
 from tests.running.test_applications import RUN, supervisor
 
@@ -59,8 +59,8 @@ def plan(network: str = "", **keys: Any) -> str:
 
 
 def run(folder: Path, network: str = "", users: str = LOCUSTFILE, **keys: Any) -> subprocess.CompletedProcess[str]:
-    if network and (reason := why_unavailable()):
-        pytest.skip(reason)
+    if network:
+        require_namespaces()
     (folder / "lines.py").write_text(users)
     (folder / "plan.toml").write_text(plan(network, **keys))
     return subprocess.run(RUN, cwd=folder, capture_output=True, text=True, timeout=180, check=False)

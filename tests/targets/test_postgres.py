@@ -274,7 +274,7 @@ def test_a_replica_that_is_waited_for_and_does_not_exist_is_told(make: Make, mon
     )
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root can start a program as another user")
+@pytest.mark.root
 def test_data_is_elsewhere_when_the_servers_user_cannot_enter_the_run_directory(
     make: Make, guard: Guard, folder: Path
 ) -> None:

@@ -165,7 +165,7 @@ def test_what_a_child_started_does_not_outlive_it(child: MakeChild, tmp_path: Pa
     wait_until(lambda: not _lives(grandchild), "the grandchild to be gone")
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root can start a program as another user")
+@pytest.mark.root
 def test_a_program_can_run_as_another_user_while_its_log_stays_ours(child: MakeChild, tmp_path: Path) -> None:
     account = pwd.getpwnam("nobody")
     groups = os.getgrouplist(account.pw_name, account.pw_gid)
@@ -184,13 +184,13 @@ def test_a_program_can_run_as_another_user_while_its_log_stays_ours(child: MakeC
     assert process.log_path.stat().st_uid == 0
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root can start a program as another user")
+@pytest.mark.root
 def test_a_user_that_is_not_there_is_named(child: MakeChild) -> None:
     with pytest.raises(TargetNotStarted, match="cannot start child: there is no user 'no-such-user' on this machine"):
         child(["true"], user="no-such-user").start()
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root can start a program as another user")
+@pytest.mark.root
 def test_a_program_that_the_other_user_cannot_reach_is_a_sentence(child: MakeChild, tmp_path: Path) -> None:
     program = tmp_path / "program"
     program.write_text("#!/bin/sh\necho up\n")
