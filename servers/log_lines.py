@@ -12,6 +12,8 @@ import sys
 import time
 from typing import TextIO
 
+from swarmproof.runtime.lost_output import write_or_drop
+
 LEVELS = {"debug": 10, "info": 20, "warning": 30, "error": 40}
 # Enough to see who misbehaves and how; two hundred attackers reconnecting as fast as they can write no more.
 LINES_PER_EVENT_PER_S = 50
@@ -104,11 +106,7 @@ class EventLog:
         now = time.time()
         stamp = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(now))
         stream = self._stream if self._stream is not None else sys.stderr
-        try:
-            stream.write(f"{stamp}.{int(now * 1000) % 1000:03d}Z {text}\n")
-            stream.flush()
-        except (OSError, ValueError):
-            pass  # nobody reads stderr any more: a server does not end for that
+        write_or_drop(stream, f"{stamp}.{int(now * 1000) % 1000:03d}Z {text}\n")
 
 
 # The one log of a server process; tests make their own.

@@ -26,6 +26,7 @@ import gevent
 import gevent.event
 import gevent.socket
 
+from swarmproof.runtime.lost_output import ignore_write_errors, write_or_drop
 from swarmproof.servers.log_lines import log
 
 EXIT_OK = 0
@@ -209,10 +210,7 @@ def serve_until_stopped(
 
 
 def print_line(line: str) -> None:
-    try:
-        print(line, flush=True)
-    except OSError:
-        pass  # nobody reads our stdout; that is no reason not to serve
+    write_or_drop(sys.stdout, line + "\n")
 
 
 def raise_descriptor_limit() -> None:
@@ -227,6 +225,7 @@ def raise_descriptor_limit() -> None:
 
 def run(main: Callable[[], int]) -> NoReturn:
     """Raise the descriptor limit, call `main` and exit with its result. CannotServe is printed and exits with 3."""
+    ignore_write_errors("stdout", "stderr")  # losing its output is no reason for a server to stop
     try:
         raise_descriptor_limit()
         code = main()

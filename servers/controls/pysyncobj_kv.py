@@ -45,6 +45,7 @@ from swarmproof.protocols.kv import (
     decode_request,
     encode_reply,
 )
+from swarmproof.runtime.lost_output import ignore_write_errors
 from swarmproof.servers.arguments import count, port_number
 
 with warnings.catch_warnings():
@@ -272,4 +273,5 @@ def main() -> int:
 
 
 if __name__ == "__main__":
+    ignore_write_errors("stdout", "stderr")
     sys.exit(main())

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.kv import Value, decode_request
+from swarmproof.runtime.lost_output import flush_or_drop, ignore_write_errors
 from swarmproof.servers.raft.disk_records import LogCorrupt
 from swarmproof.servers.raft.file_system import RealFiles
 from swarmproof.servers.raft.recovery import Recovered, WrongDirectory, recover
@@ -34,14 +35,14 @@ def main(argv: list[str] | None = None) -> int:
     arguments = parser.parse_args(argv)
     try:
         for line in describe(arguments.directory, arguments.entries, arguments.keys):
-            print(line)
+            print(line, flush=True)
     except (LogCorrupt, WrongDirectory, SnapshotUnreadable) as error:
         print(error, file=sys.stderr)
         return EXIT_UNREADABLE
     except BrokenPipeError:
-        sys.stderr.close()  # the reader has seen enough
+        pass  # the reader has seen enough
     except OSError as error:
-        print(f"cannot read {arguments.directory}: {error.strerror}", file=sys.stderr)
+        print(f"cannot show {arguments.directory}: {error.strerror}", file=sys.stderr)
         return EXIT_UNREADABLE
     return 0
 
@@ -128,4 +129,8 @@ def _shown(value: Value | None) -> str:
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    ignore_write_errors("stderr")
+    try:
+        sys.exit(main())
+    finally:
+        flush_or_drop(sys.stdout)

@@ -7,8 +7,8 @@ from collections.abc import Callable
 from swarmproof.exit_codes import EXIT_HARNESS, EXIT_INTERRUPTED, EXIT_TERMINATED
 from swarmproof.redaction import remember_process
 from swarmproof.redaction.streams import redact_streams
-from swarmproof.runtime._closed_terminal import tolerate_closed_terminal
 from swarmproof.runtime.ending import Terminated, install_signal_handlers
+from swarmproof.runtime.lost_output import flush_or_drop, ignore_write_errors
 from swarmproof.runtime.memory import OUT_OF_MEMORY, check_memory, is_out_of_memory
 
 Errors = tuple[type[Exception], ...]
@@ -27,7 +27,10 @@ def common_errors() -> Errors:
 
 def run_as_program(program: Callable[[], None], user_errors: Callable[[], Errors] = tuple) -> None:
     """Turn errors into exit codes, never 1, which means invalid. `user_errors()` are printed without a traceback."""
-    tolerate_closed_terminal()
+    # A closed terminal must not disturb the cleanup that SIGHUP starts. Results lost in a pipe or a file are an error.
+    if sys.stdout is None or sys.stdout.isatty():
+        ignore_write_errors("stdout")
+    ignore_write_errors("stderr")
     install_signal_handlers()
     remember_process()
     redact_streams("stderr")  # standard output is left to Printer: an exported history must pass unchanged
@@ -41,13 +44,26 @@ def run_as_program(program: Callable[[], None], user_errors: Callable[[], Errors
             traceback.print_exc()
             print("error: this is a bug in swarmproof; please report it with the lines above", file=sys.stderr)
         sys.exit(EXIT_HARNESS)
+    finally:
+        flush_or_drop(sys.stdout)
+
+
+def _run_and_flush(program: Callable[[], None]) -> None:
+    """Buffered results that cannot be written fail like any other write."""
+    try:
+        program()
+    except SystemExit as end:
+        if end.code not in (EXIT_INTERRUPTED, EXIT_TERMINATED):
+            sys.stdout.flush()
+        raise
+    sys.stdout.flush()
 
 
 def _run_command(program: Callable[[], None], user_errors: Callable[[], Errors]) -> None:
     from rich.console import Console
 
     try:
-        program()
+        _run_and_flush(program)
     except KeyboardInterrupt:
         sys.exit(EXIT_INTERRUPTED)
     except Terminated:

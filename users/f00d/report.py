@@ -21,6 +21,7 @@ from prometheus_client.exposition import CONTENT_TYPE_LATEST, generate_latest
 from swarmproof._web_guard.origins import guarded
 from swarmproof.load import options
 from swarmproof.records.performance_report import Samples, console_block, performance_report, write_report
+from swarmproof.runtime.lost_output import write_or_drop
 from swarmproof.users.f00d import metrics as f00d_metrics
 
 logger = logging.getLogger(__name__)
@@ -130,7 +131,7 @@ class _Reporting:
         if not path:
             return
         report = performance_report(self._fleet)
-        print(f"\n{console_block(report)}\n", file=sys.stderr, flush=True)  # as Locust's own tables at the end
+        write_or_drop(sys.stderr, f"\n{console_block(report)}\n\n")  # as Locust's own tables at the end
         try:
             write_report(report, Path(path))
         except OSError as error:

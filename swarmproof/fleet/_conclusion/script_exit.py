@@ -19,6 +19,7 @@ from swarmproof.exit_codes import EXIT_UNKNOWN
 from swarmproof.fleet._recording.script_exceptions import is_ours
 from swarmproof.fleet._startup.launch import is_planned
 from swarmproof.locust_adapter.listeners import after_listeners, listener_frame
+from swarmproof.runtime.lost_output import flush_or_drop
 
 logger = logging.getLogger("swarmproof.fleet")
 
@@ -129,7 +130,7 @@ class ScriptExit:
         self._final_code = exit_status(exit_code) or self.code or 0
         if self._skips_cleanup:  # the script may have threads that never end
             logging.shutdown()
-            sys.stdout.flush()
+            flush_or_drop(sys.stdout)
             _exit_now(self._final_code)
         if self._final_code != exit_status(exit_code):
             sys.exit(self._final_code)

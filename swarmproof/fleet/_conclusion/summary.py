@@ -14,6 +14,7 @@ from swarmproof.report.failures import failures_of
 from swarmproof.report.lines import failed_lines, labelled, load_lines, reply_lines
 from swarmproof.report.table import table_lines
 from swarmproof.report.terminal import printable
+from swarmproof.runtime.lost_output import write_or_drop
 
 
 def stream_of(options: Any) -> TextIO:
@@ -33,4 +34,4 @@ def print_summary(run: RunDirectory, store: LatencyStore, stream: TextIO) -> Non
     lines += [labelled("breaker", text) for text in breaker_lines(read_breakers(run), load.start_ns)]
     lines += [text for _, text in load_lines(load.to_json()) + reply_lines(read_violations(run)[0])]
     lines.append(labelled("records", f"{run.path} (`swarmproof check {run.path}` checks them)"))
-    print(*map(printable, lines), sep="\n", file=stream)
+    write_or_drop(stream, "\n".join(map(printable, lines)) + "\n")

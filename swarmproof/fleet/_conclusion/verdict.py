@@ -23,6 +23,7 @@ from swarmproof.records.latency import LatencyStore
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
 from swarmproof.report._junit_file import WorstTest, mark_unfinished, request_junit_file
 from swarmproof.report.result import _process_exit_code
+from swarmproof.runtime.lost_output import write_or_drop
 from swarmproof.runtime.own_python import own_environment, own_program
 
 logger = logging.getLogger("swarmproof.fleet")
@@ -94,7 +95,7 @@ class Verdicts:
     def print_report(self) -> None:
         """Print the report of the last concluded test, unless that has been done."""
         text, self._unprinted = self._unprinted, ""
-        print(text, end="", file=stream_of(self._environment.parsed_options), flush=True)
+        write_or_drop(stream_of(self._environment.parsed_options), text)
 
     def set_exit_code(self, last: RunDirectory | None) -> None:
         """Make Locust exit with the code of the worst test. `last` is the directory of the last one."""

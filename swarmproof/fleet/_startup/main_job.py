@@ -17,6 +17,7 @@ from swarmproof.fleet._startup.launch import is_planned
 from swarmproof.locust_adapter.locust_help import asks_for_help
 from swarmproof.runtime._loopback import LOOPBACK
 from swarmproof.runtime._platform import NEEDS_UNIX, can_supervise
+from swarmproof.runtime.lost_output import flush_or_drop
 from swarmproof.runtime.own_python import own_environment, own_program
 
 SUPERVISOR: Final = "swarmproof.commands.main_job"
@@ -38,7 +39,7 @@ def hand_over_to_supervisor(users: Sequence[Any]) -> None:
     if not can_supervise():
         _refuse(NEEDS_UNIX)
     command = own_program(SUPERVISOR, json.dumps(_job(options, users)), *sys.argv[1:])
-    sys.stdout.flush()
+    flush_or_drop(sys.stdout)
     os.execve(command[0], command, os.environ | own_environment())
 
 

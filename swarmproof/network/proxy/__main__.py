@@ -8,6 +8,7 @@ from pathlib import Path
 from swarmproof.network.proxy.alone import raise_descriptor_limit
 from swarmproof.network.proxy.control_port import ControlPort
 from swarmproof.network.proxy.loop import Loop
+from swarmproof.runtime.lost_output import ignore_write_errors
 
 EXIT_CANNOT_SERVE = 3
 
@@ -32,4 +33,5 @@ def main(argv: list[str] | None = None) -> int:
 
 
 if __name__ == "__main__":
+    ignore_write_errors("stdout", "stderr")
     sys.exit(main())
