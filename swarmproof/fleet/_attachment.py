@@ -5,8 +5,10 @@ or local runner creates the run directory. Workers on its machine write into tha
 Locust's reports. `_conclusion.claims` decides which tests are recorded.
 """
 
+import atexit
 import logging
 import os
+import sys
 from importlib import import_module
 from typing import Any
 
@@ -19,6 +21,7 @@ from swarmproof.exit_codes import EXIT_HARNESS
 from swarmproof.fleet._conclusion import thresholds, tolerances
 from swarmproof.fleet._conclusion.claims import needs_records, needs_verdict
 from swarmproof.fleet._conclusion.script_exit import script_exit
+from swarmproof.fleet._conclusion.summary import stream_of
 from swarmproof.fleet._load import busy_poll
 from swarmproof.fleet._load.interrupts import interrupt_in_main_greenlet
 from swarmproof.fleet._load.pauses import prepare_worker
@@ -34,6 +37,7 @@ from swarmproof.locust_adapter.late_join import before_worker_connects, hold_spa
 from swarmproof.locust_adapter.listeners import listeners_of, prepend_listener
 from swarmproof.locust_adapter.locust_csv import escape_locust_csv
 from swarmproof.own_options import add_own_options
+from swarmproof.runtime.lost_output import flush_or_drop
 
 logger = logging.getLogger("swarmproof.fleet")
 
@@ -62,6 +66,8 @@ def _on_init(environment: Any, **_: Any) -> None:
     """Attach one extension to this process's environment (Locust fires init once per process)."""
     if environment.parsed_options is None or environment.runner is None:
         return  # Locust is used as a library, and its caller decides what happens with the results
+    for stream in sys.stderr, stream_of(environment.parsed_options):
+        atexit.register(flush_or_drop, stream)  # the exit code is the verdict, also if nobody reads the messages
     is_worker = isinstance(environment.runner, WorkerRunner)
     extension = Worker(environment) if is_worker else Commander(environment)
     environment.swarmproof = extension
