@@ -9,6 +9,11 @@ MARKERS = ("kubernetes", "containers", "soak", "stores", "truth", "extended", "r
 MAIN = "main"
 JOBS = (MAIN, *MARKERS)
 
+#: For a test of code that takes another path as root: CI runs the main suite as an ordinary user.
+also_as_root = pytest.mark.parametrize(
+    (), [pytest.param(id="anybody"), pytest.param(id="root", marks=pytest.mark.root)]
+)
+
 
 def job_of(markers: Collection[str]) -> str:
     return next((marker for marker in MARKERS if marker in markers), MAIN)

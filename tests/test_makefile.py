@@ -70,3 +70,8 @@ def test_a_whole_environment_is_kept(project: Path) -> None:
     (project / ".venv" / ".installed").unlink()
     assert make_setup(project, WITH_VENV).returncode == 0
     assert not (project / "made").exists()
+
+
+def test_python_gets_none_of_its_settings(project: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("PYTHONUNBUFFERED", "1")
+    assert make_setup(project, WITH_VENV + "! env | grep ^PYTHON\n").returncode == 0

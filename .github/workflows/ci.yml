@@ -34,6 +34,11 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      - name: Let ordinary users make user namespaces, as Debian does
+        if: runner.environment == 'github-hosted'
+        run: |
+          setting=/proc/sys/kernel/apparmor_restrict_unprivileged_userns
+          if [ -e "$setting" ]; then echo 0 >"$setting"; fi
       - run: |
           git config --global --add safe.directory "$PWD"
           ENGINE_DIR="$RUNNER_TEMP/engine" ".ci/$JOB"

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from tests.components import require_namespaces
+from tests.jobs import also_as_root
 from tests.network import hub_scenarios
 
 CHECKS = [name for name in vars(hub_scenarios.Scenarios) if name.startswith("check_")]
@@ -25,6 +26,7 @@ def run(names, python=sys.executable, **account):
     assert not (failures := [text for text in json.loads(done.stdout).values() if text]), "\n".join(failures)
 
 
+@also_as_root
 def test_faults_act_on_tcp_and_udp():
     run(CHECKS)
     assert "named-node" not in Path("/etc/hosts").read_text()

@@ -7,12 +7,14 @@ import subprocess
 import sys
 import threading
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
 
 from swarmproof.runtime.guard import Guard
 from swarmproof.runtime.tree import ProcessTree
+from tests.jobs import also_as_root
 from tests.leftovers import MARK, await_nothing_left, processes_with
 from tests.processes import ROOT, Process, wait_until
 
@@ -79,6 +81,7 @@ def test_nothing_is_left_after_an_orderly_end(tmp_path: Path) -> None:
     assert_nothing_left(supervisor)
 
 
+@also_as_root
 def test_nothing_is_left_when_the_supervisor_is_killed(tmp_path: Path) -> None:
     supervisor = Supervisor("wait", tmp_path)
     assert (
@@ -102,6 +105,7 @@ def test_nothing_is_left_when_the_supervisor_crashes(tmp_path: Path) -> None:
     assert_nothing_left(supervisor)
 
 
+@also_as_root
 def test_children_die_with_the_supervisor_even_without_the_watchdog(tmp_path: Path) -> None:
     supervisor = Supervisor("wait", tmp_path)
     (watchdog,) = [line for line in processes_with(supervisor.mark) if "watchdog.py" in line]
@@ -113,7 +117,8 @@ def test_children_die_with_the_supervisor_even_without_the_watchdog(tmp_path: Pa
         wait_until(lambda: len(processes_with(supervisor.mark)) <= 1, "the children to be gone")
     finally:
         grandchild = (tmp_path / "grandchild").read_text().strip()
-        subprocess.run(["kill", "-KILL", grandchild], check=False)
+        with suppress(ProcessLookupError):
+            os.kill(int(grandchild), signal.SIGKILL)
         supervisor.close()
     await_nothing_left(supervisor.mark)
 
