@@ -75,8 +75,9 @@ test: setup
 test-extended: setup
 	@$(BIN)/python -m pytest -q -n $(JOBS) --job extended --durations=20
 
+# Collecting all files would take longer than these tests.
 test-root: setup
-	@$(BIN)/python -m pytest -q --job root
+	@$(BIN)/python -m pytest -q --job root $$(grep -rlE --include='test_*.py' 'mark\.root|also_as_root' tests | sort)
 
 # These only compute, so the cases of one file can be spread over both cores.
 test-truth: setup
