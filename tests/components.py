@@ -33,6 +33,7 @@ PACKAGES = {
     "haproxy": "haproxy",
     "curl": "curl",
     "git": "git",
+    "ps": "procps",
     "ip": "iproute2",
     "unshare": "util-linux",
     "mkfs.ext4": "e2fsprogs",

@@ -14,7 +14,7 @@ from swarmproof.runtime.guard import Guard
 from swarmproof.runtime.process import ChildProcess, State
 from swarmproof.systems.postgres.target import PostgresTarget
 from swarmproof.targets.base import Surroundings
-from tests.components import require_postgres
+from tests.components import require, require_postgres
 from tests.leftovers import MARK, await_nothing_left, processes_with
 from tests.processes import Process, wait_until
 
@@ -223,6 +223,7 @@ def test_a_postgresql_server_stands_still_with_all_of_its_processes(around: Surr
 def test_without_keepers_the_process_group_is_signalled(
     guard: Guard, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    require("ps")
     monkeypatch.setattr("swarmproof.runtime.guard.HAS_KEEPERS", False)  # as where there are no subreapers
     pid_file = tmp_path / "pid"
     process = ChildProcess(
