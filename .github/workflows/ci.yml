@@ -41,6 +41,7 @@ jobs:
           if [ -e "$setting" ]; then echo 0 >"$setting"; fi
       - run: |
           git config --global --add safe.directory "$PWD"
+          git config --global --add safe.directory "$PWD/.git"
           ENGINE_DIR="$RUNNER_TEMP/engine" ".ci/$JOB"
         env:
           JOB: ${{ matrix.job }}
