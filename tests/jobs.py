@@ -5,9 +5,14 @@ from collections.abc import Collection
 import pytest
 
 #: Markers that take a test out of the main suite, into the job of that name. The first that a test has decides.
-MARKERS = ("kubernetes", "containers", "soak", "stores", "truth", "extended")
+MARKERS = ("kubernetes", "containers", "soak", "stores", "truth", "extended", "root")
 MAIN = "main"
 JOBS = (MAIN, *MARKERS)
+
+#: For a test of code that takes another path as root: CI runs the main suite as an ordinary user.
+also_as_root = pytest.mark.parametrize(
+    (), [pytest.param(id="anybody"), pytest.param(id="root", marks=pytest.mark.root)]
+)
 
 
 def job_of(markers: Collection[str]) -> str:

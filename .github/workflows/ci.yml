@@ -34,8 +34,14 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      - name: Let ordinary users make user namespaces, as Debian does
+        if: runner.environment == 'github-hosted'
+        run: |
+          setting=/proc/sys/kernel/apparmor_restrict_unprivileged_userns
+          if [ -e "$setting" ]; then echo 0 >"$setting"; fi
       - run: |
           git config --global --add safe.directory "$PWD"
+          git config --global --add safe.directory "$PWD/.git"
           ENGINE_DIR="$RUNNER_TEMP/engine" ".ci/$JOB"
         env:
           JOB: ${{ matrix.job }}

@@ -29,6 +29,7 @@ from swarmproof.records.performance_report import (
     performance_report,
     write_report,
 )
+from swarmproof.runtime.lost_output import write_or_drop
 from swarmproof.users.f00d import metrics as f00d_metrics
 from swarmproof.users.f00d.user import F00DUser
 
@@ -147,7 +148,7 @@ class _Reporting:
             return
         report = performance_report(self._fleet)
         if self._supervisor_file is None:
-            print(f"\n{console_block(report)}\n", file=sys.stderr, flush=True)  # as Locust's own tables at the end
+            write_or_drop(sys.stderr, f"\n{console_block(report)}\n\n")  # as Locust's own tables at the end
         for path in (self._supervisor_file, self._report_path()):
             try:
                 if path:
