@@ -174,7 +174,10 @@ class ProtocolUser(User):
 
         def start_and_fan_out() -> None:
             set_task_set(self, Tasks(self))
-            client.start(on_start)
+            if isinstance(client, BaseClient):
+                client.start(on_start)
+            else:  # such as an HTTP session
+                on_start()
             if self.engine_connection is not None:
                 self._live_in_engine(self.engine_connection)
             if self.client.connects_ahead and open_load.of(self.environment) is not None:
