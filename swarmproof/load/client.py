@@ -199,6 +199,10 @@ class Client(BaseClient):
 
     # -- what a protocol defines ---------------------------------------------------------------------------------
 
+    def only_reads(self, request: Any) -> bool:
+        """Whether the protocol says that this request changes nothing, so that it acknowledges no ledger's write."""
+        return False
+
     def _encode(self, request_id: int, request: Any) -> tuple[Any, bytes, Any]:
         """The id as the reply will name it, the bytes to send, and what `_check` needs to know."""
         raise NotImplementedError

@@ -55,6 +55,8 @@ class CallOutcome:
     peer: tuple[str, int] | None = None
     #: The requests of `on_start` went out on an earlier connection, and were not repeated on this one.
     lacks_setup: bool = False
+    #: The protocol says that it changes nothing, as GraphQL does of a query.
+    only_reads: bool = False
 
 
 class CallObserver(Protocol):

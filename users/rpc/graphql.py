@@ -117,6 +117,9 @@ class GraphQLClient(RpcClient):
             with contextlib.suppress(ConnectionLost):
                 connection.post(stream, session.pack(message))
 
+    def only_reads(self, request: Request) -> bool:
+        return operation_of(request.query, request.operation_name).kind != "mutation"
+
     def _encode(self, request_id: int, request: Request) -> tuple[int, bytes, Any]:
         if request.is_stream:
             self._stream = stream_id(request_id)

@@ -40,5 +40,6 @@ def outcome_of(
         is_accepted,
         as_bytes(request),
         client.connection.peer,
+        only_reads=client.only_reads(request),
         lacks_setup=bool(client.connector.start_requests.missing),
     )

@@ -83,8 +83,8 @@ class Attempt:
 
     @property
     def writes(self) -> bool:
-        if self.stated is not None:  # nothing says which methods only read
-            return self.stated.delivery is not Delivery.ONE_WAY or bool(self.refs)
+        if self.stated is not None:
+            return not self.stated.only_reads and (self.stated.delivery is not Delivery.ONE_WAY or bool(self.refs))
         if self.method == _GRPC:
             return not _GRPC_READING.fullmatch(self.path)
         is_query = 0 < len(self.body) < _MAX_BODY_BYTES and _graphql.only_reads(self.path, self.body)

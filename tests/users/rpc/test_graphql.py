@@ -9,6 +9,7 @@ from swarmproof.load.recording.failures import ConnectionLost, ServerError, Sess
 from swarmproof.protocols.calls.graphql_ws import WRONG_SUBPROTOCOL
 from swarmproof.records.recorder import recorder
 from swarmproof.records.violations import PAYLOAD
+from swarmproof.workloads.ledger.blocks import Block
 from tests.load.in_process import in_process
 from tests.users.rpc.scripted_server import ScriptedServer
 from tests.users.rpc.seats import GraphQLGuest, Service, receive_until
@@ -85,6 +86,13 @@ def test_a_subscription_of_on_connect_lasts_and_is_made_on_every_connection(serv
             pushes = user.client.pushes("count", timeout=10)
             assert [next(pushes)["count"] for _ in range(4)] == [0, 1, 2, 3]
             user.client.close()
+
+
+def test_only_a_mutation_counts_as_a_ledgers_write(service):
+    with in_process(GraphQLGuest, service.url) as (user, _), contextlib.closing(Block("r0123456789")) as block:
+        user.client.query("{ list }")
+        user.client.mutate('mutation { login(token: "wrong") }')
+    assert [attempt.writes for attempt in block.attempts] == [False, True]
 
 
 def test_a_wrong_token_is_named(service):
