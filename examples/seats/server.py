@@ -1,6 +1,6 @@
-"""A JSON-RPC server on WebSocket that books seats: server.py PORT FOLDER [--flush]
+"""A JSON-RPC server on WebSocket that books seats: server.py PORT FOLDER [flush]
 
-Without --flush its bookings wait in a buffer, so a kill loses them.
+Without the word `flush`, its bookings wait in a buffer, so a kill loses them.
 """
 
 import contextlib
@@ -14,7 +14,7 @@ from websockets.exceptions import ConnectionClosed
 from websockets.sync.server import ServerConnection, serve
 
 path = Path(sys.argv[2], "bookings")
-journal = path.open("ab", buffering=0 if "--flush" in sys.argv else 65_536)
+journal = path.open("ab", buffering=0 if "flush" in sys.argv else 65_536)
 bookings = path.read_text().split()
 
 

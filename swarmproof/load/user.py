@@ -232,10 +232,11 @@ class ProtocolUser(User):
         """Give the other lanes the attributes that this block sets, such as a new session's token."""
         before = dict(vars(self)) if self._lanes else {}
         yield
-        for lane in self._lanes if before else ():
-            for name, value in vars(self).items():
-                if name != "_state" and (name not in before or before[name] is not value):
-                    setattr(lane, name, value)
+        if before:
+            changed = {name: value for name, value in vars(self).items() if before.get(name, before) is not value}
+            changed.pop("_state", None)  # each lane runs and waits by itself
+            for lane in self._lanes:
+                vars(lane).update(changed)
 
     def _fan_out(self) -> None:
         for _ in range(self.depth - 1):

@@ -31,7 +31,7 @@ def test_a_host_names_scheme_addresses_and_path(text: str, host: Host):
 @pytest.mark.parametrize(
     ("text", "problem"),
     [
-        ("", "must start with one of tcp://, f00d://, ws://, wss://, kv://"),
+        ("", "must start with one of tcp://, tls://, f00d://, ws://, wss://, kv://"),
         ("127.0.0.1:9000", "must start with"),
         ("http://127.0.0.1:9000", "must start with"),
         ("tcp:127.0.0.1:9000", "must start with"),

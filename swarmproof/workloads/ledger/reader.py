@@ -168,7 +168,7 @@ class Reader:
     def _session(self, limit_s: float) -> Iterator[ReadClient]:
         is_new = self._client is None
         client = self._client = self._client or ReadClient(self._environment, self.ledger.host, self.ledger.user)
-        _check_codes(self.ledger, client)
+        check_codes(self.ledger, client)
         self._began = client.active_at = time.monotonic()
         self._progress = StallTimer(limit_s)
 
@@ -300,7 +300,7 @@ class Reader:
         )
 
 
-def _check_codes(ledger: "Ledger", client: ReadClient) -> None:
+def check_codes(ledger: "Ledger", client: ReadClient) -> None:
     """Refuse the error codes that no user of this test can get. The users are unknown when a ledger is declared."""
     codes = (ledger.acknowledged_codes | ledger.refused_codes) - set(map(str, range(200, 600)))
     if codes and not client.protocol_users:

@@ -1,8 +1,10 @@
 """What a ledger learns from calls, and the client that its readers get."""
 
 import contextlib
+from types import SimpleNamespace
 
 import pytest
+from locust import HttpUser
 
 from swarmproof import JsonRpcUser
 from swarmproof.records._invariants import HELD, UNDECIDED, VIOLATED
@@ -11,6 +13,7 @@ from swarmproof.workloads.ledger.attempts import Statuses, outcome, writing_atte
 from swarmproof.workloads.ledger.blocks import Block
 from swarmproof.workloads.ledger.invariants import Invariant, evaluate
 from swarmproof.workloads.ledger.read_client import BrokenReader, ReadClient, ReadError
+from swarmproof.workloads.ledger.reader import check_codes
 from tests.load.in_process import in_process
 from tests.users.rpc.test_contract import Guest
 
@@ -79,3 +82,12 @@ def test_an_invariant_calls_methods_once(server, function, expected):
     with in_process(Guest, server.url) as (user, _):
         assert evaluate(Invariant(function, True, None, None, 20, {}), user.environment)[0] == expected
     assert [len(methods) for methods in server.connections] == [2]
+
+
+def test_a_code_that_is_no_http_status_needs_an_rpc_user(server):
+    ledger = SimpleNamespace(acknowledged_codes=set(), refused_codes={"42"})
+    with in_process(Guest, server.url) as (user, _):
+        check_codes(ledger, ReadClient(user.environment))
+        user.environment.user_classes = [HttpUser]
+        with pytest.raises(BrokenReader):
+            check_codes(ledger, ReadClient(user.environment))
