@@ -326,6 +326,8 @@ def _excuse_untried(impact: Impact, end_s: float, pushes: Sequence[str]) -> None
     if not working:
         return
     expected_s = math.ceil(max(*working, impact.healed_s if impact.healed_s < end_s else 0.0))
-    for outage in impact.outages.values():
+    for name, outage in impact.outages.items():
+        if name in pushes:  # nobody has to ask for one, so the silence after its failure is the server's
+            continue
         if outage.state is State.OPEN and outage.periods and outage.end_s <= min(expected_s, end_s - 1):
             outage.state, outage.has_ended = State.UNTRIED, True

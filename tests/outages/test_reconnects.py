@@ -170,3 +170,15 @@ def test_the_outage_of_users_that_run_in_step_is_measured(start_s):
     for _ in range(10):
         load.recorder.record(CALL, load.ns(6.3), load.ns(8.1), load.ns(8.1), OK)
     assert 3.1 <= load.case().impacts[0].recovery_s <= 4.1
+
+
+@pytest.mark.parametrize(("later", "verdict"), [([], UNKNOWN), (range(9, 25), VALID)])
+def test_pushes_that_end_with_an_error_after_the_restart_have_not_recovered(later, verdict):
+    load = Session().redial().send(CALL, 4, fails=between(5, 8))
+    load.at(TICK, [*range(5), *later], count=2).at(TICK, [7.9], FAILED, count=2)
+    assert liveness.check(load.case()).verdict == verdict
+
+
+@pytest.mark.parametrize(("times", "notes"), [([], 1), ([3], 0)])
+def test_listeners_that_got_nothing_are_listed_as_not_checked(times, notes):
+    assert len(protocol.check(Session(faults=()).send(CALL, 4).at(TICK, times).case()).not_checked) == notes

@@ -122,8 +122,11 @@ def _check_faults(case: Case, impacts: Sequence[Impact]) -> Check:
     not_checked = []
     if untimed:
         not_checked.append(f"recovery of {_listed(untimed)}: no success after the fault has a response time")
-    if names[State.UNTRIED]:
-        not_checked.append(f"recovery of {_listed(names[State.UNTRIED])}: not requested again after the fault")
+    for is_push, why in ((False, "not requested again"), (True, "none arrived")):
+        if untried := [
+            name for name in names[State.UNTRIED] if (latency.evidence.role_of(name) is Role.PUSH) == is_push
+        ]:
+            not_checked.append(f"recovery of {_listed(untried)}: {why} after the fault")
     if by_name and impacts[-1].healed_s >= end_s:
         not_checked.append("requests after the last heal: the load ended first")
     elif len(written := case.events.ledger_acknowledgements) and written.max() / 1e9 < impacts[-1].healed_s:

@@ -21,7 +21,7 @@ from swarmproof.judge.verdict import (
     plural,
 )
 from swarmproof.records._load_kinds import ACCEPTED_ERRORS, SETUP_REMEDY
-from swarmproof.records.latency import OK, LatencyStore
+from swarmproof.records.latency import FAILED, OK, LatencyStore
 from swarmproof.records.roles import Role
 from swarmproof.records.violations import INFORMATIONAL, MISSING, PAYLOAD, WITHOUT_SETUP, Violation
 
@@ -71,7 +71,9 @@ def check(case: Case) -> Check | None:
     end_s = round(case.seconds(end_ns), 3) if end_ns is not None else None
     what = "replies and pushes" if pushes else "replies"
     answer = partial(Check, NAME, examined=Examined(came + of_others + pushes, what, from_s=0.0, to_s=end_s))
-    answer = partial(answer, not_checked=tuple(filter(None, (omitted, _unchecked_contents(latency)))))
+    has_listened = Role.PUSH in latency.evidence.roles.values()
+    unheard = "pushes: users listened, but none arrived" if has_listened and not pushes else ""
+    answer = partial(answer, not_checked=tuple(filter(None, (omitted, unheard, _unchecked_contents(latency)))))
     if broken:
         examples = [example for example in case.protocol.examples if example.kind in broken]
         others = crossed_replies(examples)
@@ -123,6 +125,9 @@ def _why_no_result(latency: LatencyStore) -> str:
         return ""
     if errors:
         return "every reply was an error that check accepted; reject them there, and pass allow_errors="
+    for name in () if latency.count_in(Role.CONNECT, OK) else latency.rows_in(Role.SETUP):
+        if latency.outcomes(name)[FAILED]:
+            return f"on_connect never succeeded: {name} failed"
     has_others = latency.count_in(Role.SETUP, OK) or latency.count_in(Role.PUSH, OK)
     has_tried = any(sum(counts[:3]) for counts in outcomes)
     return "no request of a task got a valid reply" if has_others and has_tried else ""

@@ -47,12 +47,11 @@ class CallClient(Client):
 
     def listen(self, seconds: float) -> None:
         """Connect if necessary and receive pushed messages for `seconds`. A lost connection counts as a failure."""
-        began_ns = monotonic_ns()
         self.pace.release()
         if self._open_to_listen():
             session = self.connection.session
             self.connection.wait_for(Event(), seconds)
-            self.is_listening_on(session, began_ns)
+            self.is_listening_on(session)
 
     def pushes(self, name: str | None = None, *, timeout: float | None = None) -> Pushes:
         """Connect if necessary, and return an iterator over the payloads of the pushes with this name, or of all.
@@ -82,6 +81,7 @@ class CallClient(Client):
             self.last_failure = failure
             return False
         self.connector.start_requests.note_use()
+        self.push_recording.note_listening()
         return True
 
     # -- replies -------------------------------------------------------------------------------------------------
@@ -144,18 +144,19 @@ class CallClient(Client):
         """Return how long ago the server sent a push, if the script can tell."""
         return None
 
-    def is_listening_on(self, session: Any, began_ns: int) -> bool:
+    def is_listening_on(self, session: Any) -> bool:
         """Return whether that session is still open. Its loss is a failure, unless the script has closed it."""
         if self.connection.is_open and self.connection.session is session:
             return True
         if not session.is_leaving:
-            self.fail_listening(began_ns, session.ended_by or ConnectionLost(CLOSED_BY_SERVER))
+            self.fail_listening(session.ended_by or ConnectionLost(CLOSED_BY_SERVER))
         return False
 
-    def fail_listening(self, began_ns: int, failure: RequestFailure) -> None:
+    def fail_listening(self, failure: RequestFailure) -> None:
         """Record that a wait for pushes has failed. In `on_connect` and in readers, raise that too."""
         self.last_failure = failure
-        self.push_recording.failed("listen", began_ns, began_ns, monotonic_ns(), failure)
+        now_ns = monotonic_ns()  # the time that it has listened is no response time
+        self.push_recording.failed("listen", now_ns, now_ns, now_ns, failure)
         if self.connector.is_direct:
             raise failure
 

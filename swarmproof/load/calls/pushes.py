@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final, Self
 import gevent
 from gevent.event import Event
 
-from swarmproof.load.recording.failures import RequestFailure, ServerError, UserCodeRaised
+from swarmproof.load.recording.failures import RequestFailure, ServerError, SetupFailed, UserCodeRaised
 from swarmproof.protocols.calls.messages import Push, StreamEnd
 from swarmproof.records.recorder import recorder
 
@@ -60,8 +60,7 @@ class Pushes:
 
     def __init__(self, client: "CallClient", name: str | None, timeout_s: float | None, stream: Any = None) -> None:
         self._client, self._name, self._stream = client, name, stream
-        self._began_ns = monotonic_ns()
-        self._deadline_ns = None if timeout_s is None else self._began_ns + int(timeout_s * 1e9)
+        self._deadline_ns = None if timeout_s is None else monotonic_ns() + int(timeout_s * 1e9)
         self._session = getattr(client.connection, "session", None)
         self._backlog = _Backlog(client.inbox.limit_bytes)
         self._arrived = Event()
@@ -92,11 +91,11 @@ class Pushes:
                 if push.error is not None:
                     client.last_failure = ServerError.of(push.error)
                     if client.connector.is_direct:
-                        client.fail_listening(self._began_ns, client.last_failure)
+                        client.fail_listening(client.last_failure)
             elif backlog.has_overflowed:
                 self.close()
-                client.fail_listening(self._began_ns, PushFlood("flood of pushes: the script takes them too slowly"))
-            elif not client.is_listening_on(self._session, self._began_ns) or (left_s is not None and left_s <= 0):
+                client.fail_listening(PushFlood("flood of pushes: the script takes them too slowly"))
+            elif not client.is_listening_on(self._session) or (left_s is not None and left_s <= 0):
                 self.close()
             else:
                 self._arrived.clear()
@@ -144,6 +143,7 @@ class Inbox:
         "_iterators",
         "_previous_ns",
         "_session",
+        "_setup_streams",
         "_unchecked_bytes",
     )
 
@@ -151,6 +151,8 @@ class Inbox:
         self._client = client
         self._session: Any = None
         self._iterators: list[weakref.ref[Pushes]] = []
+        #: The subscriptions of `on_connect`. The server may reject one after that has returned.
+        self._setup_streams: tuple[Any, ...] = ()
         #: What came before the script could ask for it: during `on_connect`, or during the request `_early_id`.
         self._early: _Backlog | None = None
         self._early_id = 0
@@ -165,6 +167,8 @@ class Inbox:
         self._iterators = [known for known in self._iterators if known() is not None]
         self._iterators.append(weakref.ref(iterator))
         self._forget_old()
+        if iterator._stream is not None and self._client.connector.preparing is not None:
+            self._setup_streams += (iterator._stream,)
         if (early := self._early) is not None and iterator._stream is None:
             self._early = _Backlog(self.limit_bytes)
             for push, size_bytes in early.pushes:
@@ -190,6 +194,8 @@ class Inbox:
             if self._early is None:
                 self._early, self._early_id = _Backlog(self.limit_bytes), self._client.connection.last_id
             self._early.add(push, size_bytes)
+        if push.error is not None and type(push) is StreamEnd and push.stream in self._setup_streams:
+            self._client.connection.lose(SetupFailed(ServerError.of(push.error), "a subscription of on_connect"))
         self._unchecked_bytes += size_bytes
         if self._unchecked_bytes >= FLOOD_BYTES // 2 and not connector.is_reader:
             self._check_for_flood()
@@ -197,7 +203,7 @@ class Inbox:
     def _forget_old(self) -> None:
         connection, connector = self._client.connection, self._client.connector
         if self._session is not connection.session:
-            self._session, self._early = connection.session, None
+            self._session, self._early, self._setup_streams = connection.session, None, ()
             self._previous_ns, self._behind_since_ns = connection.opened_ns, 0
         elif self._early and self._early_id != connection.last_id and connector.is_prepared and not connector.is_reader:
             self._early = None

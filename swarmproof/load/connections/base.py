@@ -38,6 +38,7 @@ from swarmproof.load.recording.failures import (
     ConnectionLost,
     RequestFailure,
     ServerRefused,
+    SetupFailed,
     UserCodeRaised,
 )
 from swarmproof.load.timing.kernel_times import kernel_times
@@ -182,8 +183,8 @@ class BaseConnection:
         return self._was_answered or bool(self._answered_call_ns)
 
     def has_served_since(self, at_ns: int) -> bool:
-        """Whether the latest session answered a request sent since then, and had no unreadable message."""
-        is_broken = self.session.error is not None or isinstance(self.session.ended_by, UserCodeRaised)
+        """Whether the latest session answered a request sent since then, and neither a message nor its setup failed."""
+        is_broken = self.session.error is not None or isinstance(self.session.ended_by, UserCodeRaised | SetupFailed)
         return self._answered_call_ns >= at_ns and not is_broken
 
     # -- what an heir defines --------------------------------------------------------------------------------------

@@ -104,7 +104,7 @@ class ServerError(ServerRefused):
     ) -> None:
         self.message = message.decode(errors="replace") if isinstance(message, bytes) else str(message)
         self.code, self.data, self.is_refusal = code, data, is_refusal
-        kind = ("refused" if is_refusal else "error") if code is None else f"error {code}"
+        kind = ("refused" if is_refusal else "error") if code in (None, self.message) else f"error {code}"
         # Tried first, so that a code keeps a row even when there are too many different messages.
         short = servers_words(kind[:_MAX_MESSAGE_CHARS])
         super().__init__(

@@ -39,7 +39,7 @@ from swarmproof.records.evidence import note_loss, shortage_in
 from swarmproof.records.latency import FAILED, OK, UNKNOWN
 from swarmproof.records.recorder import Recorded, recorder
 from swarmproof.records.request_names import OTHER_MESSAGES, OTHER_NAMES
-from swarmproof.records.roles import CONNECT, Role
+from swarmproof.records.roles import CONNECT, LISTEN, Role
 
 _NS_PER_MS: Final = 1e6
 _NS_PER_S: Final = 1e9
@@ -263,6 +263,10 @@ class Recording:
     def goes_one_way(self, name: str) -> None:
         """This operation is not answered: that it went well is no evidence of a reply."""
         recorder.evidence.one_way.add(self.operation(name))
+
+    def note_listening(self) -> None:
+        """A user waits for pushes, so that the verdict can say if none came."""
+        self._row(LISTEN)
 
     def note_unchecked(self, name: str) -> None:
         """A reply to this operation was accepted without a look at its content."""

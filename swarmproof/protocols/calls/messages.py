@@ -81,8 +81,8 @@ def as_bytes(payload: Any) -> bytes:
 
 
 def error_reply(request_id: Any, error: Any) -> ErrorReply:
-    """Read an error that is an object with a `code` and a `message`, or any other value."""
+    """Read an error that is an object with a `code` and a `message`, or any other value. A text is its own code."""
     if not isinstance(error, dict):
-        return ErrorReply(request_id, str(error), None, error)
+        return ErrorReply(request_id, str(error), error if isinstance(error, str) else None, error)
     code = error.get("code")
     return ErrorReply(request_id, str(error.get("message", "")), code if type(code) in (int, str) else None, error)

@@ -47,7 +47,9 @@ class _ReaderRecording(Recording):
     def _ignore(self, *_: Any, **__: Any) -> None:
         pass
 
-    connection_attempt = interrupted = violation = stray = goes_one_way = note_unchecked = _resends = _ignore
+    connection_attempt = interrupted = violation = stray = goes_one_way = note_unchecked = note_listening = _resends = (
+        _ignore
+    )
 
 
 def _read_error(message: str, failure: RequestFailure) -> ReadError:

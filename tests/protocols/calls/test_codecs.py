@@ -51,7 +51,7 @@ def test_any_message_has_a_usable_id_or_is_a_protocol_error(codec, encode, value
         ({"id": 1, "result": 0}, Reply(1, 0)),
         ({"id": "1", "result": 0, "error": None}, Reply(1, 0)),
         ({"jsonrpc": "2.0", "id": 1}, Reply(1, None)),
-        ({"id": 1, "result": None, "error": "no"}, ErrorReply(1, "no", None, "no")),
+        ({"id": 1, "result": None, "error": "no"}, ErrorReply(1, "no", "no", "no")),
         ({"id": 1, "error": {"code": 4}}, ErrorReply(1, "", 4, {"code": 4})),
         ({"method": "tick", "params": [1]}, Push("tick", [1])),
         ({"notification": "tick", "params": [1]}, Push("tick", [1])),

@@ -88,6 +88,21 @@ def test_a_subscription_of_on_connect_lasts_and_is_made_on_every_connection(serv
             user.client.close()
 
 
+def test_a_failed_subscription_of_on_connect_fails_the_listener_and_is_made_again(service):
+    def on_connect(user):
+        user.client.subscribe("subscription { count(to: 0, fails: true) }")
+
+    with in_process(type("Subscriber", (GraphQLGuest,), {"on_connect": on_connect}), service.url) as (user, events):
+        failures_ms = []
+        user.environment.events.request.add_listener(
+            lambda name, response_time, **_: name == "listen" and failures_ms.append(response_time)
+        )
+        for _ in range(2):
+            user.client.listen(10)
+            assert isinstance(user.client.last_failure.cause, ServerError)
+    assert (events.good["subscribe count"], failures_ms) == (2, [0, 0])
+
+
 def test_only_a_mutation_counts_as_a_ledgers_write(service):
     with in_process(GraphQLGuest, service.url) as (user, _), contextlib.closing(Block("r0123456789")) as block:
         user.client.query("{ list }")
