@@ -11,7 +11,7 @@ unexport PYTHONDONTWRITEBYTECODE
 JOBS ?= 3
 
 # Offline tests of the codecs, records, plans and checkers.
-QUICK := $(addprefix tests/,judge/checks outages plan protocols records)
+QUICK := $(addprefix tests/,core judge/checks outages plan protocols records)
 
 .PHONY: setup demo shop quick test test-extended test-truth release-check zoo lint format soak soak-truth soak-judge soak-disk soak-power soak-fleet soak-shop soak-rollout soak-search soak-healthy clean help
 
