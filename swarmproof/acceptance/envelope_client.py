@@ -7,6 +7,7 @@ import threading
 import time
 from dataclasses import dataclass, field
 
+from swarmproof.core.listing import and_more
 from swarmproof.protocols.envelope import SERVER_BUSY, VERSION, Codec, Envelope, EnvelopeCodec, MsgType
 from swarmproof.records.violations import DUPLICATE, LATE, MISSING, PAYLOAD, SHAPE, TYPE, UNKNOWN_ID
 from swarmproof.records.violations import VERSION as WRONG_VERSION
@@ -62,8 +63,8 @@ class ClientResult:
         for name, frame, detail in self.failures[:3]:
             place = f" at frame {frame}" if frame is not None else ""
             told.append(f"{name}{place}{f' ({detail})' if detail else ''}")
-        more = len(self.failures) - len(told)
-        return f"{head}: {'; '.join(told)}{f'; and {more} more' if more else ''}"
+        more = and_more(len(self.failures) - len(told), before="; ")
+        return f"{head}: {'; '.join(told)}{more}"
 
 
 class _Gone(Exception):

@@ -8,6 +8,7 @@ from collections import Counter
 from dataclasses import dataclass, field
 from random import Random
 
+from swarmproof.core.listing import and_more
 from swarmproof.protocols.hostile import KINDS, NO_CONNECTION, Outcome, attack, play
 from swarmproof.protocols.hostile_wire import SocketWire
 
@@ -32,7 +33,7 @@ class HostileResult:
     def describe(self) -> str:
         """One line: `hostile   3  NOT HANDLED  partial header: held open beyond the server's timeouts`."""
         kind, how = self.unhandled[0] if self.unhandled else ("no attack", "started")
-        more = f"; and {len(self.unhandled) - 1} more" if len(self.unhandled) > 1 else ""
+        more = and_more(len(self.unhandled) - 1, before="; ")
         return f"hostile {self.client:>3}  NOT HANDLED  {kind}: {how}{more}"
 
 

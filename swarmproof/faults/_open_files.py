@@ -8,6 +8,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from swarmproof.core.listing import and_more
 from swarmproof.faults.fault import Injection
 from swarmproof.records.faults import _FILES_ELSEWHERE
 from swarmproof.targets.base import Member
@@ -60,7 +61,7 @@ def describe_files(member: Member, files: OpenFiles, hit: Sequence[Path] = (), c
 
 def _some(paths: Sequence[Path], count: int) -> str:
     names = [bytes(path).decode(errors="replace") for path in paths[:_FILES_NAMED]]
-    return ", ".join(names) + (f" and {count - len(names)} more" if count > len(names) else "")
+    return ", ".join(names) + and_more(count - len(names), before=" ")
 
 
 def open_files(pids: Iterable[int], disk: Path, since_s: float) -> OpenFiles:

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import Final
 
+from swarmproof.core.listing import some_clauses
 from swarmproof.judge._rules import DEFAULT_RULE, NOTED, RULES, Rule, Tolerance, parse_tolerance
 from swarmproof.judge.case import NS_PER_S, Case
 from swarmproof.judge.verdict import _SEVERITY, INVALID, UNKNOWN, Check, _Ruling
@@ -132,5 +133,4 @@ class Accounting:
 
 def describe(rulings: Sequence[_Ruling]) -> str:
     """Return the first few rulings as the reason of a check."""
-    more = [f"and {len(rulings) - _NAMED} more"] if len(rulings) > _NAMED else []
-    return "; ".join([*(one.sentence for one in rulings[:_NAMED]), *more])
+    return some_clauses([ruling.sentence for ruling in rulings], _NAMED)

@@ -8,9 +8,10 @@ from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 from typing import Final, NamedTuple
 
+from swarmproof.core.listing import name_some
 from swarmproof.judge._shared_keys import OF_TRANSACTIONS
 from swarmproof.judge.case import NS_PER_S, Case
-from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, _name_some
+from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check
 from swarmproof.records._file_list import RECORDS_JSON
 from swarmproof.records._formats import OBSERVATIONS_FORMAT, TRAFFIC_FORMAT
 from swarmproof.records.clocks import CLOCKS_JSON
@@ -88,7 +89,7 @@ class _Uncheckable(NamedTuple):
     is_certain: bool = False
 
     def reason(self, names: Sequence[str]) -> str:
-        return f"{_name_some(names, _KEYS_NAMED)} {self.why}"
+        return f"{name_some(names, _KEYS_NAMED)} {self.why}"
 
 
 def _uncheckable_keys(case: Case, workload: str) -> list[_Uncheckable]:

@@ -9,6 +9,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
+from swarmproof.core.listing import name_some
 from swarmproof.exit_codes import EXIT_HARNESS, _exit_code
 from swarmproof.records._observations import Observation
 
@@ -46,11 +47,6 @@ def grouped(number: int) -> str:
 def plural(count: int, thing: str) -> str:
     """`1 read`, `1 204 reads`."""
     return f"{grouped(count)} {thing}{'' if count == 1 else 's'}"
-
-
-def _name_some(names: Sequence[str], at_most: int = 3) -> str:
-    """`a, b, c and 2 more`."""
-    return ", ".join(names[:at_most]) + (f" and {len(names) - at_most} more" if len(names) > at_most else "")
 
 
 def share(count: int, total: int, thing: str) -> str:
@@ -223,7 +219,7 @@ def _reasons(checks: Sequence[Check], verdict: str) -> list[str]:
     races = [check for check in checks if "race" in check.evidence]
     if len(races) < 2 or verdict != INVALID:
         return [check.reason for check in checks]
-    names = _name_some(list(dict.fromkeys(str(check.evidence.get("resource")) for check in races)))
+    names = name_some(list(dict.fromkeys(str(check.evidence.get("resource")) for check in races)))
     others = [check.reason for check in checks if "race" not in check.evidence]
     return [*others, f"concurrent requests gave wrong results in {len(races)} races on {names}, without a fault"]
 

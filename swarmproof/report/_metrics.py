@@ -4,6 +4,7 @@ import math
 from collections.abc import Sequence
 from typing import Any, Final
 
+from swarmproof.core.listing import and_more
 from swarmproof.records._metric_store import MetricInfo, MetricStore
 from swarmproof.records._metrics import BUILT_IN, COMPLETE, GROUP, OF_SCRIPT, OF_STREAMS
 from swarmproof.report.numbers import count, duration
@@ -55,7 +56,7 @@ def metric_table(infos: Sequence[MetricInfo]) -> tuple[list[str], list[list[str]
 def left_out(metrics: MetricStore, infos: Sequence[MetricInfo], kinds: Sequence[str] = OF_STREAMS) -> str:
     """Say how many metrics of these kinds a short table lacks; "" if none."""
     number = sum(one.kind in kinds for one in metrics.all()) - sum(one.kind in BUILT_IN for one in infos)
-    return f"and {number} more in the HTML report" if number else ""
+    return and_more(number, after=" in the HTML report")
 
 
 def metric_lines(metrics: MetricStore) -> list[str]:

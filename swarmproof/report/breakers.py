@@ -2,6 +2,7 @@
 
 from typing import Final
 
+from swarmproof.core.listing import and_more
 from swarmproof.records.breakers import Breakers
 from swarmproof.report.numbers import count
 
@@ -17,7 +18,7 @@ def breaker_lines(found: Breakers, start_ns: int | None) -> list[str]:
         for one in found.changes[:MAX_CHANGES]
     ]
     if (more := len(found.changes) - MAX_CHANGES) > 0:
-        lines.append(f"... and {count(more)} more changes")
+        lines.append(and_more(more, before="... ", after=" changes", number=count))
     lines += [
         f"{address}: {count(refused)} calls refused (not counted as requests or failures)"
         for address, refused in sorted(found.refused.items())

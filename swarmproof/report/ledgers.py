@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from typing import Any, Final
 
+from swarmproof.core.listing import and_more
 from swarmproof.records.ledgers import LEDGER
 from swarmproof.report.json_values import is_number, mapping, objects, texts
 from swarmproof.report.numbers import count
@@ -108,7 +109,7 @@ def _left_behind(verdict: Mapping[str, Any]) -> list[str]:
     for name, ledger in ledgers_of(verdict).items():
         total, paths = ledger.get("left_behind"), texts(ledger.get("left_behind_paths"))
         if total and isinstance(total, int):
-            more = f" and {count(total - len(paths))} more" if total > len(paths) else ""
+            more = and_more(total - len(paths), before=" ", number=count)
             what = f"{count(total)} object{'s' * (total > 1)}"
             lines.append(f"{name}: {what} could not be deleted: {', '.join(paths)}{more}")
     return lines

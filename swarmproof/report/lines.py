@@ -3,6 +3,7 @@
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
+from swarmproof.core.listing import and_more
 from swarmproof.outages.recovery import recovery_lines
 from swarmproof.report._races import finding_lines, races_of
 from swarmproof.report.failures import Failure, failure_lines
@@ -95,7 +96,7 @@ def closing_lines(result: Result, clients: str = "") -> list[Line]:
     """The block that ends a run, one fact a line. The checks above it have the other reasons."""
     observed = result.observed
     if len(observed) > _OBSERVED_LINES:
-        observed[_OBSERVED_LINES - 1 :] = [f"and {len(observed) - _OBSERVED_LINES + 1} more; see the report"]
+        observed[_OBSERVED_LINES - 1 :] = [and_more(len(observed) - _OBSERVED_LINES + 1, after="; see the report")]
     return [
         _headline(result, result.reason.partition("; ")[0]),
         *([("", labelled("clients", clients))] if clients else []),

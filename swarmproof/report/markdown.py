@@ -8,6 +8,7 @@ import re
 from collections.abc import Iterable, Sequence
 from typing import Final
 
+from swarmproof.core.listing import and_more
 from swarmproof.report._compared_metrics import metric_rows
 from swarmproof.report._metrics import left_out, metric_table, selected
 from swarmproof.report._races import RACE_COLUMNS, Race, finding_lines, races_of
@@ -118,7 +119,7 @@ def fenced(lines: Iterable[str]) -> str:
 
 
 def _left_out(number: int) -> str:
-    return f"and {number - MOST_OPERATIONS} more operations" if number > MOST_OPERATIONS else ""
+    return and_more(number - MOST_OPERATIONS, after=" operations")
 
 
 def _joined(parts: Iterable[str]) -> str:

@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any, Final
 
+from swarmproof.core.listing import name_some
 from swarmproof.outages._detection import IN_FLIGHT_S
 from swarmproof.outages.impact import IN_TURN
 from swarmproof.records.faults import FaultRecord
@@ -124,8 +125,7 @@ def _when_ready(fault: FaultRecord) -> str:
 
 def _what_clients_saw(fault: FaultRecord) -> list[str]:
     if fault.not_recovered:
-        first, *others = fault.not_recovered
-        return [f"{first}{f' and {len(others)} more' if others else ''} had not recovered when the load ended"]
+        return [f"{name_some(fault.not_recovered, 1)} had not recovered when the load ended"]
     recovery_s = fault.figures.get("recovery_s")
     outage_s = fault.figures.get("outage_s")
     if recovery_s and outage_s and outage_s < recovery_s - IN_FLIGHT_S:

@@ -13,6 +13,7 @@ from rich.progress_bar import ProgressBar
 from rich.table import Table
 from rich.text import Text
 
+from swarmproof.core.listing import and_more
 from swarmproof.records.faults import FaultRecord
 from swarmproof.report.numbers import count, duration, rate, some
 from swarmproof.report.printer import Printer
@@ -158,7 +159,7 @@ class LiveProgress:
         for name, one in sorted(busiest):
             table.add_row(*self._cells(name, one))
         if (more := self._last.get("operation_count", len(operations)) - len(busiest)) > 0:
-            table.add_row(Text(f"and {more} more", style="dim"))
+            table.add_row(Text(and_more(more), style="dim"))
         if len(operations) > 1:
             table.add_row(*self._cells("all", self._last), style="bold")
         return table

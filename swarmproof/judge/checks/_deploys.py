@@ -3,12 +3,12 @@
 import math
 from typing import Final, NamedTuple
 
+from swarmproof.core.listing import name_some
 from swarmproof.judge._command_traffic import CommandPeriods
 from swarmproof.judge._reach import LATE_NS, Reached
 from swarmproof.judge.case import NS_PER_S, Case
 from swarmproof.judge.checks._entrances import balanced_with_others
 from swarmproof.judge.checks._load_path import reach_of
-from swarmproof.judge.verdict import _name_some
 from swarmproof.records._deploys import MIGRATION, Deploy, Period
 from swarmproof.records.faults import FaultRecord
 
@@ -47,9 +47,9 @@ def coverage_of(case: Case, fault: FaultRecord) -> Coverage | None:
     if not (succeeded := _successes(case, period)):
         return Coverage("did not test the new version: no request succeeded after the rollout")
     if period[1] < load_end_ns and (broken := _broken_names(case, fault, period)):
-        return Coverage(f"deployed a version in which {_name_some(broken, _NAMES_SHOWN)} never succeeded")
+        return Coverage(f"deployed a version in which {name_some(broken, _NAMES_SHOWN)} never succeeded")
     if period[1] < load_end_ns and (down := _names_down_at_end(case, fault, period)):
-        return Coverage(f"deployed a version in which {_name_some(down, _NAMES_SHOWN)} had an outage until its end")
+        return Coverage(f"deployed a version in which {name_some(down, _NAMES_SHOWN)} had an outage until its end")
     # Connections that move to the other pods during the rollout stay there.
     if deploy.changes and (why := balanced_with_others(case).get(deploy.service)):
         return Coverage(f"may not have tested the new version: {why}")
@@ -149,5 +149,5 @@ def _doubts(case: Case, fault: FaultRecord, deploy: Deploy, period: Period, leve
     if level == Reached.PERHAPS:
         return [f"{what}: {_ONLY_IDLE}"]
     if old := [one.name for one in deploy.running_at(period[0]) if not one.is_new]:
-        return [f"{what}: {_name_some(old, _NAMES_SHOWN)} kept the old one"]
+        return [f"{what}: {name_some(old, _NAMES_SHOWN)} kept the old one"]
     return [] if case.clients._is_on_the_way(fault) else [f"{what}: its traffic could not be observed"]

@@ -5,9 +5,10 @@ Such a value reads as its default, which may hide a lost worker, a threshold or 
 
 from typing import Any, Final
 
+from swarmproof.core.listing import name_some
 from swarmproof.judge._rules import UNFINISHED_RUN
 from swarmproof.judge.case import Case
-from swarmproof.judge.verdict import VALID, Check, _name_some
+from swarmproof.judge.verdict import VALID, Check
 from swarmproof.records._damage import is_unfinished
 from swarmproof.records._observations import DAMAGED_RECORDS, Observation
 from swarmproof.records.run_directory import RUN_JSON
@@ -20,7 +21,7 @@ def check(case: Case) -> Check | None:
     found = [Observation(DAMAGED_RECORDS, name, text) for name, text in case.damage.items()]
     if damaged := case.info.damaged:
         source = "the first line of the export" if case.protocol is None else RUN_JSON
-        text = f"{source} is damaged: invalid value for {_name_some(damaged)}"
+        text = f"{source} is damaged: invalid value for {name_some(damaged)}"
         found.append(Observation(DAMAGED_RECORDS, RUN_JSON, text))
     if is_unfinished(case.info) and case.info.load.end_ns is not None:  # the check `generator` reports the load's end
         found.append(Observation(UNFINISHED_RUN, "", "the run did not finish: its supervisor recorded no end"))

@@ -2,8 +2,9 @@
 
 from typing import Final
 
+from swarmproof.core.listing import name_some
 from swarmproof.judge.checks.limits import _untimed_names
-from swarmproof.judge.verdict import _name_some, grouped
+from swarmproof.judge.verdict import grouped
 from swarmproof.records.latency import OK, LatencyStore
 
 #: From this share of the successes on, the result says that it rests on few responses.
@@ -18,7 +19,7 @@ def unverified_events(store: LatencyStore) -> str:
     if not untimed or untimed < _NEARLY_ALL * successes:
         return ""
     return (
-        f"whether the server handled {_name_some(_untimed_names(store))}: "
+        f"whether the server handled {name_some(_untimed_names(store))}: "
         f"{grouped(untimed)} of {grouped(successes)} successes have no response time"
     )
 

@@ -4,6 +4,7 @@ import math
 from collections.abc import Sequence
 from typing import Final
 
+from swarmproof.core.listing import name_some
 from swarmproof.judge.checks._limit_names import find_metric
 from swarmproof.judge.checks.limits import (
     _NOT_TIMES,
@@ -19,7 +20,6 @@ from swarmproof.judge.checks.limits import (
 from swarmproof.judge.checks.limits import (
     _length_s as _load_s,
 )
-from swarmproof.judge.verdict import _name_some
 from swarmproof.records._metrics import METRIC
 from swarmproof.records.latency import LatencyStore
 
@@ -91,6 +91,6 @@ def _why_weak_rate(limit: Limit, store: LatencyStore, stretches: Sequence[Stretc
     if not rates or limit.holds(rate := limit.worst(rates)):
         return ""
     return (
-        f"passed only by counting events of {_name_some(_untimed_names(store))} that have no response time; "
+        f"passed only by counting events of {name_some(_untimed_names(store))} that have no response time; "
         f"the other requests had {rate:.4g}/s"
     )

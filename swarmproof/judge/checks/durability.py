@@ -8,6 +8,7 @@ from typing import Any
 
 import numpy as np
 
+from swarmproof.core.listing import name_some
 from swarmproof.judge._overwritten_writes import is_unverified_after, missed_writes, overwritten
 from swarmproof.judge.case import Case
 from swarmproof.judge.claims import NO_LOST_WRITES
@@ -17,7 +18,7 @@ from swarmproof.judge.counterexamples.store_terms import explain_losses
 from swarmproof.judge.findings import LOST, Finding
 from swarmproof.judge.history import APPEND, NONE, STATUS_OK, Ints
 from swarmproof.judge.lost_writes import final_reads, in_place_before, keys_without_order, lost_writes
-from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, _name_some, grouped, plural, share
+from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, grouped, plural, share
 
 NAME = "durability"
 
@@ -95,7 +96,7 @@ def _answer(case: Case, acknowledged: Ints) -> Check:
     if why := case.read_back.why_incomplete:
         return Check(NAME, UNKNOWN, why, evidence)
     if missing:
-        named = _name_some([history.keys[key] for key in missing])
+        named = name_some([history.keys[key] for key in missing])
         reason = f"the final read of {named} did not complete at every node"
         return Check(NAME, UNKNOWN, reason, evidence)
     if uncovered:
@@ -128,7 +129,7 @@ def _with_overwritten_writes(case: Case, writes: str, evidence: dict[str, Any]) 
         keys = tuple(dict.fromkeys(history.keys[history.key[one.read]] for one in suspect))
         reason = (
             f"writes may be lost: from {case.seconds(int(history.call[suspect[0].read])):.2f} s, "
-            f"{plural(len(suspect), 'read')} of {plural(len(keys), 'key')} ({_name_some(keys)}) missed an "
+            f"{plural(len(suspect), 'read')} of {plural(len(keys), 'key')} ({name_some(keys)}) missed an "
             f"acknowledged write that was never read again before it was overwritten; {advice}"
         )
         return Check(NAME, UNKNOWN, reason, evidence, unknown_keys=keys)

@@ -8,6 +8,7 @@ from typing import Any
 
 import numpy as np
 
+from swarmproof.core.listing import some_clauses
 from swarmproof.judge.case import NS_PER_S, Case
 from swarmproof.judge.checks._deploys import coverage_of
 from swarmproof.judge.checks._queued_messages import queued_at
@@ -99,8 +100,7 @@ def check(case: Case) -> Check:
     skipped += (f"the effect of {plural(unseen, 'command fault')} without a check",) if unseen else ()
     verdict, reason = VALID, f"{effective} of {len(faults)} faults took effect{words}"
     if gaps:
-        more = [f"and {len(gaps) - GAPS_SHOWN} more"] if len(gaps) > GAPS_SHOWN else []
-        verdict, reason, evidence["gaps"] = UNKNOWN, "; ".join(gaps[:GAPS_SHOWN] + more), gaps
+        verdict, reason, evidence["gaps"] = UNKNOWN, some_clauses(gaps, GAPS_SHOWN), gaps
     nodes = tuple(sorted({name for fault in faults if fault.chosen for name in fault.chosen.split(", ")}))
     before = sum(detail.get("succeeded_before", 0) for detail in details)
     examined = Examined(before, "requests just before a fault", nodes)

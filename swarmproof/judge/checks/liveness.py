@@ -14,12 +14,13 @@ from typing import Any
 
 import numpy as np
 
+from swarmproof.core.listing import name_some
 from swarmproof.judge._accounting import Accounting
 from swarmproof.judge.case import NS_PER_S, Case
 from swarmproof.judge.checks import _outages
 from swarmproof.judge.history import NEVER, STATUS_OK
 from swarmproof.judge.run_events import Activity, Ints
-from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, _name_some, plural
+from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, plural
 from swarmproof.outages._detection import MISSING_REQUESTS, ON_START_REQUESTS, RELAPSE_S
 from swarmproof.outages.affected import WITH_HISTORY
 from swarmproof.outages.impact import Impact, Outage, State
@@ -189,7 +190,7 @@ def _longest_outage(impacts: Sequence[Impact], requests: Sequence[dict[str, Any]
 
 
 def _listed(names: Sequence[str]) -> str:
-    return _name_some(names, NAMES_SHOWN)
+    return name_some(names, NAMES_SHOWN)
 
 
 def _check_writes(case: Case, bound_s: float) -> Check | None:

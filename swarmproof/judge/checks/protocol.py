@@ -6,6 +6,7 @@ from typing import Any
 
 import numpy as np
 
+from swarmproof.core.listing import and_more
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks._untimed import unverified_events
 from swarmproof.judge.history import STATUS_OK
@@ -65,7 +66,7 @@ def check(case: Case) -> Check | None:
         evidence["crossed_examples"] = len(others)
         ranked = sorted(broken.items(), key=lambda item: -item[1])
         named = ", ".join(f"{count} × {kind}" for kind, count in ranked[:_KINDS_NAMED])
-        more = f" and {len(ranked) - _KINDS_NAMED} more kinds" if len(ranked) > _KINDS_NAMED else ""
+        more = and_more(len(ranked) - _KINDS_NAMED, before=" ", after=" kinds")
         crossed = f" (crossed: {_replies(len(others))} matched a different request)" if others else ""
         chosen = next((number for number in others if others[number] in others), next(iter(others), 0))
         shown = _counterexample(case, examples, chosen, others) if examples else None

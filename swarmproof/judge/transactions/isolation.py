@@ -8,6 +8,7 @@ from typing import Any, Final
 
 import numpy as np
 
+from swarmproof.core.listing import and_more
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.transactions import levels
 from swarmproof.judge.transactions._contention import contended
@@ -163,7 +164,7 @@ def _try_orders(committed: Sequence[Taken], keys: Sequence[Any], found: Isolatio
         names = [str(keys[key]) for key in sorted({key for one in proof for key, _ in one.reads} | _contested(proof))]
         named = numbers[:-1][:_MOST_NAMED]
         rest = len(numbers) - len(named)
-        shown = f"{', '.join(f'T{number}' for number in named)} and {f'{rest} more' if rest > 1 else f'T{numbers[-1]}'}"
+        shown = f"{', '.join(f'T{number}' for number in named)} {and_more(rest) if rest > 1 else f'and T{numbers[-1]}'}"
         sentence = f"no order of the writes to {' and '.join(names)} explains what {shown} read"
         found.anomalies.append(Anomaly(NO_ORDER, level, numbers, sentence))
 

@@ -17,6 +17,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from swarmproof.core.listing import name_some
 from swarmproof.fleet._startup.arguments import LocustfileInfo
 from swarmproof.fleet._startup.used_files import is_installed
 from swarmproof.launcher._pods.agent import BUILT_IN, FILES
@@ -54,9 +55,7 @@ class Bundle:
     variables: Sequence[str]
 
     def describe(self) -> str:
-        names = list(self.sizes)
-        more = f" and {len(names) - _NAMES_SHOWN} more" if len(names) > _NAMES_SHOWN else ""
-        return f"{', '.join(names[:_NAMES_SHOWN])}{more} ({-(-sum(self.sizes.values()) // 1024):,} KiB)"
+        return f"{name_some(list(self.sizes), _NAMES_SHOWN)} ({-(-sum(self.sizes.values()) // 1024):,} KiB)"
 
 
 def make_bundle(

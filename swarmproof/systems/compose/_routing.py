@@ -11,6 +11,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from typing import Final, NamedTuple
 
+from swarmproof.core.listing import name_some
 from swarmproof.runtime._redirect_trial import why_unavailable
 from swarmproof.runtime._redirects import CLOSED_VARIABLE, Redirect
 from swarmproof.runtime.errors import TargetNotStarted
@@ -68,8 +69,7 @@ def _serves(route: Route, other: Route) -> bool:
 
 
 def _some(items: Collection[str]) -> str:
-    items = list(dict.fromkeys(items))
-    return ", ".join(items[:_SHOWN]) + (f" and {len(items) - _SHOWN} more" if len(items) > _SHOWN else "")
+    return name_some(list(dict.fromkeys(items)), _SHOWN)
 
 
 def take_ports(routes: Sequence[Route], why: str, held: ExitStack) -> list[Route]:

@@ -8,6 +8,7 @@ from itertools import chain
 from pathlib import Path
 from typing import Final
 
+from swarmproof.core.listing import some_clauses
 from swarmproof.redaction import remember, remember_secret
 from swarmproof.systems.compose import builds, mounts, networks, policy
 from swarmproof.systems.compose.bypass import RealStack
@@ -33,8 +34,7 @@ class _NotIsolatable(ValueError):
         for problem in self.problems:
             if owners := [name for name in names if problem.startswith(f"services.{name}.")]:
                 self.services.setdefault(max(owners, key=len), problem)
-        hidden = len(self.problems) - _SHOWN_PROBLEMS
-        text = "; ".join([*self.problems[:_SHOWN_PROBLEMS], *([f"and {hidden} more"] if hidden > 0 else [])])
+        text = some_clauses(self.problems, _SHOWN_PROBLEMS)
         advice = "Change that in an override file (`files`), where `!reset` removes a setting"
         if 0 < len(self.services) < len(names):
             listed = ", ".join(f'"{name}"' for name in self.services)

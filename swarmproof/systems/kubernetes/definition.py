@@ -6,6 +6,7 @@ from fnmatch import fnmatchcase
 from typing import Final, NamedTuple
 
 from swarmproof._kubernetes import Cluster, Object
+from swarmproof.core.listing import name_some
 from swarmproof.plan._literal_braces import choices
 from swarmproof.systems.kubernetes.manifests import tables_in, title
 from swarmproof.systems.kubernetes.metadata import Choices
@@ -123,8 +124,7 @@ class Definition:
         """Which other pods may get the connections to this port; "" if there are none."""
         itself = f"{self.workloads[workload].kind}/{workload}"
         others = [one for one in self.endpoints(service, port, pods) if one != itself]
-        more = f" and {len(others) - _SHOWN} more" if others[_SHOWN:] else ""
-        return f"the Service {service} also leads to {', '.join(others[:_SHOWN])}{more}" if others else ""
+        return f"the Service {service} also leads to {name_some(others, _SHOWN)}" if others else ""
 
     def why_uneven(self, workload: str) -> str:
         """The setting of a Service that sends one client's connections to only some of its pods; "" if none does."""

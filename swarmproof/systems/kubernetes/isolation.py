@@ -8,6 +8,7 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from swarmproof._kubernetes import Object, labels
+from swarmproof.core.listing import some_clauses
 from swarmproof.systems.kubernetes import exposure, network_policies
 from swarmproof.systems.kubernetes.definition import Definition, shared_rules
 from swarmproof.systems.kubernetes.manifests import tables_in, title
@@ -110,7 +111,7 @@ def host_in(namespace: str, host: str | None) -> str:
 
 
 def _listed(problems: Sequence[str], at_most: int = 5) -> str:
-    return "; ".join(problems[:at_most]) + (f"; and {len(problems) - at_most} more" if problems[at_most:] else "")
+    return some_clauses(problems, at_most)
 
 
 def _pod_specs(body: Object) -> Iterator[Object]:

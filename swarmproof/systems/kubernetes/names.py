@@ -8,6 +8,7 @@ from functools import cached_property
 from typing import Any, Final, NamedTuple
 
 from swarmproof._kubernetes import Object
+from swarmproof.core.listing import name_some
 from swarmproof.systems.kubernetes._variables import Setting, expanded
 from swarmproof.systems.kubernetes.definition import hosts_of
 from swarmproof.systems.kubernetes.manifests import secret_values, tables_in, title
@@ -106,9 +107,8 @@ class Names:
 
     def warnings(self) -> Iterator[str]:
         if found := list(dict.fromkeys(f"{host} in {where}" for where, host, is_real in self._hosts() if not is_real)):
-            more = f" and {len(found) - _SHOWN} more" if found[_SHOWN:] else ""
             yield (
-                f"the run's pods may reach hosts outside their namespace: {', '.join(found[:_SHOWN])}{more}; "
+                f"the run's pods may reach hosts outside their namespace: {name_some(found, _SHOWN)}; "
                 "list those that they may use in `external`"
             )
 

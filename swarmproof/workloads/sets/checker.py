@@ -11,6 +11,7 @@ from heapq import heapify, heappop, heappush
 from itertools import count
 from typing import Any, Final
 
+from swarmproof.core.listing import and_more
 from swarmproof.judge.checker import Asked
 from swarmproof.judge.foreign.events import Event, is_pair, mixed
 from swarmproof.judge.foreign.models import (
@@ -128,7 +129,7 @@ def _missing(answers: Answers, known_from: dict[Any, Event], gone: set[Any], rea
     read, *others = reads
     name = min(gone, key=lambda one: end_ns(known_from[one]))
     later = any(name in map(element, other.value) for other in others if isinstance(other.value, list))
-    more = f", and {len(gone) - 1} more" if len(gone) > 1 else ""
+    more = and_more(len(gone) - 1, before=", ")
     fate = "a later read has it" if later else "no later read has it"
     sentence = f"{name!r} was confirmed before the read {answers.at(read.call_ns)} and is not in it{more}; {fate}"
     return answers.wrong("stale read" if later else "lost element", sentence, known_from[name], read)
