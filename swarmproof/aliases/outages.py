@@ -6,6 +6,7 @@ from typing import Any
 
 import numpy as np
 
+from swarmproof.core.intervals import joined
 from swarmproof.outages import _figures, _periods, _symptoms, _timeline, costs, impact
 from swarmproof.outages._figures import (
     AROUND_S,
@@ -17,7 +18,7 @@ from swarmproof.outages._figures import (
     STEP_NS,
 )
 from swarmproof.outages._history import NO_KEY, ROW, Bools, Ints, UserHistory
-from swarmproof.outages._periods import GAP_NS, Period, joined
+from swarmproof.outages._periods import GAP_NS, Period
 from swarmproof.outages._symptoms import BY_CHANCE, MIN_FAILURES, MIN_G, Trouble
 from swarmproof.outages._timeline import (
     HANGS_US,

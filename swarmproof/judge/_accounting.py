@@ -6,6 +6,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import Final
 
+from swarmproof.core.intervals import joined
 from swarmproof.core.listing import some_clauses
 from swarmproof.judge._rules import DEFAULT_RULE, NOTED, RULES, Rule, Tolerance, parse_tolerance
 from swarmproof.judge.case import NS_PER_S, Case
@@ -36,15 +37,9 @@ class Accounting:
         self.windows = self._windows_of(case.fault_periods)
 
     def _windows_of(self, faults: Iterable[FaultPeriod]) -> list[tuple[float, float, str]]:
-        windows: list[tuple[float, float, str]] = []
-        for fault in sorted(faults, key=lambda fault: fault.requested_ns):
-            begin, end = self._window_of(fault)
-            if windows and begin <= windows[-1][1]:
-                first, last, title = windows[-1]
-                windows[-1] = first, max(last, end), title
-            else:
-                windows.append((begin, end, fault.title))
-        return windows
+        ordered = sorted(faults, key=lambda fault: fault.requested_ns)
+        titles = {self._window_of(fault)[0]: fault.title for fault in reversed(ordered)}  # the earliest wins
+        return [(begin, end, titles[begin]) for begin, end in joined(map(self._window_of, ordered))]
 
     def _window_of(self, fault: FaultPeriod) -> tuple[float, float]:
         begin = fault.requested_ns // NS_PER_S * NS_PER_S  # many observations are only known by their second

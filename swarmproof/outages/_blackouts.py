@@ -7,9 +7,10 @@ for which a fault was in effect is known exactly, however, and a history shows w
 import math
 from typing import Final
 
+from swarmproof.core.intervals import joined
 from swarmproof.outages._detection import Outage
 from swarmproof.outages._history import UserHistory, within
-from swarmproof.outages._periods import GAP_NS, Period, joined
+from swarmproof.outages._periods import GAP_NS, Period
 from swarmproof.outages._timeline import NS_PER_S, Timeline
 from swarmproof.records.faults import FaultRecord
 

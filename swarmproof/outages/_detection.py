@@ -9,8 +9,9 @@ from dataclasses import dataclass, field
 from enum import Enum
 from typing import Final
 
+from swarmproof.core.intervals import joined
 from swarmproof.outages import _symptoms
-from swarmproof.outages._periods import Period, joined, period_of, split
+from swarmproof.outages._periods import Period, period_of, split
 from swarmproof.outages._symptoms import Trouble
 from swarmproof.outages._timeline import Timeline
 

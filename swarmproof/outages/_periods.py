@@ -10,6 +10,7 @@ from typing import Final
 
 import numpy as np
 
+from swarmproof.core.intervals import joined
 from swarmproof.outages._history import UserHistory, within
 from swarmproof.outages._symptoms import BY_CHANCE, Trouble
 from swarmproof.outages._timeline import NS_PER_S, STALL_FACTOR, STALLED_US, US_PER_S, Timeline
@@ -60,7 +61,7 @@ def split(period: Period, line: Timeline, failures: Iterable[Trouble]) -> list[P
     failing = _clipped((part for trouble in failures for part in _failing_seconds(line, trouble)), period)
     if line.history is not None:
         failing = [series for part in failing for series in failure_series(line, *part, BY_CHANCE)]
-        return _merged([*failing, *_exact_gaps(period, line)])
+        return joined([*failing, *_exact_gaps(period, line)], touching=False)
     begin, end = period
     # Timeouts are dated when they were sent, and a longer wait that ended in the next second shows that it went on.
     waited = [(stall.ended, took_s) for stall, took_s in line.stalls.items()]
@@ -117,18 +118,3 @@ def _exact_gaps(period: Period, line: Timeline) -> list[Period]:
 def _clipped(parts: Iterable[Period], period: Period) -> list[Period]:
     begin, end = period
     return [(max(a, begin), min(b, end)) for a, b in parts if a < end and b > begin]
-
-
-def joined(periods: Iterable[Period]) -> list[Period]:
-    """Sort periods, and join those that overlap or touch."""
-    return _merged(periods, touching=True)
-
-
-def _merged(periods: Iterable[Period], *, touching: bool = False) -> list[Period]:
-    merged: list[Period] = []
-    for begin, end in sorted(periods):
-        if merged and (begin < merged[-1][1] or (touching and begin == merged[-1][1])):
-            merged[-1] = (merged[-1][0], max(merged[-1][1], end))
-        else:
-            merged.append((begin, end))
-    return merged

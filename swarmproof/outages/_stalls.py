@@ -10,8 +10,10 @@ only a stall if the name's events otherwise come regularly.
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from enum import Enum, auto
+from itertools import groupby
 from typing import Final, NamedTuple
 
+from swarmproof.core.intervals import joined
 from swarmproof.outages._detection import RELAPSE_S
 from swarmproof.outages._onsets import HANG_FACTOR
 from swarmproof.outages._periods import Period
@@ -113,13 +115,13 @@ def _explains(known: StreamStall, stall: StreamStall) -> bool:
 
 
 def _joined(stalls: Iterable[StreamStall]) -> list[StreamStall]:
-    joined: list[StreamStall] = []
-    for stall in sorted(stalls, key=lambda one: (one.proof.value, one.has_ended, one.begin_s)):
-        if joined and joined[-1][2:] == stall[2:] and stall.begin_s <= joined[-1].end_s:
-            joined[-1] = joined[-1]._replace(end_s=max(joined[-1].end_s, stall.end_s))
-        else:
-            joined.append(stall)
-    return sorted(joined, key=lambda one: one.begin_s)
+    ordered = sorted(stalls, key=lambda stall: (stall.proof.value, stall.has_ended))
+    merged = [
+        StreamStall(begin_s, end_s, has_ended, proof)
+        for (proof, has_ended), alike in groupby(ordered, key=lambda stall: (stall.proof, stall.has_ended))
+        for begin_s, end_s in joined((stall.begin_s, stall.end_s) for stall in alike)
+    ]
+    return sorted(merged, key=lambda one: one.begin_s)
 
 
 def _stalls(table: Mapping[WaitKey, Waits], disturbed: Sequence[Period], *, for_events: bool) -> Iterator[StreamStall]:

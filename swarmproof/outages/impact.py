@@ -9,11 +9,12 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
+from swarmproof.core.intervals import joined
 from swarmproof.outages import _blackouts
 from swarmproof.outages._detection import RECOVERY_BOUND_S, Outage, State, Window, find_outages
 from swarmproof.outages._history import UserHistory
 from swarmproof.outages._incidents import ALL_NAMES, RARE_NAMES, SILENT, Incident, find_incidents, request_names
-from swarmproof.outages._periods import Period, joined
+from swarmproof.outages._periods import Period
 from swarmproof.outages._stalls import Proof, StreamStall, find_stalls
 from swarmproof.outages._symptoms import Trouble
 from swarmproof.outages._timeline import NS_PER_S, Timeline

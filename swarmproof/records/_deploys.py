@@ -5,6 +5,8 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import Any, Final
 
+from swarmproof.core.intervals import joined
+
 MIGRATION: Final = "migration"
 ROLLOUT: Final = "rollout"
 ROLLBACK: Final = "rollback"
@@ -76,8 +78,8 @@ class Deploy:
         periods: list[Period] = []
         for begin, end in pairwise(sorted({end_ns, *(time for time in times if time < end_ns)})):
             if len({one.is_new for one in self.running_at(begin)}) == 2:
-                periods.append((periods.pop()[0] if periods and periods[-1][1] == begin else begin, end))
-        return periods
+                periods.append((begin, end))
+        return joined(periods)
 
     def rolled_out(self, end_ns: int) -> Period | None:
         """From the end of the rollout until the rollback or `end_ns`; None if the rollout was not completed by then."""

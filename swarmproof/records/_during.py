@@ -8,6 +8,7 @@ therefore the higher of two: that of every request that may have met a fault, an
 from collections.abc import Callable, Iterable, Sequence
 from typing import Final, NamedTuple
 
+from swarmproof.core import intervals
 from swarmproof.records._metric_store import MetricInfo, MetricStore, Values
 from swarmproof.records.faults import FaultRecord
 from swarmproof.records.histogram import Histogram, merge
@@ -69,13 +70,7 @@ def filled_seconds(periods: Iterable[Period], first: int, stop: int) -> set[int]
 
 def joined(seconds: Iterable[int]) -> list[tuple[int, int]]:
     """Return each run of consecutive seconds as (first, stop)."""
-    stretches: list[tuple[int, int]] = []
-    for second in sorted(seconds):
-        if stretches and stretches[-1][1] == second:
-            stretches[-1] = (stretches[-1][0], second + 1)
-        else:
-            stretches.append((second, second + 1))
-    return stretches
+    return intervals.joined((second, second + 1) for second in seconds)
 
 
 def times_during(

@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from swarmproof.outages._periods import joined
+from swarmproof.core.intervals import joined
 from swarmproof.records._load_info import LoadInfo
 from swarmproof.records._resource_notes import RACE_KINDS, UNTRIED_RACE
 from swarmproof.records._run_info import Machine

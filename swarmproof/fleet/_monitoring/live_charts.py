@@ -6,9 +6,10 @@ from typing import Any, Final
 
 import gevent
 
+from swarmproof.core.intervals import joined
 from swarmproof.fleet._load.time_slices import PAUSE_S
 from swarmproof.outages._charts import PERIODS, Chart, periods_cell, time_axis
-from swarmproof.outages._periods import Period, joined
+from swarmproof.outages._periods import Period
 from swarmproof.outages._timeline import NS_PER_S, Timeline
 from swarmproof.outages.impact import _incidents_of, _unplanned, impacts_of
 from swarmproof.records.faults import FaultRecord
