@@ -1,4 +1,7 @@
-"""Systems, faults and workloads by name. Built-in ones and plugins are both entry points of an installed package."""
+"""Systems, faults and workloads by name. Built-in ones and plugins are both entry points of an installed package.
+
+A system's entry is a light descriptor, so listing the systems imports no client library.
+"""
 
 import inspect
 import pkgutil

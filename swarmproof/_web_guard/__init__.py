@@ -1,6 +1,8 @@
 """The guard before Locust's web UI: `origins` decides who may send a request, and `forms` what it may set.
 
 It is installed by the extension and by our user classes and feeds, which can be imported without the extension.
+
+It wraps the whole web application, so it also covers the routes of a locustfile or a later Locust.
 """
 
 import functools

@@ -1,4 +1,7 @@
-"""The state of one restart: its target's `Rollout`, and the record of its phases and instances."""
+"""The state of one restart: its target's `Rollout`, and the record of its phases and instances.
+
+A failed deploy is rolled back, so that the final reads can still show what it lost.
+"""
 
 import time
 from collections.abc import Iterable, Iterator, Sequence

@@ -1,4 +1,7 @@
-"""The fault class that plugins subclass, and its adapter to the full interface of the built-in kinds (`fault.py`)."""
+"""The fault class that plugins subclass, and its adapter to the full interface of the built-in kinds (`fault.py`).
+
+One class cannot serve both: the built-in kinds need many more hooks, and their released `heal` takes a node.
+"""
 
 import inspect
 from collections.abc import Iterator, Sequence

@@ -1,6 +1,8 @@
 """Faults for the kinds of target that signals and links do not reach, such as pods.
 
 Such a system names a table of variants in its descriptor. It supports only the kinds of fault in that table.
+
+A pod cannot be stopped and started like a process: its controller replaces it, often before the old one has gone.
 """
 
 import pkgutil

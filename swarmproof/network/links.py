@@ -3,6 +3,8 @@
 n1 reaches n2 through `n1>n2`, clients use `clients>n2`, and other processes, such as a Sentinel, use `others>n2`.
 A service that refers to n2 is one of its clients, with a link of its own: `clients:app>n2`.
 Links that share a port are distinguished by the caller. A link has one part per port; faults affect all its parts.
+
+Each direction between two nodes has a link, so that a partition can be one-way.
 """
 
 import json

@@ -5,6 +5,8 @@ seconds spends its time in waits of five seconds, however many short ones it has
 
 Heartbeats end a wait for data, but not one for an event. A subscription may be quiet, so a long wait for an event is
 only a stall if the name's events otherwise come regularly.
+
+A fixed limit could not serve both tokens and heartbeats, so stalls are found afterwards, in the waits of all workers.
 """
 
 from collections import defaultdict

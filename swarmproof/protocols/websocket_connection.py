@@ -5,6 +5,8 @@ handshake and every kind of refusal. Around them stands one idea: nearly all tra
 plain data frames, and those need no state machine. So the byte stream is cut into frames here; a plain one
 becomes an event at once, and anything else (control frames, fragments, compression, every violation) is
 handed to the library, whole and in order, which remains the authority. That is a third of its cost.
+
+Since both sides share that library, the tests also use other clients.
 """
 
 import logging

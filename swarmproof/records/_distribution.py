@@ -2,6 +2,8 @@
 
 A percentile is therefore within 0.05% of the true one, and values such as 0, -3, 0.1 and 1250 are kept exactly, so that
 a limit of `>= 0.1` means what it says. The minimum, the maximum and the sum are not rounded. Merging loses nothing.
+
+HdrHistogram does not fit, because it has no fractions or negative values.
 """
 
 import math

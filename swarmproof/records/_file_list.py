@@ -6,6 +6,8 @@
 It is not a part of run.json, whose keys are redacted and whose loss it must show. It does not list logs, node data, and
 reports that are rebuilt from the records. run.json is still updated after the list is made, so it carries its own
 checksum. The entry `run` says that it must have one, and tells it from the run.json of another run.
+
+Without this list, a file that was cut between two records would look whole.
 """
 
 import zlib

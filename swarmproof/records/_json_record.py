@@ -9,6 +9,8 @@
 
 A record is a view: it converts a value when the field is read. Making one costs nothing, and the object keeps its
 unknown keys and its order.
+
+It does not use pydantic, which every Locust process would have to import.
 """
 
 from collections.abc import Mapping, Sequence

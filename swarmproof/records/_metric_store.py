@@ -1,4 +1,8 @@
-"""The metrics of a run by name and second, merged from any number of processes. Times are in seconds."""
+"""The metrics of a run by name and second, merged from any number of processes. Times are in seconds.
+
+They are stored apart from the latencies, so no request total can include them. A group's failed and unfinished blocks
+count only against an upper limit: mixed in, quick failures would pass it, and left out, timeouts would.
+"""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence

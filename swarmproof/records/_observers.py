@@ -1,6 +1,8 @@
 """How a link recognizes the connections of readers, listeners and invariants, which faults spare and which are no load.
 
 They come from an address of their own. Servers may admit only 127.0.0.1, so it is used only towards a link's port.
+
+Another port would need rewritten URLs, and a header would serve only HTTP.
 """
 
 import contextlib

@@ -3,6 +3,9 @@
 The record keeps three things apart: what the connection did, what the server said, and what the script decided.
 It holds nothing that is specific to RPC: `code` can be an HTTP or gRPC status, and a client that retries or follows
 a redirect states one outcome for each request on the wire.
+
+Locust's `request` event cannot replace it: that mixes connection attempts with calls, and does not say whether a
+request was sent.
 """
 
 import contextlib

@@ -2,6 +2,8 @@
 
 A secret is recognised by its position (`--password X`, `?token=X`), and by its value once `remember` has seen it in an
 input. Redact a text before you shorten, escape or encode it.
+
+Records are redacted on writing and again on reading, which covers older runs. Histories are evidence, and never change.
 """
 
 from swarmproof.redaction.data import redact_data, remember, remember_process

@@ -1,4 +1,7 @@
-"""A plan with everything that follows from it. Runs, `--dry-run`, `swarmproof up` and the searches read this object."""
+"""A plan with everything that follows from it. Runs, `--dry-run`, `swarmproof up` and the searches read this object.
+
+Its parts are computed on first use, because importing a locustfile takes a second and may have side effects.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field

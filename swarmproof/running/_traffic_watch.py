@@ -1,4 +1,7 @@
-"""Records who exchanges data with each target, from a thread of the supervisor, for the check `targets`."""
+"""Records who exchanges data with each target, from a thread of the supervisor, for the check `targets`.
+
+It asks the kernel, because a script can take an address from anywhere.
+"""
 
 import socket
 import sys

@@ -5,6 +5,9 @@ keeper (seccomp_unotify(2)). The keeper changes the address in the caller's memo
 passes through it, and all other destinations stay reachable. If the keeper dies, those calls fail.
 
 The keeper loads this file by its path, so its top imports only the standard library.
+
+A network namespace would need a relay in the measured path, cut the load off from other machines, and is forbidden to
+ordinary users on Ubuntu. `LD_PRELOAD` misses static programs.
 """
 
 import contextlib

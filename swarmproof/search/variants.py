@@ -1,4 +1,7 @@
-"""Variants of a plan. They are made from the plan as written, so `{env.NAME}` stays a reference."""
+"""Variants of a plan. They are made from the plan as written, so `{env.NAME}` stays a reference.
+
+They reach the child process without a file, so no secret is stored.
+"""
 
 import copy
 from collections.abc import Mapping, Sequence

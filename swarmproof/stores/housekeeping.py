@@ -2,6 +2,8 @@
 
 Each step opens new connections and asks for the node's role on them, so a failover between two steps cannot direct a
 write to a replica. Nodes are asked in threads, which are greenlets inside Locust.
+
+A run marks its data, because a name does not prove that an object is ours.
 """
 
 import os

@@ -1,4 +1,7 @@
-"""A `grpc.Channel` on swarmproof's connections, for generated stubs."""
+"""A `grpc.Channel` on swarmproof's connections, for generated stubs.
+
+grpcio's channel polls in native threads, and does not say whether a failed call was sent, which a ledger needs.
+"""
 
 from collections.abc import Iterator
 from contextlib import contextmanager

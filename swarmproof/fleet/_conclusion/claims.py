@@ -6,6 +6,8 @@ users that check every reply; --junit-xml, --tolerate    yes      yes; a nonzero
 another option of the extension, or its import           yes      no
 a rate that counts tasks                                 yes      no
 none of these: a plain load test                         no       no
+
+A plain load test stays unrecorded, so that replacing Locust's `FastHttpUser` with ours creates no files.
 """
 
 from typing import Any, Final

@@ -1,6 +1,8 @@
 """Locust's side of the final reads: the master or only process reads ledgers, invariants and stores after the load.
 
 Under a supervisor it waits before each step until the faults are healed; see `swarmproof.running._read_phase`.
+
+A new process would lack the script's state and repeat its setup, which could delete the data.
 """
 
 import contextlib

@@ -5,6 +5,8 @@ auto            at least one of swarmproof's    requests   swarmproof's
 auto            none of swarmproof's            tasks      all without `follows_rate = False`
 requests        at least one of swarmproof's    requests   swarmproof's
 tasks           any                             tasks      all without `follows_rate = False`
+
+Other clients report a request only after it has ended, so their last place to wait is Locust's task loop.
 """
 
 from typing import Any, NamedTuple

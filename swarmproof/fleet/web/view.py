@@ -1,4 +1,7 @@
-"""What the page at /swarmproof draws, as plain data: times in seconds from the start of the load, latencies in ms."""
+"""What the page at /swarmproof draws, as plain data: times in seconds from the start of the load, latencies in ms.
+
+The page has no chart library, because a busy process serves it and plotly has 4.8 MB.
+"""
 
 from typing import Any, Final
 

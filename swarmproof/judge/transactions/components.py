@@ -3,6 +3,8 @@
 Every node gets the greatest label among itself and its ancestors. The nodes of a cycle have the same ancestors, so
 they get the same one, and only edges between equal nodes matter any more (Orzan 2004). With the labels in the order of
 time, hardly any edges are left of an honest history after a few rounds: its edges nearly all lead forward in time.
+
+scipy could do this, but nothing else would need that dependency.
 """
 
 from typing import Final

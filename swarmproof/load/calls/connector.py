@@ -1,6 +1,9 @@
 """Makes a user's connection ready for its tasks: dials, runs `on_connect`, and paces the reconnects.
 
 Clients test only `connection.is_ready` before a request. It is True while nothing here needs to see that request.
+
+`on_connect` runs in the greenlet that needs the connection, and other requests wait for it. A failed request raises
+there and in readers, where `None` would pass for a login or an empty list.
 """
 
 import contextlib

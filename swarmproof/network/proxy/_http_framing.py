@@ -1,4 +1,7 @@
-"""Where HTTP/1 messages begin and end (RFC 9112). Only heads are kept; bodies are followed without being stored."""
+"""Where HTTP/1 messages begin and end (RFC 9112). Only heads are kept; bodies are followed without being stored.
+
+An HTTP library would rewrite healthy traffic, or reject what the service accepts.
+"""
 
 import re
 from typing import Final, NamedTuple

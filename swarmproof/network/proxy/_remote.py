@@ -1,6 +1,8 @@
 """Connects a link to a service that the run did not start: by name, with TLS if asked, and never blocking the loop.
 
 A connection is opened only on behalf of a client, so the service gets no probes.
+
+The link speaks TLS in place of the client, so swarmproof needs no certificate.
 """
 
 import errno

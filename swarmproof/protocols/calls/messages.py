@@ -6,6 +6,8 @@
     Push        it answers no request; StreamEnd is the last one of a subscription
 
 A codec raises ValueError or RemoteProtocolError for a violation of the protocol.
+
+No error code is a refusal by default: even "method not found" may come from a gateway's second step.
 """
 
 import struct

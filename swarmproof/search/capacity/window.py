@@ -1,4 +1,7 @@
-"""Whether a system kept up in some seconds of a run, and what it delivered."""
+"""Whether a system kept up in some seconds of a run, and what it delivered.
+
+A growing backlog fails a step too. Otherwise the result would depend on the length of the step.
+"""
 
 import itertools
 import math

@@ -2,6 +2,8 @@
 
 A smaller case is adopted when it fails twice in a row. That lets some unreliable ones through, so the result is
 measured in ten new runs. If it fails too rarely there, larger cases are measured, up to ones that repeat the faults.
+
+The runs that chose a case are left out of its hit rate, because they are biased towards failure.
 """
 
 from collections import defaultdict

@@ -1,4 +1,7 @@
-"""Which settings of the Compose specification are safe beside the user's real stack. An unlisted key is refused."""
+"""Which settings of the Compose specification are safe beside the user's real stack. An unlisted key is refused.
+
+An unknown key might share something with the real stack, so a list of forbidden keys would not be enough.
+"""
 
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final

@@ -1,4 +1,7 @@
-"""What happens to a workload that no fault asked for. `judge.checks._services` applies the recovery deadline."""
+"""What happens to a workload that no fault asked for. `judge.checks._services` applies the recovery deadline.
+
+Health is followed by pod and judged by workload, which also covers the pods of a surge or an autoscaler.
+"""
 
 import time
 from collections.abc import Callable

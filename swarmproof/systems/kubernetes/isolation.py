@@ -1,6 +1,9 @@
 """Keeps the copy of an application within its fresh namespace, and out of the way of the real one.
 
 What can be changed without changing the test is rewritten. What could do harm is refused.
+
+Kinds and volumes must be on an allow-list, since an operator can turn any custom resource into something outside the
+namespace.
 """
 
 import copy

@@ -1,4 +1,7 @@
-"""The target that owns a run's namespace: it creates or joins it, follows it, and removes what it has created."""
+"""The target that owns a run's namespace: it creates or joins it, follows it, and removes what it has created.
+
+The objects of the manifests are created, never applied as patches, so they cannot change an existing object.
+"""
 
 import json
 import secrets

@@ -1,4 +1,7 @@
-"""Follows one kind of object in a namespace, and records when it could not."""
+"""Follows one kind of object in a namespace, and records when it could not.
+
+A gap is a harness failure, because readiness leaves no trace that could be read later.
+"""
 
 import threading
 import time

@@ -1,4 +1,7 @@
-"""Runs a ledger's `listen` function from before the first write until the final read has ended."""
+"""Runs a ledger's `listen` function from before the first write until the final read has ended.
+
+It is a reader and not a user: a user that outlasts the others would stretch the load, with its rates and outages.
+"""
 
 import time
 from collections.abc import Callable, Iterable

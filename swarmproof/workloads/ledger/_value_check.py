@@ -1,4 +1,7 @@
-"""Judges the values of entries with the key checker: each field is a key, an edit is a put, and a read is a get."""
+"""Judges the values of entries with the key checker: each field is a key, an edit is a put, and a read is a get.
+
+Existence is checked separately, because an edit that is recorded as a put could legally follow a deletion.
+"""
 
 from collections.abc import Iterable, Iterator
 from math import inf

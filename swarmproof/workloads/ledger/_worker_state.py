@@ -2,6 +2,8 @@
 
 Every process takes fingerprints when Locust starts and when the users start. Workers send what has changed since then
 when their users stop. A variable that the master has changed too is taken to be kept up to date, as by messages.
+
+Running the invariant in the workers too would repeat its requests, and each worker has only a part of the state.
 """
 
 import contextlib

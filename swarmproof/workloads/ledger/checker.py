@@ -1,4 +1,7 @@
-"""One check for each ledger: an acknowledged write exists once, a refused one never, any other at most once."""
+"""One check for each ledger: an acknowledged write exists once, a refused one never, any other at most once.
+
+The set checker cannot match these writes, because it knows neither server ids nor followers.
+"""
 
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence

@@ -1,4 +1,7 @@
-"""Opens a ledger's blocks around the script's requests to one resource, and notes what it cannot map."""
+"""Opens a ledger's blocks around the script's requests to one resource, and notes what it cannot map.
+
+The block opens before the request is sent, so a request that is in flight at a stop is recorded.
+"""
 
 import functools
 import itertools

@@ -2,6 +2,8 @@
 
 A pair counts only if both requests were in flight together. What looks wrong is read again later, and counts only if it
 still is: a stale read is no lost update.
+
+After recovery, the races delay no fault and cannot hide a loss.
 """
 
 import json

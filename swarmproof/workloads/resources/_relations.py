@@ -1,4 +1,7 @@
-"""Which objects belong to which, as far as the script's requests show it. A deletion may remove all that lie below."""
+"""Which objects belong to which, as far as the script's requests show it. A deletion may remove all that lie below.
+
+Excusing every loss after any DELETE would rarely leave a verdict.
+"""
 
 import re
 from collections.abc import Iterable, Iterator

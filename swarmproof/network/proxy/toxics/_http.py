@@ -1,6 +1,8 @@
 """The toxics that know HTTP: `status=503` answers in place of the service, and `replace=503` exchanges its reply.
 
 They act on whole requests, and further words select those: `status=429 share=20% path=/charges retry_after=2s`.
+
+Only error statuses can be injected, since a false success would look like a lost write.
 """
 
 import random

@@ -1,6 +1,8 @@
 """Takes the IPv4 packets from and to some addresses out of the pod's network stack, through a netfilter queue.
 
 The table is owned by our netlink socket, so the kernel deletes it when this process ends.
+
+The traffic-control filter of the compose sidecar would outlive the process, and cannot take outgoing packets.
 """
 
 import errno
