@@ -1,4 +1,4 @@
-"""Every imported library is a declared dependency, and the architecture page lists each dependency."""
+"""Every imported library is a declared dependency, and the page of libraries lists each dependency."""
 
 import ast
 import importlib.metadata
@@ -8,7 +8,7 @@ import tomllib
 
 from tests.processes import ROOT
 
-PAGE = (ROOT / "docs/project/architecture.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/project/libraries.md").read_text(encoding="utf-8")
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
 #: Tools that look at the code; the table is about what the product is built on.
 TOOLS = frozenset({"import-linter", "mypy", "ruff", "pytest-timeout"})
@@ -29,9 +29,8 @@ def names(requirements: list[str]) -> set[str]:
     return {re.split(r"[<>=~!\[; ]", requirement)[0] for requirement in requirements}
 
 
-def table_rows(after: str) -> list[list[str]]:
-    section = PAGE[PAGE.index(after) :].split("\n## ")[0]
-    lines = [line for line in section.splitlines() if line.startswith("|")][2:]
+def table_rows() -> list[list[str]]:
+    lines = [line for line in PAGE.splitlines() if line.startswith("|")][2:]
     return [[cell.strip() for cell in line.strip("|").split("|")] for line in lines]
 
 
@@ -40,7 +39,7 @@ def test_every_dependency_is_in_the_table() -> None:
     wanted = names(project["dependencies"])
     for extra in project["optional-dependencies"].values():
         wanted |= names(extra)
-    rows = table_rows("## Built on libraries")
+    rows = table_rows()
     listed = {word for row in rows for word in re.findall(r"[\w.-]+", row[1])}
     assert sorted(wanted - TOOLS - listed) == []
 
@@ -50,7 +49,7 @@ def test_the_table_lists_nothing_that_is_not_a_dependency() -> None:
     known = names(project["dependencies"]).union(*map(names, project["optional-dependencies"].values()))
     libraries = {
         part.strip().split()[0]
-        for row in table_rows("## Built on libraries")
+        for row in table_rows()
         for part in row[1].partition(":")[0].split(",")  # behind the colon: what comes with it
     }
     assert sorted(libraries - known - {"tomllib", "pinned"}) == []
