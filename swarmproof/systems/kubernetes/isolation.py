@@ -1,6 +1,9 @@
 """Keeps the copy of an application within its fresh namespace, and out of the way of the real one.
 
 What can be changed without changing the test is rewritten. What could do harm is refused.
+
+Kinds and volumes must be on an allow-list, since an operator can turn any custom resource into something outside the
+namespace.
 """
 
 import copy
@@ -8,6 +11,7 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from swarmproof._kubernetes import Object, labels
+from swarmproof.core.listing import some_clauses
 from swarmproof.systems.kubernetes import exposure, network_policies
 from swarmproof.systems.kubernetes.definition import Definition, shared_rules
 from swarmproof.systems.kubernetes.manifests import tables_in, title
@@ -110,7 +114,7 @@ def host_in(namespace: str, host: str | None) -> str:
 
 
 def _listed(problems: Sequence[str], at_most: int = 5) -> str:
-    return "; ".join(problems[:at_most]) + (f"; and {len(problems) - at_most} more" if problems[at_most:] else "")
+    return some_clauses(problems, at_most)
 
 
 def _pod_specs(body: Object) -> Iterator[Object]:
