@@ -46,6 +46,7 @@ from numpy.typing import NDArray
 from benchmarks.bare_loop import FRAME, response_times_ns
 from benchmarks.cores import ALL_BUT_LAST, LAST, are_several, on_cores
 from benchmarks.targets.delays import draw_ns, exact_timers
+from swarmproof.core.units import NS_PER_S, NS_PER_US
 from swarmproof.load.timing.kernel_times import kernel_times
 from swarmproof.records.latency import RESPONSE, SERVICE, LatencyStore
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
@@ -61,7 +62,6 @@ RUN_DEADLINE_S = 180.0
 TRANSPORT_ROUNDS = 1000
 SLEEPS = 8000
 BARE_S, BARE_SHORT_S = 60.0, 20.0
-US_PER_NS, NS_PER_S = 1e-3, 1_000_000_000
 
 Values = NDArray[np.float64]
 
@@ -156,10 +156,10 @@ def transport_us(*, by_kernel: bool) -> float:
             sock.sendall(FRAME)
             if timed is None:
                 sock.recv(len(FRAME), socket.MSG_WAITALL)
-                times_us.append((time.monotonic_ns() - begin_ns) * US_PER_NS)
+                times_us.append((time.monotonic_ns() - begin_ns) / NS_PER_US)
             else:
                 timed.recv(len(FRAME))
-                times_us.append((timed.came_ns - begin_ns) * US_PER_NS)
+                times_us.append((timed.came_ns - begin_ns) / NS_PER_US)
     return float(np.median(times_us)) - 1000.0
 
 
@@ -172,7 +172,7 @@ def sleep_lateness_us() -> dict[float, float]:
         for _ in range(SLEEPS):
             due_ns = max(due_ns, time.monotonic_ns()) + 1_000_000
             select.select([], [], [], max(0, due_ns - time.monotonic_ns()) / NS_PER_S)
-            lates_us.append((time.monotonic_ns() - due_ns) * US_PER_NS)
+            lates_us.append((time.monotonic_ns() - due_ns) / NS_PER_US)
     exact_timers(exact=False)
     return percentiles(np.array(lates_us))
 
@@ -180,7 +180,7 @@ def sleep_lateness_us() -> dict[float, float]:
 def bare_loop_us(seconds: float) -> dict[float, float]:
     """What a loop reads of a constant 20 ms that never sleeps and does nothing but send and read, at our rate."""
     with constant_delay(20) as (host, port):
-        return percentiles(np.array(response_times_ns(host, port, RATE_PER_S, seconds)) * US_PER_NS)
+        return percentiles(np.array(response_times_ns(host, port, RATE_PER_S, seconds)) / NS_PER_US)
 
 
 def true_us(case: Case, chosen_us: Values, count: int) -> Values:
@@ -259,8 +259,8 @@ def measure(case: Case, directory: Path, transport: float, *options: str, with_s
     name = "GET item" if case.http else "envelope echo"
     rows = np.load(log)
     count = store.summary(name).count
-    server_us = (rows[:, 2] - rows[:, 0]) * US_PER_NS + transport
-    truth_us = true_us(case, rows[:, 1] * US_PER_NS, count) + transport
+    server_us = (rows[:, 2] - rows[:, 0]) / NS_PER_US + transport
+    truth_us = true_us(case, rows[:, 1] / NS_PER_US, count) + transport
     response, service = store.histogram(name, RESPONSE), store.histogram(name, SERVICE)
     return Outcome(
         percentiles(truth_us),

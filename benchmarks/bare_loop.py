@@ -10,11 +10,12 @@ import struct
 import time
 from collections import deque
 
+from swarmproof.core.units import NS_PER_S
+
 CONNECTIONS = 20
 PAYLOAD_BYTES = 64
 FRAME = struct.pack(">I", PAYLOAD_BYTES) + bytes(PAYLOAD_BYTES)
 RECV_BYTES = 65_536
-NS_PER_S = 1_000_000_000
 LEAD_NS = NS_PER_S // 2
 
 

@@ -15,6 +15,7 @@ from typing import Any
 
 import numpy as np
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.records.faults import FaultRecord, append_fault
 from swarmproof.records.histogram import Histogram
 from swarmproof.records.latency import LatencyLog
@@ -25,7 +26,6 @@ from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirector
 BUDGET_RATIO, BUDGET_MB = 40, 500
 NAMES = [f"GET /page/{letter}" for letter in "abcdefghij"]
 START_S, FAULT_EVERY_S, FAULT_S = 1_000, 600, 5
-NS = 1_000_000_000
 
 _OPEN = "import sys; from swarmproof.records.run_directory import RunDirectory; run = RunDirectory.open(sys.argv[1]); "
 DECODE = """
@@ -48,14 +48,18 @@ def generate(path: Path, seconds: int, rate: int, workers: int = 1, *, with_faul
     """Write a run directory; gives the number of failed requests."""
     run = RunDirectory(path)
     run.prepare()
-    clock = [START_S * NS, 1_800_000_000 * NS]
-    load = {"clock": clock, "start_ns": START_S * NS, "end_ns": (START_S + seconds) * NS, "users": 50}
+    clock = [START_S * NS_PER_S, 1_800_000_000 * NS_PER_S]
+    load = {"clock": clock, "start_ns": START_S * NS_PER_S, "end_ns": (START_S + seconds) * NS_PER_S, "users": 50}
     run.write_json(RUN_JSON, {"load": load, "thresholds": {"p99": "< 1s"}})
     down: set[int] = set()
     for number, at_s in enumerate(range(START_S + 30, START_S + seconds - 30, FAULT_EVERY_S) if with_faults else (), 1):
         down.update(range(at_s, at_s + FAULT_S))
         fault = FaultRecord(number, "kill", "shop", "shop", elapsed_s=at_s - START_S, took_effect=True)
-        fault.requested_ns, fault.effect_ns, fault.healed_ns = at_s * NS, at_s * NS, (at_s + FAULT_S) * NS
+        fault.requested_ns, fault.effect_ns, fault.healed_ns = (
+            at_s * NS_PER_S,
+            at_s * NS_PER_S,
+            (at_s + FAULT_S) * NS_PER_S,
+        )
         append_fault(run, fault)
     each = max(1, rate // len(NAMES) // workers)
     random = np.random.default_rng(1)
@@ -66,12 +70,12 @@ def generate(path: Path, seconds: int, rate: int, workers: int = 1, *, with_faul
             outcomes = [0, each, 0, 0] if at_s in down else [each, 0, 0, 0]
             chosen = zip(NAMES, random.integers(len(times), size=len(NAMES)).tolist(), strict=True)
             operations = {name: {at_s: [outcomes, times[place], times[place]]} for name, place in chosen}
-            log.append({"clock": clock, "operations": operations, "span": [at_s * NS, (at_s + 1) * NS - 1]})
+            log.append({"clock": clock, "operations": operations, "span": [at_s * NS_PER_S, (at_s + 1) * NS_PER_S - 1]})
         log.close()
     progress = ProgressWriter(run)
     for second in range(1, seconds + 1):
         figures = {"count": second * rate, "failed": 0, "unknown": 0, "rate": rate / 1, "p50_us": 5e3, "p99_us": 2e4}
-        line: dict[str, Any] = {"at_ns": (START_S + second) * NS, "elapsed_s": second, "users": 50, **figures}
+        line: dict[str, Any] = {"at_ns": (START_S + second) * NS_PER_S, "elapsed_s": second, "users": 50, **figures}
         progress.write(line | {"operations": dict.fromkeys(NAMES, figures)})
     progress.close()
     return len(down) * each * len(NAMES) * workers

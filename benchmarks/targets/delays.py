@@ -33,6 +33,7 @@ from typing import Any
 
 import numpy as np
 
+from swarmproof.core.units import NS_PER_MS, NS_PER_S
 from swarmproof.load.timing.kernel_times import KernelTimes, kernel_times
 
 _LENGTH = struct.Struct(">I")
@@ -43,8 +44,6 @@ _AS_BEFORE = 0
 DRAWN = 1 << 16
 #: So long before an answer is due it does not sleep any more: to be woken takes as long, and now and then longer.
 AWAKE_NS = 150_000
-NS_PER_MS = 1_000_000
-NS_PER_S = 1_000_000_000
 
 
 def draw_ns(text: str, seed: int = 1) -> "np.ndarray[Any, np.dtype[np.int64]]":

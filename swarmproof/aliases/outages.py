@@ -7,6 +7,7 @@ from typing import Any
 import numpy as np
 
 from swarmproof.core.intervals import joined
+from swarmproof.core.units import NS_PER_S, US_PER_S
 from swarmproof.outages import _figures, _periods, _symptoms, _timeline, costs, impact
 from swarmproof.outages._figures import (
     AROUND_S,
@@ -20,16 +21,7 @@ from swarmproof.outages._figures import (
 from swarmproof.outages._history import NO_KEY, ROW, Bools, Ints, UserHistory
 from swarmproof.outages._periods import GAP_NS, Period
 from swarmproof.outages._symptoms import BY_CHANCE, MIN_FAILURES, MIN_G, Trouble
-from swarmproof.outages._timeline import (
-    HANGS_US,
-    MIN_SHARE,
-    NS_PER_S,
-    STALL_FACTOR,
-    STALLED_US,
-    US_PER_S,
-    Counts,
-    as_seconds,
-)
+from swarmproof.outages._timeline import HANGS_US, MIN_SHARE, STALL_FACTOR, STALLED_US, Counts, as_seconds
 from swarmproof.records.faults import FaultRecord
 from swarmproof.records.latency import LatencyStore
 from swarmproof.records.operations import Operation

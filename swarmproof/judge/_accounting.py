@@ -8,8 +8,9 @@ from typing import Final
 
 from swarmproof.core.intervals import joined
 from swarmproof.core.listing import some_clauses
+from swarmproof.core.units import NS_PER_S
 from swarmproof.judge._rules import DEFAULT_RULE, NOTED, RULES, Rule, Tolerance, parse_tolerance
-from swarmproof.judge.case import NS_PER_S, Case
+from swarmproof.judge.case import Case
 from swarmproof.judge.verdict import _SEVERITY, INVALID, UNKNOWN, Check, _Ruling
 from swarmproof.records._observations import Observation
 from swarmproof.records._service_kinds import RESTART, UNHEALTHY

@@ -8,7 +8,8 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from typing import Final
 
-from swarmproof.judge._reach import LATE_NS, NS_PER_S
+from swarmproof.core.units import NS_PER_S
+from swarmproof.judge._reach import LATE_NS
 from swarmproof.records._deploys import MIGRATION, Period
 from swarmproof.records._traffic import LOAD, Burst, Flow, Traffic
 from swarmproof.records.faults import _QUIET_FROM_S, _QUIET_UNTIL_S, FaultRecord

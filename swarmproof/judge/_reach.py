@@ -11,6 +11,7 @@ from enum import IntEnum
 from itertools import accumulate
 from typing import Final, NamedTuple
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.records._traffic import (
     BY_UDP,
     LOAD,
@@ -26,7 +27,6 @@ from swarmproof.records._traffic import (
     is_loopback_host,
 )
 
-NS_PER_S: Final = 1_000_000_000
 #: Idle traffic is measured for so long before the load.
 IDLE_NS: Final = 5 * NS_PER_S
 #: Closed connections are dated when their report is read.

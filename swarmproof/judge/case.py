@@ -7,6 +7,7 @@ from typing import Any
 
 import numpy as np
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.judge._older_data import keys_with_older_data
 from swarmproof.judge._older_objects import objects_with_older_data
 from swarmproof.judge._shared_keys import SharedKeys, shared_keys
@@ -42,8 +43,6 @@ from swarmproof.records.request_names import ADVICE, is_folded
 from swarmproof.records.run_directory import VERDICT_JSON, RunDirectory, RunDirectoryError
 from swarmproof.records.violations import Violation, read_violations
 from swarmproof.records.workloads import is_declared
-
-NS_PER_S = 1_000_000_000
 
 
 def clock_errors_ns(run: RunDirectory) -> dict[str, int]:

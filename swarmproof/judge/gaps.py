@@ -9,8 +9,9 @@ from dataclasses import replace
 from typing import Final, NamedTuple
 
 from swarmproof.core.listing import name_some
+from swarmproof.core.units import NS_PER_S
 from swarmproof.judge._shared_keys import OF_TRANSACTIONS
-from swarmproof.judge.case import NS_PER_S, Case
+from swarmproof.judge.case import Case
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check
 from swarmproof.records._file_list import RECORDS_JSON
 from swarmproof.records._formats import OBSERVATIONS_FORMAT, TRAFFIC_FORMAT

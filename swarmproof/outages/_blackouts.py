@@ -8,10 +8,11 @@ import math
 from typing import Final
 
 from swarmproof.core.intervals import joined
+from swarmproof.core.units import NS_PER_S
 from swarmproof.outages._detection import Outage
 from swarmproof.outages._history import UserHistory, within
 from swarmproof.outages._periods import GAP_NS, Period
-from swarmproof.outages._timeline import NS_PER_S, Timeline
+from swarmproof.outages._timeline import Timeline
 from swarmproof.records.faults import FaultRecord
 
 #: A fault that is over sooner can fall between the requests of any load.

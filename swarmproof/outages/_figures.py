@@ -11,9 +11,10 @@ from typing import Any, Final
 
 import numpy as np
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.outages._history import NEVER, Bools, Rows, UserHistory
 from swarmproof.outages._periods import GAP_NS
-from swarmproof.outages._timeline import BASELINE_S, NS_PER_S, Timeline, as_seconds
+from swarmproof.outages._timeline import BASELINE_S, Timeline, as_seconds
 from swarmproof.records._during import Period, TimesDuring, times_during
 from swarmproof.records.histogram import Histogram, highest_equivalent_us, merge
 

@@ -10,8 +10,9 @@ from bisect import bisect_left
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from swarmproof.core.units import US_PER_S
 from swarmproof.outages._symptoms import BY_CHANCE, MIN_FAILURES, MIN_G, Trouble, g_statistic
-from swarmproof.outages._timeline import STALL_FACTOR, US_PER_S, Counts, Timeline
+from swarmproof.outages._timeline import STALL_FACTOR, Counts, Timeline
 from swarmproof.records.histogram import Histogram, merge
 
 #: At least this share of the requests that would have succeeded must fail. Less is for the `fail_ratio` threshold.

@@ -11,9 +11,10 @@ from typing import Final
 import numpy as np
 
 from swarmproof.core.intervals import joined
+from swarmproof.core.units import NS_PER_S, US_PER_S
 from swarmproof.outages._history import UserHistory, within
 from swarmproof.outages._symptoms import BY_CHANCE, Trouble
-from swarmproof.outages._timeline import NS_PER_S, STALL_FACTOR, STALLED_US, US_PER_S, Timeline
+from swarmproof.outages._timeline import STALL_FACTOR, STALLED_US, Timeline
 
 #: Begin and end, in seconds of the monotonic clock.
 Period = tuple[float, float]

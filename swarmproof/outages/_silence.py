@@ -17,9 +17,10 @@ from functools import cached_property
 from itertools import accumulate, pairwise
 from typing import Final, NamedTuple
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.outages._detection import MISSING_REQUESTS, ON_START_REQUESTS, RELAPSE_S
 from swarmproof.outages._symptoms import MIN_FAILURES
-from swarmproof.outages._timeline import NS_PER_S, Timeline
+from swarmproof.outages._timeline import Timeline
 from swarmproof.records._load_info import LoadInfo
 from swarmproof.records.evidence import _CONNECTS, _USERS_ASLEEP, _USERS_ENDED, _USERS_QUIET, _USERS_STARTED
 from swarmproof.records.latency import LatencyStore

@@ -15,14 +15,13 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
+from swarmproof.core.units import NS_PER_S, US_PER_S
 from swarmproof.outages._history import UserHistory, within
 from swarmproof.records.histogram import Histogram, highest_equivalent_us, lowest_equivalent_us, merge
 from swarmproof.records.history import consumes
 from swarmproof.records.latency import RESPONSE, SERVICE, LatencyStore
 from swarmproof.records.latency_pages import outcomes_of
 
-NS_PER_S: Final = 1_000_000_000
-US_PER_S: Final = 1_000_000
 #: A request is stalled when it takes this long, and `STALL_FACTOR` times its usual p99.
 STALLED_US: Final = 250_000
 STALL_FACTOR: Final = 3

@@ -8,9 +8,10 @@ from collections.abc import Iterable
 from enum import Enum, auto
 from typing import Final
 
+from swarmproof.core.units import US_PER_S
 from swarmproof.outages._onsets import HANG_FACTOR
 from swarmproof.outages._symptoms import Trouble
-from swarmproof.outages._timeline import HANGS_US, US_PER_S
+from swarmproof.outages._timeline import HANGS_US
 from swarmproof.records.histogram import merge
 from swarmproof.records.latency import RESPONSE, LatencyStore
 

@@ -11,12 +11,13 @@ from typing import Any
 
 import numpy as np
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.outages import _figures
 from swarmproof.outages._charts import PERIODS, periods_cell
 from swarmproof.outages._figures import BACK_FACTOR, DELAYED_US, writes_resumed_ns
 from swarmproof.outages._history import UserHistory
 from swarmproof.outages._periods import GAP_NS
-from swarmproof.outages._timeline import NS_PER_S, Timeline, as_seconds
+from swarmproof.outages._timeline import Timeline, as_seconds
 from swarmproof.outages.affected import Clients
 from swarmproof.outages.impact import Impact, Outage, impacts_of
 from swarmproof.outages.recovery import HISTORY, SECONDS, bound_of

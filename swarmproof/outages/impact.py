@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from swarmproof.core.intervals import joined
+from swarmproof.core.units import NS_PER_S
 from swarmproof.outages import _blackouts
 from swarmproof.outages._detection import RECOVERY_BOUND_S, RELAPSE_S, Outage, State, Window, find_outages
 from swarmproof.outages._history import UserHistory
@@ -17,7 +18,7 @@ from swarmproof.outages._incidents import ALL_NAMES, RARE_NAMES, SILENT, Inciden
 from swarmproof.outages._periods import Period
 from swarmproof.outages._stalls import Proof, StreamStall, find_stalls
 from swarmproof.outages._symptoms import Trouble
-from swarmproof.outages._timeline import NS_PER_S, Timeline
+from swarmproof.outages._timeline import Timeline
 from swarmproof.outages.affected import Clients
 from swarmproof.outages.reconnects import Reconnects, ScriptCause
 from swarmproof.records._run_info import RunInfo

@@ -6,15 +6,13 @@ therefore the higher of two: that of every request that may have met a fault, an
 """
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
 from swarmproof.core import intervals
+from swarmproof.core.units import NS_PER_S, US_PER_S
 from swarmproof.records._metric_store import MetricInfo, MetricStore, Values
 from swarmproof.records.faults import FaultRecord
 from swarmproof.records.histogram import Histogram, merge
-
-_NS_PER_S: Final = 1_000_000_000
-_US_PER_S: Final = 1_000_000
 
 
 class Period(NamedTuple):
@@ -49,7 +47,7 @@ def periods_of(faults: Iterable[FaultRecord], stop: int) -> list[Period]:
         Period(
             min(fault.requested_ns or fault.effect_ns, fault.effect_ns),
             fault.effect_ns,
-            stop * _NS_PER_S if fault.healed_ns is None else fault.healed_ns,
+            stop * NS_PER_S if fault.healed_ns is None else fault.healed_ns,
         )
         for fault in faults
         if fault.effect_ns is not None
@@ -58,13 +56,13 @@ def periods_of(faults: Iterable[FaultRecord], stop: int) -> list[Period]:
 
 def touched_seconds(periods: Iterable[Period], first: int, stop: int) -> set[int]:
     """Return the seconds from `first` to before `stop` in which a fault may have been in force at some moment."""
-    spans = ((one.begin_ns // _NS_PER_S, one.end_ns // _NS_PER_S + 1) for one in periods)
+    spans = ((one.begin_ns // NS_PER_S, one.end_ns // NS_PER_S + 1) for one in periods)
     return {at_s for begin, end in spans for at_s in range(max(first, begin), min(stop, end))}
 
 
 def filled_seconds(periods: Iterable[Period], first: int, stop: int) -> set[int]:
     """Return the seconds from `first` to before `stop` throughout which a fault was in force."""
-    spans = ((-(-one.effect_ns // _NS_PER_S), one.end_ns // _NS_PER_S) for one in periods)
+    spans = ((-(-one.effect_ns // NS_PER_S), one.end_ns // NS_PER_S) for one in periods)
     return {at_s for begin, end in spans for at_s in range(max(first, begin), min(stop, end))}
 
 
@@ -80,7 +78,7 @@ def times_during(
     touched, filled = touched_seconds(periods, first, stop), filled_seconds(periods, first, stop)
     possible = [ended_in(*stretch) for stretch in joined(touched)]
     certain = [ended_in(*stretch) for stretch in joined(filled)]
-    for at_s, since_ns in _since_heal_ns(periods, ended_in(first, stop).max_us // _US_PER_S, first, stop).items():
+    for at_s, since_ns in _since_heal_ns(periods, ended_in(first, stop).max_us // US_PER_S, first, stop).items():
         in_flight = ended_in(at_s, at_s + 1).above(since_ns / 1000)
         if at_s not in touched:
             possible.append(in_flight)
@@ -98,7 +96,7 @@ def values_during(
     every = info.values()
     longest_s = max((int(one.maximum) for one in (every.complete, every.incomplete) if one.count), default=0)
     for at_s, since_ns in _since_heal_ns(periods, longest_s, *whole).items():
-        in_flight = store.values(info.name, [(at_s, at_s + 1)]).above(since_ns / _NS_PER_S)
+        in_flight = store.values(info.name, [(at_s, at_s + 1)]).above(since_ns / NS_PER_S)
         if at_s not in touched:
             possible.append(in_flight)
         if filled:
@@ -110,8 +108,8 @@ def _since_heal_ns(periods: Sequence[Period], longest_s: int, first: int, stop: 
     """By second, the time from the latest heal to its end. What took longer was in flight at the heal."""
     filled = filled_seconds(periods, first, stop)
     return {
-        at_s: (at_s + 1) * _NS_PER_S - one.end_ns
+        at_s: (at_s + 1) * NS_PER_S - one.end_ns
         for one in sorted(periods, key=lambda one: one.end_ns)
-        for at_s in range(max(one.end_ns // _NS_PER_S, first), min(one.end_ns // _NS_PER_S + longest_s + 2, stop))
+        for at_s in range(max(one.end_ns // NS_PER_S, first), min(one.end_ns // NS_PER_S + longest_s + 2, stop))
         if at_s not in filled
     }

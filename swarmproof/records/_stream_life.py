@@ -34,13 +34,13 @@ from weakref import ref
 
 from greenlet import GreenletExit, getcurrent
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.records._load_kinds import CUT_RESPONSE
 from swarmproof.records._metrics import TIME, Series
 from swarmproof.records._stream_waits import ANSWERED, BROKEN, HEARTBEAT, SHORT_NS, STOPPED
 from swarmproof.records.evidence import note_loss
 from swarmproof.records.recorder import recorder
 
-_NS_PER_S: Final = 1_000_000_000
 #: Outside a test, request names have no limit. Further ones share the records of this name.
 _MAX_NAMES: Final = 5_000
 _OTHERS: Final = "other streams"
@@ -66,7 +66,7 @@ class _Times:
 
     def add_at_least(self, passed_ns: int, now_ns: int, *, is_lost: bool = False) -> None:
         """A lower bound would flatter the percentiles, so it is a value only if it exceeds all measured ones."""
-        is_value = 0 < self.longest_ns < passed_ns and passed_ns >= _NS_PER_S
+        is_value = 0 < self.longest_ns < passed_ns and passed_ns >= NS_PER_S
         if is_value:
             self.series.add(passed_ns)
         if is_lost or not is_value:
@@ -105,7 +105,7 @@ class _Name:
 
     def hand_on(self) -> None:
         if self.until_ns:
-            recorder.evidence.streams.add_short(self.operation, self.waited_ns, self.until_ns // _NS_PER_S - 1)
+            recorder.evidence.streams.add_short(self.operation, self.waited_ns, self.until_ns // NS_PER_S - 1)
             self.waited_ns = self.until_ns = 0
 
 
@@ -196,7 +196,7 @@ class StreamLife:
             return
         elif waited_ns < SHORT_NS and self._has_data:
             name.hand_on()
-            name.waited_ns, name.until_ns = waited_ns, (now_ns // _NS_PER_S + 1) * _NS_PER_S
+            name.waited_ns, name.until_ns = waited_ns, (now_ns // NS_PER_S + 1) * NS_PER_S
         else:
             waits = recorder.evidence.streams
             waits.add_wait(name.operation, waited_ns, now_ns, ANSWERED, is_first=not self._has_data)
@@ -258,7 +258,7 @@ class StreamLife:
     def _add_steady_events(self, last_ns: int) -> None:
         """Record a series of short gaps at once. A burst, such as a snapshot, does not show that more are due."""
         if (took_ns := last_ns - self._steady_ns) >= SHORT_NS:
-            second = (last_ns + self.held_ns) // _NS_PER_S
+            second = (last_ns + self.held_ns) // NS_PER_S
             recorder.evidence.streams.add_short(self._name.operation, took_ns, second, for_event=True)
 
     def _add_event_wait(self, after_ns: int, end_ns: int, outcome: str) -> None:

@@ -8,6 +8,7 @@ from collections import Counter
 from dataclasses import dataclass
 from typing import Any, Final, NamedTuple
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.redaction import redact
 
 #: How a wait ended: with data, without data while the load went on, or with the load.
@@ -27,7 +28,6 @@ _FINE_PER_DOUBLING: Final = 32
 _LOST: Final = 1 << 16
 #: Outside a recorded test nobody takes the records, so a name's are dropped when it has so many.
 _MAX_UNTAKEN: Final = 10_000
-_NS_PER_S: Final = 1_000_000_000
 
 
 def class_of(length_ns: float) -> int:
@@ -79,7 +79,7 @@ class StreamWaits:
     ) -> None:
         """Record one wait."""
         tables = self.for_events if for_event else self.by_name
-        second, into_ns = divmod(end_ns, _NS_PER_S)
+        second, into_ns = divmod(end_ns, NS_PER_S)
         waited_s, end_s, key = waited_ns / 1e9, into_ns / 1e9, (second, is_first, outcome, class_of(waited_ns))
         table: Any = tables.get(name)
         if table is None or (waits := table.get(key)) is None:  # a plain tuple finds its WaitKey, and is made faster
@@ -94,7 +94,7 @@ class StreamWaits:
         """Record the sum of short waits, the last of which was answered in this second."""
         tables = self.for_events if for_event else self.by_name
         _limit(tables.get(name))
-        _merge(tables.setdefault(name, {}), WaitKey(second, False, ANSWERED, 0), total_ns / _NS_PER_S, 0.0, 0.0)
+        _merge(tables.setdefault(name, {}), WaitKey(second, False, ANSWERED, 0), total_ns / NS_PER_S, 0.0, 0.0)
 
     def add_missing(self, metric: str, at_least_ns: float, now_ns: int) -> None:
         """Record that a value of `metric` is only known to exceed a time; infinity if its stream failed."""
@@ -153,7 +153,7 @@ def _merge(table: dict[WaitKey, Waits], key: WaitKey, total_s: float, longest_s:
 
 def _count(metrics: dict[str, Counter[tuple[int, int]]], metric: str, length_ns: float, now_ns: int) -> None:
     _limit(metrics.get(metric))
-    metrics.setdefault(metric, Counter())[now_ns // _NS_PER_S, _fine_class_of(length_ns)] += 1
+    metrics.setdefault(metric, Counter())[now_ns // NS_PER_S, _fine_class_of(length_ns)] += 1
 
 
 def _limit(untaken: dict[Any, Any] | None) -> None:

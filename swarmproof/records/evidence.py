@@ -11,6 +11,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.records._lineage import note_failure
 from swarmproof.records._observations import Observation
 from swarmproof.records._stream_waits import StreamWaits
@@ -26,7 +27,6 @@ TEXT_KEPT: Final = 300
 
 OTHERS: Final = "others"
 _ROLES: Final = tuple(Role)
-_NS_PER_S: Final = 1_000_000_000
 #: A word in a key of `Evidence.acknowledged_by`: a redirect led to those servers.
 REDIRECTED: Final = "redirected"
 
@@ -189,7 +189,7 @@ class Evidence:
 
     def observe(self, kind: str, subject: str, text: str) -> None:
         """Report something abnormal that has just happened; the arguments are those of `Observation`."""
-        self._seconds_of(kind, subject, text)[time.monotonic_ns() // _NS_PER_S] += 1
+        self._seconds_of(kind, subject, text)[time.monotonic_ns() // NS_PER_S] += 1
 
     def _seconds_of(self, kind: str, subject: str, text: str) -> Counter[int]:
         if (kind, subject) not in self.observed:
@@ -203,7 +203,7 @@ class Evidence:
         """Return one observation for each second in which `observe` was called with a kind and subject."""
         for (kind, subject), (text, seconds) in self.observed.items():
             for second, count in sorted(seconds.items()):
-                yield Observation(kind, subject, text, second * _NS_PER_S, None, count)
+                yield Observation(kind, subject, text, second * NS_PER_S, None, count)
 
     def seconds_observed(self, kind: str, subject: str | None = None) -> Counter[int]:
         """Count the observations of one kind by their monotonic second."""
@@ -216,7 +216,7 @@ class Evidence:
     def count_activity(self, key: str, count: int) -> None:
         """Add to the current second of `activity`."""
         if count > 0:
-            self.activity[key][time.monotonic_ns() // _NS_PER_S] += count
+            self.activity[key][time.monotonic_ns() // NS_PER_S] += count
 
     def add_idle(self, why: str) -> None:
         """A user that cannot run."""

@@ -19,6 +19,7 @@ from typing import Any
 
 import msgpack
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.records._load_info import LoadInfo
 from swarmproof.records._metric_store import MetricStore
 from swarmproof.records._run_info import read_run_info
@@ -81,9 +82,6 @@ _USERS_GONE_AFTER_S = 2
 _NO_TIMES = checked(Histogram().pack())
 
 _READING = "reading latencies"
-
-_NS_PER_S = 1_000_000_000
-_NS_PER_US = 1_000
 
 
 @dataclass(frozen=True, slots=True)
@@ -189,8 +187,8 @@ class LatencyStore:
     def add(self, delta: Delta) -> None:
         """Add a recorder's delta. Errors: ValueError when it is not one."""
         exact_ns = shift_ns(delta["clock"], self._clock)
-        shift_s = round(exact_ns / _NS_PER_S)
-        self._blur_ns = max(self._blur_ns, abs(exact_ns - shift_s * _NS_PER_S))
+        shift_s = round(exact_ns / NS_PER_S)
+        self._blur_ns = max(self._blur_ns, abs(exact_ns - shift_s * NS_PER_S))
         if span := delta.get("span"):
             first_ns, last_ns = span
             self._samples_ns = joined(self._samples_ns, (first_ns + exact_ns, last_ns + exact_ns))
@@ -208,7 +206,7 @@ class LatencyStore:
                 self._totals[operation].add(row)
                 self._pages.add(operation, at_s, row)
                 if not span:  # written before there were spans
-                    self._samples_ns = joined(self._samples_ns, (at_s * _NS_PER_S, (at_s + 1) * _NS_PER_S))
+                    self._samples_ns = joined(self._samples_ns, (at_s * NS_PER_S, (at_s + 1) * NS_PER_S))
         for name, seconds in delta.get("untimed", {}).items():
             operation = self._row_of(name)
             for second, count in seconds.items():
@@ -277,7 +275,7 @@ class LatencyStore:
 
         With workers or --stop-timeout, that is after `end_s`, the end of the load.
         """
-        return min(second + 1, max(end_s, (self._samples_ns or (0, 0))[1] / _NS_PER_S))
+        return min(second + 1, max(end_s, (self._samples_ns or (0, 0))[1] / NS_PER_S))
 
     def unanswered(self) -> dict[str, tuple[int, int]]:
         """Operations that had requests waiting for long when their users were stopped: how many, and the longest wait
@@ -326,8 +324,8 @@ class LatencyStore:
         A load whose users all ended by themselves ends with them, although Locust idles until its run time is over.
         """
         end_ns, until_s = self.end_ns, self.evidence.users_until_s
-        if end_ns and until_s and self._samples_ns and (until_s + _USERS_GONE_AFTER_S) * _NS_PER_S < end_ns:
-            end_ns = min(end_ns, max(until_s * _NS_PER_S, self._samples_ns[1]))
+        if end_ns and until_s and self._samples_ns and (until_s + _USERS_GONE_AFTER_S) * NS_PER_S < end_ns:
+            end_ns = min(end_ns, max(until_s * NS_PER_S, self._samples_ns[1]))
         return Span.of((self.start_ns, end_ns), self._samples_ns, self._blur_ns)
 
     def histogram(

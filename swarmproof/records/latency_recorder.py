@@ -12,6 +12,7 @@ from typing import Any
 import msgpack
 import numpy as np
 
+from swarmproof.core.units import NS_PER_S, NS_PER_US
 from swarmproof.records._appending import Appender
 from swarmproof.records.clock import read_clock
 from swarmproof.records.histogram import GrowingHistogram, Histogram, Ints, merge
@@ -31,8 +32,6 @@ _MERGE_AT = 16
 #: Of more seconds than this, those that are over are kept small: nobody takes them.
 _TAKEN_WITHIN = 10
 
-_NS_PER_S = 1_000_000_000
-_NS_PER_US = 1_000
 
 #: "clock": a reading; "operations": operation -> second -> [[ok, failed, unknown, cancelled], packed response, packed
 #: service]; "span": [when the first was due, when the last ended] in ns, None when nothing ended; where there are any,
@@ -60,7 +59,7 @@ class LatencyRecorder:
         seconds = self._seconds.get(operation)
         if seconds is None:
             seconds = self._seconds[operation] = {}
-        number = return_ns // _NS_PER_S
+        number = return_ns // NS_PER_S
         second = seconds.get(number)
         if second is None:
             if len(seconds) >= _TAKEN_WITHIN:
@@ -71,7 +70,7 @@ class LatencyRecorder:
         if outcome == CANCELLED:
             intended_ns = return_ns
         else:
-            second.add_one((return_ns - intended_ns) // _NS_PER_US, (return_ns - call_ns) // _NS_PER_US)
+            second.add_one((return_ns - intended_ns) // NS_PER_US, (return_ns - call_ns) // NS_PER_US)
         self._cover(intended_ns, return_ns)
 
     def cancelled(self, operation: str, intended_ns: int, call_ns: int, now_ns: int) -> None:
@@ -79,21 +78,21 @@ class LatencyRecorder:
         self.record(operation, intended_ns, call_ns, now_ns, CANCELLED)
         until_ns = now_ns if self.stopped_ns is None else min(now_ns, self.stopped_ns)
         if until_ns > intended_ns:
-            waits = self._waits.setdefault(operation, {}).setdefault(now_ns // _NS_PER_S, Waits())
-            waits.response.add((until_ns - intended_ns) // _NS_PER_US)
-            waits.service.add((until_ns - min(call_ns, until_ns)) // _NS_PER_US)
+            waits = self._waits.setdefault(operation, {}).setdefault(now_ns // NS_PER_S, Waits())
+            waits.response.add((until_ns - intended_ns) // NS_PER_US)
+            waits.service.add((until_ns - min(call_ns, until_ns)) // NS_PER_US)
 
     def fail_afterwards(self, operation: str, return_ns: int, now_ns: int) -> None:
         """Correct a success recorded at `return_ns`, perhaps in an earlier delta: it failed now. Its time stays."""
-        self._seconds.setdefault(operation, {}).setdefault(return_ns // _NS_PER_S, Second()).outcomes[OK] -= 1
+        self._seconds.setdefault(operation, {}).setdefault(return_ns // NS_PER_S, Second()).outcomes[OK] -= 1
         self.record_untimed(operation, now_ns, FAILED)
 
     def record_untimed(self, operation: str, return_ns: int, outcome: int) -> None:
         """One that ended, nobody knows how long after it began."""
-        second = self._seconds.setdefault(operation, {}).setdefault(return_ns // _NS_PER_S, Second())
+        second = self._seconds.setdefault(operation, {}).setdefault(return_ns // NS_PER_S, Second())
         second.outcomes[outcome] += 1
         if outcome == OK:
-            self._untimed.setdefault(operation, Counter())[return_ns // _NS_PER_S] += 1
+            self._untimed.setdefault(operation, Counter())[return_ns // NS_PER_S] += 1
         self._cover(return_ns, return_ns)
 
     def record_runs(
@@ -170,9 +169,9 @@ def _seconds_of(
     intended_ns: Ints, call_ns: Ints, return_ns: Ints, counts: Ints | None
 ) -> Generator[None, None, _Found]:
     """Samples (each `counts` times, or once) by the seconds in which they ended; pauses between two histograms."""
-    response_us = (return_ns - intended_ns) // _NS_PER_US
-    service_us = (return_ns - call_ns) // _NS_PER_US
-    at_second = return_ns // _NS_PER_S
+    response_us = (return_ns - intended_ns) // NS_PER_US
+    service_us = (return_ns - call_ns) // NS_PER_US
+    at_second = return_ns // NS_PER_S
     found: _Found = []
     for second in np.unique(at_second).tolist():
         yield

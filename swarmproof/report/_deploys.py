@@ -3,13 +3,13 @@
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.records._deploys import MIGRATION, ROLLBACK, Deploy, Period, Phase
 from swarmproof.records.faults import FaultRecord
 from swarmproof.report.contents import Contents
 from swarmproof.report.failures import cut
 from swarmproof.report.page import element, svg
 
-_NS_PER_S: Final = 1_000_000_000
 _WIDTH, _LEFT, _RIGHT, _TOP, _ROW, _BAR = 900, 190, 24, 24, 24, 16
 _NAME_CHARS: Final = 22
 _CHAR: Final = 6.7
@@ -31,7 +31,7 @@ def deploy_lines(contents: Contents, fault: FaultRecord) -> list[str]:
     end_ns = _end_ns(contents, deploy)
     lines = [f"{_title(deploy, phase)} {_course(contents, phase)}" for phase in deploy.phases]
     if periods := deploy.side_by_side(end_ns):
-        total_s = sum(end - begin for begin, end in periods) / _NS_PER_S
+        total_s = sum(end - begin for begin, end in periods) / NS_PER_S
         times = " and ".join(_times(contents, *period) for period in periods)
         what = "versions" if deploy.changes else "pods"
         lines.append(f"old and new {what} ran side by side for {total_s:.2f} s, {times}")
@@ -54,7 +54,7 @@ def deploy_timeline(contents: Contents, fault: FaultRecord) -> str:
         return ""
     end_ns, first_ns = _end_ns(contents, deploy), deploy.phases[0].from_ns
     last_ns = max(first_ns, *(phase.to_ns or end_ns for phase in deploy.phases))
-    margin_ns = max((last_ns - first_ns) // 8, _NS_PER_S // 4)
+    margin_ns = max((last_ns - first_ns) // 8, NS_PER_S // 4)
     shown = first_ns - margin_ns, max(last_ns, min(last_ns + margin_ns, end_ns))
 
     def x(at_ns: int) -> float:

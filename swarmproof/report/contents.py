@@ -9,6 +9,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any, Final, TypeVar
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.records._damage import needs_cross_check, open_salvaged
 from swarmproof.records._formats import check_run_formats
 from swarmproof.records._observations import Observation, read_observations
@@ -39,8 +40,6 @@ from swarmproof.report.failures import Failure, failures_of
 from swarmproof.report.json_values import mapping, objects
 from swarmproof.report.numbers import count, times_of
 from swarmproof.report.result import Result, result_of
-
-NS_PER_S = 1_000_000_000
 
 #: What a file that was never written by us may raise when it is taken apart.
 BROKEN: Final = (

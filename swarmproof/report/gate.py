@@ -16,6 +16,7 @@ from dataclasses import asdict, dataclass, replace
 from statistics import median
 from typing import Any, Final
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.exit_codes import EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.judge._rules import FAILED_REQUESTS, NOTED
 from swarmproof.judge.checks._limit_names import (
@@ -42,7 +43,7 @@ from swarmproof.records.latency import LatencyStore
 from swarmproof.report import variation
 from swarmproof.report._compared_metrics import are_alike, metric_stretches
 from swarmproof.report._metrics import shown
-from swarmproof.report.contents import NS_PER_S, Contents
+from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, in_words, some
 from swarmproof.report.variation import (
     LEAST_STRETCH_S,

@@ -5,6 +5,7 @@ import itertools
 from functools import partial
 from typing import Any, Final
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.checks.limits import DURING, PHASES, Stretch
 from swarmproof.judge.checks.thresholds import stretches_of
 from swarmproof.outages._charts import Chart, outage_bands, time_axis
@@ -15,7 +16,7 @@ from swarmproof.records.latency import RESPONSE, LatencyStore
 from swarmproof.records.leadership import Leader
 from swarmproof.records.rates import parse_stages, rate_at
 from swarmproof.records.steps import tracked
-from swarmproof.report.contents import NS_PER_S, Contents
+from swarmproof.report.contents import Contents
 from swarmproof.report.json_values import is_number
 from swarmproof.report.wording import node
 

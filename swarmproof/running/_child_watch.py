@@ -12,19 +12,19 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.records._observations import Observation
 from swarmproof.records._service_kinds import CRASHED_CHILD, FROZEN_CHILD, MISSING_CHILD, PAUSED_CHILD, UNREPLACED_CHILD
 from swarmproof.runtime._exit_status import ExitStatus
 from swarmproof.runtime.node import Node, State
 from swarmproof.runtime.usage import _Descendant, _descendants
 
-_NS_PER_S: Final = 1_000_000_000
 #: A child that ends sooner was a job, not a worker.
-_LONG_LIVED_NS: Final = 2 * _NS_PER_S
+_LONG_LIVED_NS: Final = 2 * NS_PER_S
 #: Profilers and CPU limiters stop a process for less.
-_STOPPED_NS: Final = 1 * _NS_PER_S
+_STOPPED_NS: Final = 1 * NS_PER_S
 #: Celery looks for dead children every five seconds.
-_REPLACED_WITHIN_NS: Final = 6 * _NS_PER_S
+_REPLACED_WITHIN_NS: Final = 6 * NS_PER_S
 #: How much of the log is searched for the end of a child.
 _LOG_BYTES: Final = 256 * 1024
 #: For each service, so that a long crash loop takes bounded memory.

@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import Final
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.judge._rules import parse_tolerance
 from swarmproof.records._observations import Observation
 from swarmproof.records._service_kinds import EXIT, FAILED_HARNESS, RESTART, UNHEALTHY, UNHEALTHY_AT_END, in_one_line
@@ -25,10 +26,9 @@ from swarmproof.targets.base import Member, Target
 from swarmproof.targets.cluster import ClusterTarget
 from swarmproof.targets.disks import _is_disk_failure
 
-_NS_PER_S: Final = 1_000_000_000
 _POLL_S: Final = 0.5
 #: A check that passed this shortly before the end of the load need not be repeated.
-_FRESH_NS: Final = 3 * _NS_PER_S
+_FRESH_NS: Final = 3 * NS_PER_S
 #: A probe is repeated at least this long, so that one slow answer is no finding.
 _MIN_WAIT_S: Final = 3.0
 _MAX_WAIT_S: Final = 30.0
@@ -113,7 +113,7 @@ class _Service:
             return process.starts == recent[-1].starts
         repeats = [later.uptime_s for earlier, later in pairwise(recent) if later.starts == earlier.starts + 1]
         needed_s = min(max(_MIN_UPTIME_S, 2 * repeats[-1] if repeats else 0.0), _MAX_UPTIME_S)
-        return time.monotonic_ns() - process.started_ns < needed_s * _NS_PER_S
+        return time.monotonic_ns() - process.started_ns < needed_s * NS_PER_S
 
     def note_unreported_exit(self) -> None:
         """An exit that a fault or a failover asked for is not reported, even if no start follows it."""
@@ -200,7 +200,7 @@ class ServiceWatch:
             return
         service = self._service(member)
         service.poll(reads_health=False)
-        uptime_s, how = (now_ns - process.started_ns) / _NS_PER_S, process.describe_end()
+        uptime_s, how = (now_ns - process.started_ns) / NS_PER_S, process.describe_end()
         failed, restarts = process.exit_code != 0, member.recovers
         service.exits.append(_Exit(now_ns, process.starts, uptime_s, failed, how, message, restarts, follows_fault))
 
@@ -216,7 +216,7 @@ class ServiceWatch:
         """
         if self._thread is not None:
             self._thread.join(_MIN_WAIT_S)
-        deadline = max(self._load_end_ns / _NS_PER_S + min(within_s, _MAX_WAIT_S), time.monotonic() + _MIN_WAIT_S)
+        deadline = max(self._load_end_ns / NS_PER_S + min(within_s, _MAX_WAIT_S), time.monotonic() + _MIN_WAIT_S)
         absent: set[str] = set()
         self._of_targets = []
         for target in self._targets:
@@ -344,7 +344,7 @@ class ServiceWatch:
             return _LOOPS
         if member.process.pid is None:
             return ""
-        is_new = time.monotonic_ns() - member.process.started_ns < _MAX_UPTIME_S * _NS_PER_S
+        is_new = time.monotonic_ns() - member.process.started_ns < _MAX_UPTIME_S * NS_PER_S
         is_cycling = service.may_restart and bool(service.exits) and is_new and not service.is_unhealthy
         is_fresh = service.passed_ns > max(self._load_end_ns - _FRESH_NS, healed_ns, member.process.started_ns)
         if is_cycling or (is_fresh and not service.failing_ns):

@@ -1,8 +1,9 @@
 """The figures of an exact timeline, on histories made up of regular operations."""
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.outages._figures import detected_ns, missed_requests, normal_again_ns
 from swarmproof.outages._history import UserHistory
-from swarmproof.outages._timeline import NS_PER_S, Timeline
+from swarmproof.outages._timeline import Timeline
 from swarmproof.records.latency import LatencyStore
 from swarmproof.records.operations import FAIL, OK, Operation
 

@@ -2,8 +2,9 @@
 
 from collections.abc import Iterable
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.outages import _figures
-from swarmproof.outages._timeline import NS_PER_S, Timeline
+from swarmproof.outages._timeline import Timeline
 from swarmproof.records.latency import FAILED, OK, UNKNOWN, Delta, LatencyRecorder, LatencyStore
 
 MS = 1_000_000

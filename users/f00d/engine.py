@@ -10,6 +10,7 @@ from bisect import bisect_left
 from time import monotonic_ns
 from typing import Any, Final
 
+from swarmproof.core.units import NS_PER_MS
 from swarmproof.load.connections.session import Session
 from swarmproof.load.engine.descriptors import RECV_BYTES
 from swarmproof.load.engine.fast_path import FastPath, Times
@@ -38,7 +39,6 @@ _BUCKETS: Final = len(LATENCY_BOUNDS_NS) + 1
 _BETWEEN: Final = ACK_TAIL + ACK_HEAD
 _BETWEEN_TEXT: Final = _BETWEEN.decode("latin-1")
 _FIRST_TO_LAST_ID: Final = slice(len(ACK_HEAD), -len(ACK_TAIL))
-_NS_PER_MS: Final = 1e6
 # Counters are read once in some seconds; handing on costs each device ten microseconds.
 METRICS_EVERY_NS: Final = 1_000_000_000
 
@@ -119,7 +119,7 @@ class F00DFastPath(FastPath):
         service_ns = times[2] - times[1]
         self.observe(fd, count, service_ns)
         if samples.collect:  # what went as a stream went for the first time
-            samples.add(service_ns / _NS_PER_MS, count)
+            samples.add(service_ns / NS_PER_MS, count)
 
     def renew(self, fd: int, return_ns: int) -> bytes:
         if self._sizes[fd] != 1 or samples.collect:
@@ -202,7 +202,7 @@ class F00DEngineConnection(StreamConnection):
         if self.is_open:  # whoever hears of a failure may have closed it in the middle of a recv's replies
             self._fast_path.observe(self._fd, 1, return_ns - request.call_ns)
         if not request.tries:
-            samples.add((return_ns - request.call_ns) / _NS_PER_MS)
+            samples.add((return_ns - request.call_ns) / NS_PER_MS)
 
     def connect(self) -> None:
         # As the scripted client: connecting is part of an attempt, tried once for each.

@@ -14,6 +14,7 @@ from typing import Final
 
 from prometheus_client import CollectorRegistry, Counter, Histogram, Metric
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.records.performance_report import Samples
 
 CONNECTION_FAILED: Final = "connection_failed"
@@ -66,7 +67,6 @@ decode_errors = Counter(
     "tcp_comm_decode_errors", "Replies that could not be read, by reason.", ["device_id", "reason"], registry=registry
 )
 
-_NS_PER_S: Final = 1e9
 
 # Summed up together: one by one a sample would cost as much as the request that it is of.
 MAX_WAITING_SAMPLES: Final = 65_536
@@ -147,7 +147,7 @@ class DeviceMetrics:
         for bucket, number in zip(self.latency._buckets, in_bucket, strict=True):
             if number:
                 bucket.inc(number)
-        self.latency._sum.inc(service_ns / _NS_PER_S)
+        self.latency._sum.inc(service_ns / NS_PER_S)
 
     def retransmit(self, reason: str) -> None:
         """Another attempt begins."""

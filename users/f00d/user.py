@@ -17,6 +17,7 @@ from typing import Any, ClassVar, Final, NamedTuple, Self
 import gevent
 from tenacity import Retrying, retry_if_exception_type, stop_after_attempt, wait_exponential, wait_random
 
+from swarmproof.core.units import NS_PER_MS
 from swarmproof.load import options
 from swarmproof.load.client import Client
 from swarmproof.load.connections.base import BaseConnection
@@ -40,7 +41,6 @@ from swarmproof.users.f00d.metrics import CONNECTION_FAILED, TIMEOUT, DeviceMetr
 #: What is tried again: nothing came back.
 RETRIED: Final = (ConnectFailed, ConnectionLost, ReplyTimeout)
 
-_NS_PER_MS: Final = 1e6
 MSG_ID_CHARS: Final = 16
 
 options.offer("depth", "ack", "f00d_connections", "attempts", "engine", "tls_ca")
@@ -201,7 +201,7 @@ class F00DClient(Client):
                 self.pace.refused()  # it was never sent
             return False
         if self._attempts_made == 1:
-            samples.add((return_ns - self._started_ns) / _NS_PER_MS)
+            samples.add((return_ns - self._started_ns) / NS_PER_MS)
         self.recording.succeeded(TOGGLE, intended_ns, call_ns, return_ns, length=len(RAW_ACK))
         return True
 

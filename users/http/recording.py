@@ -2,8 +2,9 @@
 
 from collections.abc import Callable, Mapping
 from functools import cached_property
-from typing import Any, Final
+from typing import Any
 
+from swarmproof.core.units import NS_PER_MS, NS_PER_S
 from swarmproof.load.connections.call import Call
 from swarmproof.load.recording.requests import _EPOCH_OFFSET_S, Recording
 from swarmproof.locust_adapter.listeners import prepend_listener
@@ -13,12 +14,9 @@ from swarmproof.records.recorder import Recorded, recorder
 from swarmproof.users.http.caches import CacheWatch
 from swarmproof.users.http.connecting import _add_time
 
-_NS_PER_MS: Final = 1e6
-_NS_PER_S: Final = 1e9
-
 
 def epoch_s(monotonic_ns: int) -> float:
-    return _EPOCH_OFFSET_S + monotonic_ns / _NS_PER_S
+    return _EPOCH_OFFSET_S + monotonic_ns / NS_PER_S
 
 
 class HttpRecording(Recording):
@@ -96,7 +94,7 @@ class HttpRecording(Recording):
         self._fire(
             request_type=self.request_type,
             name=name,
-            response_time=(return_ns - intended_ns) / _NS_PER_MS,
+            response_time=(return_ns - intended_ns) / NS_PER_MS,
             response_length=length,
             response=response,
             context=context,

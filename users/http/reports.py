@@ -7,12 +7,12 @@ from typing import Any
 from gevent import GreenletExit, getcurrent
 from locust.exception import CatchResponseError, LocustError, ResponseError, StopUser
 
+from swarmproof.core.units import NS_PER_MS
 from swarmproof.records._lineage import note_failure
 from swarmproof.records._stream_life import StreamLife
 from swarmproof.records.recorder import recorder
 from swarmproof.users.http.recording import HttpRecording, epoch_s
 
-_NS_PER_MS = 1_000_000
 # The arguments of Locust's request event. A script may add others for its listeners.
 _STANDARD = {
     "request_type",
@@ -64,7 +64,7 @@ class RequestReport:
                 "response": response,
                 "exception": response.error,
                 "response_length": response.length,
-                "response_time": (return_ns - intended_ns) / _NS_PER_MS,
+                "response_time": (return_ns - intended_ns) / NS_PER_MS,
                 "start_time": epoch_s(call_ns),
                 "url": response.asked_url,
             }
@@ -95,7 +95,7 @@ class RequestReport:
             recording = recording.for_method(meta["request_type"])
             extra = {key: value for key, value in meta.items() if key not in _STANDARD}
             intended_ns, call_ns, _ = times
-            times = intended_ns, call_ns, intended_ns + round(meta["response_time"] * _NS_PER_MS)
+            times = intended_ns, call_ns, intended_ns + round(meta["response_time"] * NS_PER_MS)
             self._sent = recording, name, times[2], failure is None
         recording.ended(name, times, failure, length=length, response=response, context=context, url=url, extra=extra)
 

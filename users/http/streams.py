@@ -13,6 +13,7 @@ from typing import Any, Final, Self
 from gevent import GreenletExit, get_hub, getcurrent
 from gevent.exceptions import ConcurrentObjectUseError
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.load.recording.failures import ReplyTimeout, RequestFailure
 from swarmproof.load.timing.pace import _pause_openly
 from swarmproof.protocols.errors import RemoteProtocolError
@@ -26,7 +27,6 @@ MAX_UNREAD_BYTES: Final = 1_048_576
 _BLOCK_BYTES: Final = 4_096
 # What an unread piece costs beside its bytes.
 _PIECE_BYTES: Final = 128
-_NS_PER_S: Final = 1e9
 
 
 def split_lines(parts: Iterable[bytes], separator: bytes) -> Iterator[bytes]:
@@ -131,7 +131,7 @@ class Stream:
         self._timer.close()
         self._timer = None
         if self._reader is not None and self.timeout_s is not None:
-            left_s = self.timeout_s - (monotonic_ns() - self._heard_ns) / _NS_PER_S
+            left_s = self.timeout_s - (monotonic_ns() - self._heard_ns) / NS_PER_S
             if left_s > 0:
                 self._start_timer(left_s)
             else:

@@ -19,6 +19,7 @@ from typing import Any, ClassVar, Final, Self, TypeGuard
 
 import gevent
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.load import options
 from swarmproof.load.client import BUSY_BACKOFF_MAX_S, BUSY_BACKOFF_S, BUSY_RETRIES, BaseClient
 from swarmproof.load.connections.request_ids import request_ids
@@ -69,7 +70,6 @@ NO_LEADER_PAUSE_MAX_S: Final = 0.2
 # Refusals that last less than this may be redirections to the leader, or an election.
 _REFUSED_FOR_S: Final = 1.0
 
-_NS_PER_S: Final = 1_000_000_000
 
 # What each operation may be answered with, besides the refusals.
 _RESULTS: Final = {
@@ -311,7 +311,7 @@ class KvClient(BaseClient):
     ) -> None:
         """An operation that the store was still refusing when its user stopped has failed; it was not unanswered."""
         refusal, call_ns, now_ns = attempts.failure or attempts._previous, attempts.first_call_ns, monotonic_ns()
-        is_persistent = now_ns - (call_ns or intended_ns) >= _REFUSED_FOR_S * _NS_PER_S
+        is_persistent = now_ns - (call_ns or intended_ns) >= _REFUSED_FOR_S * NS_PER_S
         if not (ends_a_user(error) and isinstance(refusal, ServerRefused) and is_persistent):
             recording.interrupted(name, intended_ns, self._call, error, call_ns=call_ns)
             return
@@ -350,7 +350,7 @@ class KvClient(BaseClient):
         self, op: str, attempt: Callable[[Node, Attempts], KvReply | None], attempts: Attempts, intended_ns: int
     ) -> KvReply | None:
         """Attempt after attempt until one is answered, one is surely wrong, or the time is over."""
-        deadline_ns = monotonic_ns() + int(self.deadline_s * _NS_PER_S)
+        deadline_ns = monotonic_ns() + int(self.deadline_s * NS_PER_S)
         cluster = self.cluster
         pause_s, busy, follow_at_once = NO_LEADER_PAUSE_S, 0, False
         while True:

@@ -7,10 +7,11 @@ from typing import Any, Final
 import gevent
 
 from swarmproof.core.intervals import joined
+from swarmproof.core.units import NS_PER_S
 from swarmproof.fleet._load.time_slices import PAUSE_S
 from swarmproof.outages._charts import PERIODS, Chart, periods_cell, time_axis
 from swarmproof.outages._periods import Period
-from swarmproof.outages._timeline import NS_PER_S, Timeline
+from swarmproof.outages._timeline import Timeline
 from swarmproof.outages.impact import _incidents_of, _unplanned, impacts_of
 from swarmproof.records.faults import FaultRecord
 from swarmproof.records.latency import LatencyStore

@@ -11,6 +11,7 @@ from typing import Any
 import gevent
 from gevent.pool import Group
 
+from swarmproof.core.units import NS_PER_S, NS_PER_US
 from swarmproof.fleet._recording.throttling import throttled_s
 from swarmproof.fleet._startup.jobs import POD_VARIABLE
 from swarmproof.judge.checks.generator import MAX_HUB_LAG_S, MAX_THROTTLED_SHARE
@@ -29,9 +30,6 @@ LAGGED_S = 0.05
 
 #: At most this many lagged seconds, the earliest ones, are listed in run.json.
 LAGGED_KEPT = 3_600
-
-_NS_PER_US = 1_000
-_NS_PER_S = 1_000_000_000
 
 
 class HealthProbe:
@@ -62,23 +60,23 @@ class HealthProbe:
         self._background.kill()
 
     def _probe(self) -> None:
-        period_ns = int(PROBE_EVERY_S * _NS_PER_S)
+        period_ns = int(PROBE_EVERY_S * NS_PER_S)
         due_ns = time.monotonic_ns()
         while True:
             due_ns += period_ns
-            gevent.sleep(max(0.0, (due_ns - time.monotonic_ns()) / _NS_PER_S))
+            gevent.sleep(max(0.0, (due_ns - time.monotonic_ns()) / NS_PER_S))
             late_ns = time.monotonic_ns() - due_ns
-            self._lateness.add(late_ns // _NS_PER_US)
-            if late_ns > LAGGED_S * _NS_PER_S:
-                self._lagged.update(range(due_ns // _NS_PER_S, (due_ns + late_ns) // _NS_PER_S + 1))
+            self._lateness.add(late_ns // NS_PER_US)
+            if late_ns > LAGGED_S * NS_PER_S:
+                self._lagged.update(range(due_ns // NS_PER_S, (due_ns + late_ns) // NS_PER_S + 1))
             if late_ns > period_ns:  # also record the wake-ups that were skipped, each with its own delay
                 missed = late_ns // period_ns
                 for turn in range(1, missed + 1):
-                    self._lateness.add((late_ns - turn * period_ns) // _NS_PER_US)
+                    self._lateness.add((late_ns - turn * period_ns) // NS_PER_US)
                 due_ns += missed * period_ns
 
     def _busy_s(self) -> float:
-        return time.process_time() - self._idle_cpu_ns() / _NS_PER_S
+        return time.process_time() - self._idle_cpu_ns() / NS_PER_S
 
     def take(self) -> dict[str, Any]:
         """Return and reset the measurements since the last call, as plain data for `Health.add`.
@@ -126,7 +124,7 @@ class Health:
         self._cpu[process] = (cpu_s + float(taken["cpu_share"]) * period_s, wall_s + period_s)
         self._throttled_s[process] = self._throttled_s.get(process, 0.0) + float(taken.get("throttled_s", 0.0))
         if taken.get("lagged"):
-            shift_s = round(shift_ns(taken["clock"], self._clock) / _NS_PER_S)
+            shift_s = round(shift_ns(taken["clock"], self._clock) / NS_PER_S)
             self.lagged.update(int(second) + shift_s for second in taken["lagged"])
 
     def lag_p99_s(self) -> float:

@@ -7,6 +7,7 @@ from typing import Any, Final
 
 import numpy as np
 
+from swarmproof.core.units import NS_PER_US
 from swarmproof.own_options import own_option
 from swarmproof.records._load_info import CrossCheck, LoadInfo
 from swarmproof.records.histogram import Histogram
@@ -21,7 +22,6 @@ WITHIN: Final = 0.02
 LEAST_CYCLES: Final = 50
 
 _RESPONSE: Final = 1
-_US_PER_NS: Final = 1e-3
 
 
 class LittlesLaw:
@@ -66,12 +66,12 @@ class LittlesLaw:
         `users` and the time of the stop for `now_ns`.
         """
         if users and users == self._users and not recorder._has_background_calls:
-            spent_us = (now_ns - self._since_ns) * _US_PER_NS
+            spent_us = (now_ns - self._since_ns) / NS_PER_US
             count, response_us = self._gathered
-            self._sums += lanes * spent_us, response_us, (think_ns - self._think_ns) * _US_PER_NS, spent_us, count
+            self._sums += lanes * spent_us, response_us, (think_ns - self._think_ns) / NS_PER_US, spent_us, count
         # Requests that were unanswered when their users stopped also occupied their lanes in earlier seconds.
         waiting, waited_us = self._waited
-        self._sums[_RESPONSE] += max(0.0, waited_us - waiting * (now_ns - self._since_ns) * _US_PER_NS)
+        self._sums[_RESPONSE] += max(0.0, waited_us - waiting * (now_ns - self._since_ns) / NS_PER_US)
         self._gathered = self._waited = (0, 0)
         self._users, self._think_ns = users, think_ns
         if users:

@@ -12,6 +12,7 @@ from gevent import GreenletExit, get_hub, getcurrent
 from locust import FastHttpUser
 from locust.runners import MasterRunner
 
+from swarmproof.core.units import NS_PER_MS, NS_PER_S
 from swarmproof.fleet._recording.blocked_users import note_activity
 from swarmproof.fleet._recording.name_limit import renamed_error
 from swarmproof.locust_adapter._diversions import was_diverted
@@ -26,8 +27,6 @@ from swarmproof.records.evidence import note_loss, shortage_in
 from swarmproof.records.latency import FAILED, OK
 from swarmproof.records.recorder import Recorded, recorder
 
-_NS_PER_MS: Final = 1e6
-_NS_PER_S: Final = 1e9
 #: The error of a duration that was converted to float milliseconds and back.
 _ROUNDING_NS: Final = 1_000
 #: An event is fired when the reply arrives, or at the end of its `with` block. A `start_time` that puts the reply
@@ -67,7 +66,7 @@ class OthersRequests:
     ) -> None:
         if isinstance(start_time, Recorded):
             return
-        took_ns = _ns(response_time, _NS_PER_MS)
+        took_ns = _ns(response_time, NS_PER_MS)
         now_ns = time.monotonic_ns()
         mark_reported()
         handled = sys.exception()
@@ -109,9 +108,9 @@ class LoggedRequests:
         method, name = recorder.names.row(method, name)
         caller = _recording_caller(sys._getframe(1))
         shown_ms = response_time
-        took_ns, now_ns = _ns(response_time, _NS_PER_MS), time.monotonic_ns()
+        took_ns, now_ns = _ns(response_time, NS_PER_MS), time.monotonic_ns()
         if caller in ("", STATISTICS_LISTENER) and took_ns and (late_ns := lateness_ns(now_ns - took_ns)):
-            shown_ms = float(response_time) + late_ns / _NS_PER_MS  # scripts and the web UI read Locust's table
+            shown_ms = float(response_time) + late_ns / NS_PER_MS  # scripts and the web UI read Locust's table
         self._log_request(method, name, shown_ms, content_length)
         if not caller:
             self._schedule()
@@ -164,7 +163,7 @@ def _was_recorded(operation: str, took_ns: int | None) -> bool:
 
 def _returned_ns(start_time: Any, took_ns: int | None, now_ns: int) -> int:
     """Return when the reply arrived, on the monotonic clock. `start_time` is in seconds since the epoch."""
-    start_ns = _ns(start_time, _NS_PER_S)
+    start_ns = _ns(start_time, NS_PER_S)
     if start_ns is None or took_ns is None:
         return now_ns
     ago_ns = time.time_ns() - start_ns - took_ns

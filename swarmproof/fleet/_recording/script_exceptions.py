@@ -14,6 +14,7 @@ from typing import Any, Final
 from gevent import getcurrent
 from locust import TaskSet, User
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.locust_adapter.listeners import ENDINGS
 from swarmproof.own_options import own_option
 from swarmproof.records._lineage import lineage
@@ -22,8 +23,6 @@ from swarmproof.records.evidence import Evidence, Place, loss_of
 from swarmproof.records.recorder import recorder
 from swarmproof.records.workloads import SPECS
 from swarmproof.stores.answering import _error_listeners
-
-_NS_PER_S: Final = 1_000_000_000
 
 #: An assert in one of these, called by our clients, is about the codec and not about the server.
 _OF_CODECS: Final = frozenset({"encode", "_encode", "receive_data"})
@@ -114,7 +113,7 @@ def second_of_loss(user_instance: Any = None) -> int | None:
     ready_ns = getattr(pace, "ready_ns", 0)  # our clients fire no event for a success, but note when it ended
     if lost_ns is None or (isinstance(ready_ns, int) and ready_ns > lost_ns):
         return None
-    return lost_ns // _NS_PER_S
+    return lost_ns // NS_PER_S
 
 
 def is_ours(frame: FrameType) -> bool:

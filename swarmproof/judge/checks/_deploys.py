@@ -4,9 +4,10 @@ import math
 from typing import Final, NamedTuple
 
 from swarmproof.core.listing import name_some
+from swarmproof.core.units import NS_PER_S
 from swarmproof.judge._command_traffic import CommandPeriods
 from swarmproof.judge._reach import LATE_NS, Reached
-from swarmproof.judge.case import NS_PER_S, Case
+from swarmproof.judge.case import Case
 from swarmproof.judge.checks._entrances import balanced_with_others
 from swarmproof.judge.checks._load_path import reach_of
 from swarmproof.records._deploys import MIGRATION, Deploy, Period

@@ -3,10 +3,11 @@
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.judge._accounting import Accounting
 from swarmproof.judge._rules import FAILED_REQUESTS, OVERLOAD, UNUSED_TOLERANCE
 from swarmproof.judge._tolerance_subjects import OF_REQUESTS, OF_SERVICES, unknown_subjects
-from swarmproof.judge.case import NS_PER_S, Case
+from swarmproof.judge.case import Case
 from swarmproof.judge.checks import _services
 from swarmproof.judge.checks._unproven_requests import never_worked, unanswered
 from swarmproof.judge.checks.thresholds import limited_failures

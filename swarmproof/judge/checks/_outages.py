@@ -5,12 +5,12 @@ import math
 from collections.abc import Callable, Collection, Iterator, Sequence
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.judge._rules import LASTING_OUTAGE, NO_RECOVERY, OPEN_OUTAGE, OUTAGE, SILENCE, UNPROVEN_RECOVERY
 from swarmproof.judge.checks._untimed import describe_unconfirmed, longest_unconfirmed_s
 from swarmproof.judge.verdict import INVALID, plural
 from swarmproof.outages._charts import MAX_PERIODS
 from swarmproof.outages._incidents import FAILED, HUNG, IDLE, SILENT, STALLED, Incident
-from swarmproof.outages._timeline import NS_PER_S
 from swarmproof.outages.impact import IN_TURN, Impact, State, _beside_faults
 from swarmproof.outages.reconnects import Reconnects, ScriptCause
 from swarmproof.records._observations import Observation

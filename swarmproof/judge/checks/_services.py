@@ -8,9 +8,10 @@ from dataclasses import replace
 from itertools import pairwise
 from typing import Final
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.judge._accounting import Accounting
 from swarmproof.judge._rules import NOTED, RULES
-from swarmproof.judge.case import NS_PER_S, Case
+from swarmproof.judge.case import Case
 from swarmproof.judge.verdict import VALID, Check
 from swarmproof.records._observations import Observation
 from swarmproof.records._service_kinds import (

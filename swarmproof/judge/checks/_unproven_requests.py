@@ -3,8 +3,9 @@
 import math
 from collections.abc import Iterator
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.judge._rules import FAILED_REQUESTS, OPEN_OUTAGE, UNANSWERED_REQUESTS
-from swarmproof.judge.case import NS_PER_S, Case
+from swarmproof.judge.case import Case
 from swarmproof.judge.verdict import grouped, plural
 from swarmproof.outages._detection import RELAPSE_S
 from swarmproof.outages._incidents import LEAST_FAILURES

@@ -9,7 +9,8 @@ from typing import Any
 import numpy as np
 
 from swarmproof.core.listing import some_clauses
-from swarmproof.judge.case import NS_PER_S, Case
+from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.case import Case
 from swarmproof.judge.checks._deploys import coverage_of
 from swarmproof.judge.checks._queued_messages import queued_at
 from swarmproof.judge.checks.liveness import recorded_types

@@ -8,7 +8,8 @@ from typing import Any
 
 import numpy as np
 
-from swarmproof.judge.case import NS_PER_S, Case
+from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.case import Case
 from swarmproof.judge.counterexamples.explain import counterexample
 from swarmproof.judge.counterexamples.store_terms import explain_stale_reads
 from swarmproof.judge.findings import ABORTED, APPLIED_TWICE, CYCLE, REFUSED_MATCH, SPLIT_BRAIN

@@ -15,8 +15,9 @@ from typing import Any
 import numpy as np
 
 from swarmproof.core.listing import name_some
+from swarmproof.core.units import NS_PER_S
 from swarmproof.judge._accounting import Accounting
-from swarmproof.judge.case import NS_PER_S, Case
+from swarmproof.judge.case import Case
 from swarmproof.judge.checks import _outages
 from swarmproof.judge.history import NEVER, STATUS_OK
 from swarmproof.judge.run_events import Activity, Ints

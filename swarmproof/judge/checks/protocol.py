@@ -6,21 +6,11 @@ from typing import Any
 
 import numpy as np
 
-from swarmproof.core.listing import and_more
+from swarmproof.core.listing import and_more, name_some
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks._untimed import unverified_events
 from swarmproof.judge.history import STATUS_OK
-from swarmproof.judge.verdict import (
-    INVALID,
-    NOT_APPLICABLE,
-    UNKNOWN,
-    VALID,
-    Check,
-    Examined,
-    _name_some,
-    grouped,
-    plural,
-)
+from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, grouped, plural
 from swarmproof.records._load_kinds import ACCEPTED_ERRORS, SETUP_REMEDY
 from swarmproof.records.latency import FAILED, OK, LatencyStore
 from swarmproof.records.roles import Role
@@ -114,7 +104,7 @@ def check(case: Case) -> Check | None:
 def _unchecked_contents(latency: LatencyStore) -> str:
     """Return a line for `not_checked`, or "". That the tasks work is check enough for a login in `on_connect`."""
     names = sorted(name for name in latency.evidence.unchecked if latency.evidence.role_of(name) is Role.REQUEST)
-    return f"the contents of replies to {_name_some(names)}: there was no expect= or check" if names else ""
+    return f"the contents of replies to {name_some(names)}: there was no expect= or check" if names else ""
 
 
 def _why_no_result(latency: LatencyStore) -> str:

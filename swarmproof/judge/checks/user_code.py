@@ -8,8 +8,9 @@ from collections.abc import Iterator
 from functools import partial
 from typing import Any
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.judge._accounting import Accounting
-from swarmproof.judge.case import NS_PER_S, Case
+from swarmproof.judge.case import Case
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined, grouped, plural
 from swarmproof.outages.reconnects import Omission
 from swarmproof.records._load_kinds import DOUBTFUL_ASSERT, FAILED_ASSERT, SCRIPT_EXCEPTION

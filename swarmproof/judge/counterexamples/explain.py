@@ -3,8 +3,9 @@
 from collections.abc import Mapping
 from typing import Any
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.judge import findings
-from swarmproof.judge.case import NS_PER_S, Case
+from swarmproof.judge.case import Case
 from swarmproof.judge.counterexamples.excerpts import excerpts_of
 from swarmproof.judge.counterexamples.proof import Proof
 from swarmproof.judge.counterexamples.sentences import Wording, node_name, shorten

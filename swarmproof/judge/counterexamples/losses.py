@@ -7,7 +7,8 @@ from typing import Any, Final
 
 import numpy as np
 
-from swarmproof.judge.case import NS_PER_S, Case
+from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.case import Case
 from swarmproof.judge.counterexamples.explain import moment_of
 from swarmproof.judge.counterexamples.list_evidence import ListEvidence
 from swarmproof.judge.counterexamples.sentences import node_name

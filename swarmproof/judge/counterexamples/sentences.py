@@ -9,8 +9,9 @@ from typing import Final
 
 import numpy as np
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.judge import findings
-from swarmproof.judge.case import NS_PER_S, Case
+from swarmproof.judge.case import Case
 from swarmproof.judge.counterexamples.excerpts import excerpts_of
 from swarmproof.judge.findings import Finding
 from swarmproof.judge.history import (

@@ -6,11 +6,10 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check
 from swarmproof.records.operations import FAIL, HistoryError
-
-_NS_PER_S = 1e9
 
 
 class Sum(NamedTuple):
@@ -47,7 +46,7 @@ class Answers:
     def at(self, moment_ns: int) -> str:
         """A moment in seconds from the start."""
         since_ns = moment_ns - self._start_ns
-        return f"at {since_ns / _NS_PER_S:.3f} s" if abs(since_ns) >= 10_000 or not since_ns else f"at {since_ns} ns"
+        return f"at {since_ns / NS_PER_S:.3f} s" if abs(since_ns) >= 10_000 or not since_ns else f"at {since_ns} ns"
 
     def _shown(self, event: Event) -> dict[str, Any]:
         shown: dict[str, Any] = {"op": event.what, "client": event.client, "status": event.status}
@@ -55,9 +54,9 @@ class Answers:
             shown["steps" if event.what == "txn" else "value"] = event.value
         if event.node is not None:
             shown["node"] = f"n{event.node}"
-        shown["call_s"] = round((event.call_ns - self._start_ns) / _NS_PER_S, 9)
+        shown["call_s"] = round((event.call_ns - self._start_ns) / NS_PER_S, 9)
         back_ns = event.return_ns
-        shown["return_s"] = None if back_ns is None else round((back_ns - self._start_ns) / _NS_PER_S, 9)
+        shown["return_s"] = None if back_ns is None else round((back_ns - self._start_ns) / NS_PER_S, 9)
         return shown
 
 

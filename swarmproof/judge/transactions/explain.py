@@ -5,6 +5,7 @@ from typing import Any, Final
 
 import numpy as np
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.transactions.anomalies import (
     CIRCULAR_FLOW,
     DIRTY_WRITE,
@@ -19,7 +20,6 @@ from swarmproof.judge.transactions.edges import KINDS, REAL_TIME, RW, SESSION, W
 from swarmproof.judge.transactions.versions import NONE, Versions
 from swarmproof.records.operations import FAIL, INFO, OK
 
-_NS_PER_S: Final = 1e9
 #: Elements of a list that are shown: its last ones, or those around the place where two reads differ.
 _LISTED: Final = 8
 
@@ -74,7 +74,7 @@ def _in_order(moments: Moments, one: int, other: int, kind: int) -> str | None:
 
 
 def _span(time_ns: int) -> str:
-    return f"{time_ns / _NS_PER_S:.3g} s" if time_ns >= 1000 else f"{time_ns} ns"
+    return f"{time_ns / NS_PER_S:.3g} s" if time_ns >= 1000 else f"{time_ns} ns"
 
 
 def step_of_appends(history: Transactions, versions: Versions, one: int, other: int, kind: int) -> str:
@@ -143,8 +143,8 @@ def moment_of(moments: Moments, number: int) -> dict[str, Any]:
         "client": moments.clients[moments.client[number]],
         **({"node": f"n{moments.node[number]}"} if moments.node[number : number + 1].any() else {}),
         "status": (OK, INFO, FAIL)[int(moments.status[number])],
-        "call_s": round((call - start) / _NS_PER_S, 9),
-        "return_s": None if ret == NEVER else round((ret - start) / _NS_PER_S, 9),
+        "call_s": round((call - start) / NS_PER_S, 9),
+        "return_s": None if ret == NEVER else round((ret - start) / NS_PER_S, 9),
     }
 
 

@@ -19,6 +19,7 @@ from gevent import get_hub
 from gevent.event import Event
 from greenlet import greenlet
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.load.connections.call import Call
 from swarmproof.load.connections.opening import (
     CLOSED_BY_SERVER,
@@ -60,8 +61,6 @@ MAX_UNSENT_BYTES: Final = 4 * 1_048_576
 _CLOSED_INSIDE_REPLY: Final = "connection closed inside a reply"
 AFTER_TIMEOUT: Final = "connection dropped after a timeout"
 AFTER_MALFORMED: Final = "connection dropped: another reply on it could not be read"
-
-_NS_PER_S: Final = 1_000_000_000
 
 
 class BaseConnection:
@@ -133,7 +132,7 @@ class BaseConnection:
         self._id_step, self._id_mask = ids.step, ids.mask
         self._lane = -1
         self._id = 0
-        self._timeout_ns = int(timeout_s * _NS_PER_S)
+        self._timeout_ns = int(timeout_s * NS_PER_S)
         self._opener = Opener()
         self._gone = Event()
         self._gone.set()

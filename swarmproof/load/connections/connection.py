@@ -19,6 +19,7 @@ import ssl
 from time import monotonic_ns
 from typing import TYPE_CHECKING, Any, Final
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.load.connections.base import AFTER_TIMEOUT, DRAIN_S, MAX_UNSENT_BYTES
 from swarmproof.load.connections.call import Call, fail_all
 from swarmproof.load.connections.exchange import ExchangingConnection
@@ -37,7 +38,6 @@ __all__ = ["MAX_UNSENT_BYTES", "Call", "Connection"]
 RECV_BYTES: Final = 65_536
 
 _READ, _WRITE = 1, 2  # libev's event mask
-_NS_PER_S: Final = 1_000_000_000
 
 
 class Connection(ExchangingConnection):
@@ -175,7 +175,7 @@ class Connection(ExchangingConnection):
         # One timer for all requests, armed for the oldest: no timer is started and stopped per request.
         self._timer_runs = True
         self._timer.close()
-        self._timer = self._loop.timer(max(delay_ns, 1_000_000) / _NS_PER_S)
+        self._timer = self._loop.timer(max(delay_ns, 1_000_000) / NS_PER_S)
         self._timer.start(self._on_timer)
 
     def _on_timer(self) -> None:

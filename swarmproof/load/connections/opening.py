@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 import gevent
 from gevent.event import AsyncResult
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.transport import Endpoint, TlsFilter, dial, raw_socket
 from swarmproof.load.recording.failures import ConnectFailed, SessionRefused
@@ -38,7 +39,6 @@ RESET_BY_SERVER: Final = "connection reset by server"
 _HANDSHAKE_RECV_BYTES: Final = 65_536
 # They are kept until the connection is open.
 _MAX_EARLY_MESSAGES: Final = 1_000
-_NS_PER_S: Final = 1_000_000_000
 
 
 class Opened(NamedTuple):
@@ -54,7 +54,7 @@ def open_once(endpoint: Endpoint, session: Session, timeout_s: float) -> Opened:
     started_ns = monotonic_ns()
     sock, tls = dial(endpoint, timeout_s)
     replies: list[Any] = []
-    left_s = timeout_s - (monotonic_ns() - started_ns) / _NS_PER_S
+    left_s = timeout_s - (monotonic_ns() - started_ns) / NS_PER_S
     try:
         with gevent.Timeout(max(left_s, MIN_TIMEOUT_S), ConnectFailed("the opening handshake timed out")):
             _shake_hands(sock, tls, session, replies)
@@ -157,7 +157,7 @@ class Opener:
     def _try(
         dial: Callable[[float], None], deadline_s: float, attempt_timeout_s: float, on_attempt: OnAttempt | None
     ) -> None:
-        deadline_ns = monotonic_ns() + int(deadline_s * _NS_PER_S)
+        deadline_ns = monotonic_ns() + int(deadline_s * NS_PER_S)
         last_s = min(LAST_ATTEMPT_S, deadline_s / 4)
         backoff_s, left_s = CONNECT_BACKOFF_S, deadline_s or attempt_timeout_s
         while True:
@@ -172,9 +172,9 @@ class Opener:
                 on_attempt(started_ns, ended_ns, failed)
             if failed is None:
                 return
-            left_s = (deadline_ns - ended_ns) / _NS_PER_S
+            left_s = (deadline_ns - ended_ns) / NS_PER_S
             if left_s <= last_s:
                 raise failed
             gevent.sleep(min(backoff_s + random() * CONNECT_JITTER_S, left_s - last_s))
             backoff_s = min(2 * backoff_s, CONNECT_BACKOFF_MAX_S)
-            left_s = max((deadline_ns - monotonic_ns()) / _NS_PER_S, MIN_TIMEOUT_S)
+            left_s = max((deadline_ns - monotonic_ns()) / NS_PER_S, MIN_TIMEOUT_S)

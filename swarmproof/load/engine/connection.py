@@ -19,6 +19,7 @@ from typing import Any, Final
 
 from gevent import getcurrent
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.load.client import BUSY_BACKOFF_MAX_S, BUSY_BACKOFF_S, BUSY_RETRIES, Busy
 from swarmproof.load.connections.base import AFTER_TIMEOUT, MAX_UNSENT_BYTES
 from swarmproof.load.connections.call import Call, fail_all
@@ -33,8 +34,7 @@ from swarmproof.protocols.errors import LocalProtocolError
 # several turns.
 MAX_BURST: Final = 256
 
-_NS_PER_S: Final = 1_000_000_000
-_REFUSED_PAUSE_NS: Final = int(REFUSED_PAUSE_S * _NS_PER_S)
+_REFUSED_PAUSE_NS: Final = int(REFUSED_PAUSE_S * NS_PER_S)
 
 
 class EngineConnection(Lifecycle):
@@ -237,7 +237,7 @@ class EngineConnection(Lifecycle):
                 self._backing_off.remove(request)
                 self.go([(request.intended_ns, request)])
 
-        self._engine.at(now_ns + int(delay_s * _NS_PER_S), again)
+        self._engine.at(now_ns + int(delay_s * NS_PER_S), again)
 
     def _free(self, slots: int, now_ns: int) -> None:
         if self._is_stopping:

@@ -26,6 +26,7 @@ from typing import TYPE_CHECKING, Any, Final
 import gevent
 from gevent import get_hub
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.load.connections.opening import loss, tls_loss
 from swarmproof.load.engine.descriptors import RECV_BYTES, raise_descriptor_limit
 from swarmproof.load.engine.readiness import END, READ, WRITE, Readiness, best_readiness
@@ -50,8 +51,6 @@ LINGER_S: Final = 0.001
 # Where many are overdue this takes several turns, half of each: in the other half replies are read.
 TICK_S: Final = 0.1
 MIN_SWEEP: Final = 200
-
-_NS_PER_S: Final = 1_000_000_000
 
 
 _yield_processor: Callable[[], None] = getattr(os, "sched_yield", lambda: None)
@@ -142,7 +141,7 @@ class Engine:
         self._alarm, self._alarm_ns = DueTimer(self._wake), 0
         self._ticker = self._loop.timer(TICK_S, TICK_S)
         self._ticker.start(self._wake)
-        self._tick_ns = monotonic_ns() + int(TICK_S * _NS_PER_S)
+        self._tick_ns = monotonic_ns() + int(TICK_S * NS_PER_S)
         if self._greenlet is None or self._greenlet.dead:
             self._greenlet = gevent.spawn(self._run)
 
@@ -380,7 +379,7 @@ class Engine:
             connection.lose(failure)
 
     def _tick(self, now_ns: int) -> None:
-        self._tick_ns = now_ns + int(TICK_S * _NS_PER_S)
+        self._tick_ns = now_ns + int(TICK_S * NS_PER_S)
         if not self._to_sweep:
             self._to_sweep = list(self._wires.values())
         self._sweeps_due = min(len(self._to_sweep), max(MIN_SWEEP, len(self._wires) // 4))

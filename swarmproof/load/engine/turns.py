@@ -11,14 +11,13 @@ when the next arrival of the schedule is due (`swarmproof.load.timing.open_load`
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Protocol
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.locust_adapter.users import never_thinks
 from swarmproof.records.recorder import recorder
 
 if TYPE_CHECKING:
     from swarmproof.load.engine.lifecycle import Lifecycle
     from swarmproof.load.engine.loop import Engine
-
-_NS_PER_S = 1_000_000_000
 
 
 class Turns(Protocol):
@@ -53,7 +52,7 @@ class ClosedTurns:
             return [now_ns] * slots
         at_once = []
         for _ in range(slots):
-            think_ns = int(self._think_s() * _NS_PER_S)
+            think_ns = int(self._think_s() * NS_PER_S)
             if think_ns <= 0:
                 at_once.append(now_ns)
             else:

@@ -17,6 +17,7 @@ from typing import Any, Final
 import pybreaker
 from gevent import getcurrent
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.load.recording.breakers import RESET_S, breaker_of
 from swarmproof.records.recorder import recorder
 
@@ -27,7 +28,6 @@ logger = logging.getLogger(__name__)
 FAILURES_TO_OPEN: Final = 5
 HALF_OPEN_CALLS: Final = 3
 SUCCESSES_TO_CLOSE: Final = 2
-_NS_PER_S: Final = 1_000_000_000
 
 CLOSED, OPEN, HALF_OPEN = pybreaker.STATE_CLOSED, pybreaker.STATE_OPEN, pybreaker.STATE_HALF_OPEN
 
@@ -53,7 +53,7 @@ class Breaker:
     ) -> None:
         self.refused = 0
         self._on_transition = on_transition
-        self._reset_ns = int(reset_s * _NS_PER_S)
+        self._reset_ns = int(reset_s * NS_PER_S)
         self._clock_ns = clock_ns
         self._opened_ns = 0
         self._trials: set[object] = set()  # the callers that were let through since it is half open
@@ -78,7 +78,7 @@ class Breaker:
         if state == CLOSED:
             return False
         if state == OPEN and self._clock_ns() - self._opened_ns >= self._reset_ns:
-            self._reason = f"{self._reset_ns / _NS_PER_S:g} s elapsed"
+            self._reason = f"{self._reset_ns / NS_PER_S:g} s elapsed"
             self._machine.half_open()
             state = HALF_OPEN
         if state == HALF_OPEN and len(self._trials) < HALF_OPEN_CALLS:

@@ -23,6 +23,7 @@ from typing import Any, Final
 
 from gevent import Timeout, getcurrent
 
+from swarmproof.core.units import NS_PER_MS, NS_PER_S
 from swarmproof.load.calls.start_requests import StartRequests
 from swarmproof.load.connections.call import Call
 from swarmproof.load.connections.session import Stray
@@ -41,11 +42,9 @@ from swarmproof.records.recorder import Recorded, recorder
 from swarmproof.records.request_names import OTHER_MESSAGES, OTHER_NAMES
 from swarmproof.records.roles import CONNECT, LISTEN, Role
 
-_NS_PER_MS: Final = 1e6
-_NS_PER_S: Final = 1e9
 # Locust's start_time is seconds since the epoch; ours are monotonic. One offset for the process: the table of
 # slow requests needs no better.
-_EPOCH_OFFSET_S: Final = time.time() - monotonic_ns() / _NS_PER_S
+_EPOCH_OFFSET_S: Final = time.time() - monotonic_ns() / NS_PER_S
 
 
 UNASKED: Final = "unasked reply"
@@ -154,12 +153,12 @@ class Recording:
         self._fire(
             request_type=self.request_type,
             name=self._shown(name),
-            response_time=(return_ns - intended_ns) / _NS_PER_MS,
+            response_time=(return_ns - intended_ns) / NS_PER_MS,
             response_length=length,
             response=response,
             context=self._context(),
             exception=None,
-            start_time=Recorded(_EPOCH_OFFSET_S + call_ns / _NS_PER_S),
+            start_time=Recorded(_EPOCH_OFFSET_S + call_ns / NS_PER_S),
             url=self._url,
         )
 
@@ -192,12 +191,12 @@ class Recording:
         self._fire(
             request_type=self.request_type,
             name=self._shown(name),
-            response_time=(return_ns - intended_ns) / _NS_PER_MS,
+            response_time=(return_ns - intended_ns) / NS_PER_MS,
             response_length=0,
             response=None,
             context=self._context(),
             exception=failure if self.explain is None else self.explain(failure),
-            start_time=Recorded(_EPOCH_OFFSET_S + call_ns / _NS_PER_S),
+            start_time=Recorded(_EPOCH_OFFSET_S + call_ns / NS_PER_S),
             url=self._url,
         )
 

@@ -25,6 +25,7 @@ from gevent import get_hub
 from locust import stats as locust_stats
 from numpy.typing import NDArray
 
+from swarmproof.core.units import NS_PER_MS, NS_PER_S
 from swarmproof.load.timing.due_timer import somebody_is_awaited
 from swarmproof.load.timing.loop_watchers import before_poll
 from swarmproof.locust_adapter.statistics import log_batch
@@ -45,8 +46,6 @@ MANY: Final = 1_000
 PART_NS: Final = 100_000
 PAUSE_S: Final = 0.001
 
-_NS_PER_MS: Final = 1e6
-_NS_PER_S: Final = 1e9
 
 Ints = NDArray[np.int64]
 
@@ -110,7 +109,7 @@ class Tally:
                 responses_ns.append(return_ns - intended_ns)
         for response_ns in responses_ns:  # last, because a plugin's code may raise here
             length, self.lengths_sum = self.length + self.lengths_sum, 0  # Locust keeps only their sum
-            self._environment.stats.log_request(self.request_type, self.name, response_ns / _NS_PER_MS, length)
+            self._environment.stats.log_request(self.request_type, self.name, response_ns / NS_PER_MS, length)
         return len(responses_ns)
 
     def parts(self) -> Iterator[None]:
@@ -149,14 +148,14 @@ def _as_array(numbers: list[int]) -> Generator[None, None, Ints]:
 
 def feed(entries: Any, intended_ns: Ints, return_ns: Ints, counts: Ints | None, lengths_sum: int) -> None:
     """Add requests to entries of Locust's statistics as `StatsEntry.log` would have, one by one."""
-    response_ms = (return_ns - intended_ns) / _NS_PER_MS
+    response_ms = (return_ns - intended_ns) / NS_PER_MS
     total = len(return_ns) if counts is None else int(counts.sum())
     # Not `@`: that is BLAS, whose second thread then spins on the core that the server needs.
     total_ms = float((response_ms if counts is None else response_ms * counts).sum())
     shortest_ms, longest_ms = float(response_ms.min()), float(response_ms.max())
     buckets = weigh(_bucket(response_ms), counts)
     # One epoch offset for the batch: Locust counts by the second.
-    seconds = weigh((return_ns / _NS_PER_S + (time.time() - monotonic_ns() / _NS_PER_S)).astype(np.int64), counts)
+    seconds = weigh((return_ns / NS_PER_S + (time.time() - monotonic_ns() / NS_PER_S)).astype(np.int64), counts)
     log_batch(
         entries,
         total,

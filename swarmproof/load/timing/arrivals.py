@@ -31,6 +31,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.records.rates import Stage
 
 #: Expected arrivals in a slot: some microseconds of numpy for each, and the work to start in the middle of one.
@@ -40,7 +41,6 @@ CONSTANT: Final = "constant"
 POISSON: Final = "poisson"
 KINDS: Final = (CONSTANT, POISSON)
 
-_NS_PER_S: Final = 1_000_000_000
 
 Floats = NDArray[np.float64]
 Ints = NDArray[np.int64]
@@ -101,7 +101,7 @@ class Schedule:
 
     def due_before(self, offset_ns: int) -> int:
         """How many arrivals the schedule has before this time."""
-        number = int(self._timeline.position(offset_ns / _NS_PER_S)) // SLOT
+        number = int(self._timeline.position(offset_ns / NS_PER_S)) // SLOT
         is_constant = self._kind == CONSTANT
         count = sum(SLOT if is_constant else self._drawn(slot)[1] for slot in range(number))
         current = self.slot(number)
@@ -124,11 +124,11 @@ class Schedule:
             random, count = self._drawn(number)
             positions = first + np.sort(random.random(count)) * SLOT
         times_s = self._timeline.times_s(positions)
-        return np.rint(times_s[np.isfinite(times_s)] * _NS_PER_S).astype(np.int64)
+        return np.rint(times_s[np.isfinite(times_s)] * NS_PER_S).astype(np.int64)
 
     def slot_at(self, offset_ns: int) -> int:
         """A slot that begins at or before this time, and as near as rounding lets one say."""
-        return max(0, int(self._timeline.position(offset_ns / _NS_PER_S)) // SLOT - 1)
+        return max(0, int(self._timeline.position(offset_ns / NS_PER_S)) // SLOT - 1)
 
 
 @dataclass(frozen=True, slots=True)

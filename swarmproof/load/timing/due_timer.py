@@ -20,12 +20,12 @@ from typing import Any, Final
 
 from gevent import get_hub
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.load.timing.loop_watchers import before_poll
 
 _CLOCK_MONOTONIC: Final = 1
 _TFD_TIMER_ABSTIME: Final = 1
 _READ: Final = 1  # libev's event mask
-_NS_PER_S: Final = 1_000_000_000
 
 #: So long before its time the process stays awake, at first and at most.
 AWAKE_NS: Final = 100_000
@@ -83,7 +83,7 @@ class DueTimer:
             if self._watcher is not None:
                 self._watcher.close()
             self._loop.update_now()  # its clock stands still within a turn, and the timer would be early by that
-            self._watcher = self._loop.timer(max(0, due_ns - monotonic_ns()) / _NS_PER_S)
+            self._watcher = self._loop.timer(max(0, due_ns - monotonic_ns()) / NS_PER_S)
             self._watcher.start(self._on_due)
             return
         _awake.discard(self)
@@ -133,7 +133,7 @@ class DueTimer:
 
     def _arm(self, wake_ns: int) -> None:
         self._wake_ns = wake_ns
-        self._spec.value_s, self._spec.value_ns = divmod(wake_ns, _NS_PER_S)
+        self._spec.value_s, self._spec.value_ns = divmod(wake_ns, NS_PER_S)
         _libc.timerfd_settime(self._fd, _TFD_TIMER_ABSTIME, self._spec_pointer, None)
 
 

@@ -16,6 +16,7 @@ from struct import Struct
 from time import monotonic_ns, time_ns
 from typing import TYPE_CHECKING, Final
 
+from swarmproof.core.units import NS_PER_S, NS_PER_US
 from swarmproof.records.recorder import recorder
 
 if TYPE_CHECKING:
@@ -29,8 +30,6 @@ _STAMP: Final = Struct("=qq")
 _STAMP_BYTES: Final = _STAMP.size
 _ROOM: Final = socket.CMSG_SPACE(_STAMP_BYTES) if hasattr(socket, "CMSG_SPACE") else 0
 
-_NS_PER_S: Final = 1_000_000_000
-_NS_PER_US: Final = 1_000
 # The kernel's stamps are of the wall clock. If that was set since, they are worth nothing: seen by how the two clocks
 # lie to each other. By so much may that change from read to read; a clock that is being corrected goes a tenth faster
 # or slower at most.
@@ -60,13 +59,13 @@ class KernelTimes:
         for level, kind, stamp in notes:
             if kind == _SO_TIMESTAMPNS and level == socket.SOL_SOCKET and len(stamp) == _STAMP_BYTES:
                 seconds, rest_ns = _STAMP.unpack(stamp)
-                stamp_ns = seconds * _NS_PER_S + rest_ns
+                stamp_ns = seconds * NS_PER_S + rest_ns
         unread_ns = wall_ns - stamp_ns
         if not stamp_ns or unread_ns < 0 or now_ns - unread_ns < _clocks.set_before_ns:
             self.came_ns, self.unread_ns = now_ns, 0  # who knows
             return data
         self.came_ns, self.unread_ns = now_ns - unread_ns, unread_ns
-        recorder.unread.add(unread_ns // _NS_PER_US)
+        recorder.unread.add(unread_ns // NS_PER_US)
         return data
 
     def came(self) -> int:

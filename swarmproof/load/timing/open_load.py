@@ -17,6 +17,7 @@ from typing import Any, Final
 import gevent
 from gevent import get_hub, getcurrent
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.load import options
 from swarmproof.load.timing.arrivals import Arrivals, Schedule, Share
 from swarmproof.load.timing.due_timer import DueTimer
@@ -38,7 +39,6 @@ EXPIRE_EVERY_S: Final = 0.25
 # Users connect meanwhile: the first arrivals should not pay for that.
 START_LEAD_NS: Final = 500_000_000
 
-_NS_PER_S: Final = 1_000_000_000
 
 _OPTIONS: Final = ("rate", "rate_counts", "arrivals", "max_lateness", "arrivals_seed")
 options.offer(*_OPTIONS)
@@ -301,5 +301,5 @@ def from_options(
     schedule = schedule_of(parsed_options)
     if schedule is None:
         return None
-    max_lateness_ns = int(options.value(parsed_options, "max_lateness") * _NS_PER_S)
+    max_lateness_ns = int(options.value(parsed_options, "max_lateness") * NS_PER_S)
     return kind(Arrivals(schedule, max_lateness_ns), needed, unscheduled)

@@ -28,6 +28,7 @@ import gevent
 from gevent import getcurrent
 from greenlet import greenlet as _Greenlet
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.load.timing import due_sleep
 from swarmproof.load.timing.own_work import MIN_WORK_NS, work_clock
 from swarmproof.locust_adapter.users import Sleep, wrap_sleep
@@ -48,7 +49,6 @@ _FRAMES: Final = 6
 # scenario without think time would spin otherwise.
 REFUSED_PAUSE_S: Final = 0.05
 
-_NS_PER_S: Final = 1_000_000_000
 _switch: Final = _Greenlet.switch
 
 
@@ -96,7 +96,7 @@ class Pace:
             self._pause_end_ns = _OPEN_END
             return
         if seconds > 0:  # else it only gives others their turn
-            self._pause_end_ns = monotonic_ns() + int(seconds * _NS_PER_S)
+            self._pause_end_ns = monotonic_ns() + int(seconds * NS_PER_S)
         # Being woken late must be distinguished from computing afterwards, and gevent has no `switch_in`.
         greenlet = getcurrent()
         greenlet.switch = partial(self._wake, greenlet)
@@ -182,7 +182,7 @@ class Pace:
         self._resumed_ns = _NOT_RUNNING
         if not self.has_yielded or self._pause_end_ns:
             self._begin_anew()  # there is no reply that it could begin with
-        think_ns = int(seconds * _NS_PER_S)
+        think_ns = int(seconds * NS_PER_S)
         due_ns = self.ready_ns + think_ns
         if think_ns > 0 and getcurrent() is not self._greenlet:
             self._follow(getcurrent())  # the pace of another client must learn of this pause

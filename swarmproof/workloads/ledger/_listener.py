@@ -10,6 +10,7 @@ from typing import Any, Final
 import gevent
 import requests
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.fleet._recording.observers import is_spared, observing
 from swarmproof.load.recording.failures import RequestFailure
 from swarmproof.records.faults import _NETWORK_KINDS, FaultRecord
@@ -23,7 +24,6 @@ _DENIED_S: Final = 0.5
 _CONNECTED_S: Final = 1.0
 #: They wait so long for a login and a streamed response, at most half the run time. Its head may need a first message.
 _SUBSCRIBED_S: Final = 5.0
-_NS_PER_S: Final = 1_000_000_000
 _MAX_RECEIVED: Final = 5_000_000
 
 
@@ -93,7 +93,7 @@ class Listener:
     def note_faults(self, faults: Iterable[FaultRecord]) -> None:
         """Doubt missing messages if a network fault may have kept it out. Healing may reset connections too."""
         for fault in (one for one in faults if one.kind in _NETWORK_KINDS):
-            first, last = fault.requested_ns // _NS_PER_S, (fault.healed_ns or time.monotonic_ns()) // _NS_PER_S + 1
+            first, last = fault.requested_ns // NS_PER_S, (fault.healed_ns or time.monotonic_ns()) // NS_PER_S + 1
             if any(first <= second <= last for second in self._cut_at_s):
                 self.doubt = self.doubt or f"listen= lost its connection during the fault {fault.kind} {fault.target}"
 
@@ -136,7 +136,7 @@ class Listener:
                 if is_denied or not is_cut or not self._started_ns:
                     self.doubt = self.doubt or f"listen= raised {describe(error)}"
                 if is_cut and not is_spared():
-                    self._cut_at_s.add(time.monotonic_ns() // _NS_PER_S)
+                    self._cut_at_s.add(time.monotonic_ns() // NS_PER_S)
             self._client.close_protocol()  # a second subscription on it would repeat each message
             self.reconnections += 1
             gevent.sleep(_DENIED_S if is_denied else _RECONNECT_S)

@@ -16,6 +16,7 @@ from functools import partial
 from itertools import accumulate
 from typing import Any, Final
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.checker import Asked, Checker
 from swarmproof.judge.foreign.events import LARGEST, Event
 from swarmproof.judge.foreign.independent import with_keys_unpacked
@@ -25,7 +26,6 @@ from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, plural
 from swarmproof.records.operations import FAIL, OK, HistoryError
 from swarmproof.workloads.lock._refusals import Grant, check_refusals, is_refusal
 
-_NS_PER_S: Final = 1_000_000_000
 _OPERATIONS: Final = ("acquire", "release", "write", "read")
 _UNCONTENDED: Final = "no client asked for the lock while another held it, so exclusion was not tested"
 
@@ -76,7 +76,7 @@ def _grant(event: Event) -> Grant:
         return Grant(event, LARGEST, is_lease_known=is_permanent or event.value is None)
     if type(lease_s) not in (int, float) or not lease_s >= 0:
         raise HistoryError(f"a lease must be a number of seconds, not {lease_s!r}")
-    return Grant(event, min(event.call_ns + round(min(lease_s * _NS_PER_S, LARGEST)), LARGEST))
+    return Grant(event, min(event.call_ns + round(min(lease_s * NS_PER_S, LARGEST)), LARGEST))
 
 
 def in_all(events: Sequence[Event]) -> Sum:
