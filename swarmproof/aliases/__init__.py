@@ -8,19 +8,32 @@ import functools
 import sys
 from collections.abc import Callable, Mapping
 from importlib import import_module
+from importlib.util import find_spec
 from typing import Any
 
-from swarmproof.aliases.table import ADAPTED, ARGUMENTS, ATTRIBUTES, INSERTED_FIELDS, METHODS, NAMES, OVERRIDABLE
+from swarmproof.aliases.table import (
+    ADAPTED,
+    ARGUMENTS,
+    ATTRIBUTES,
+    FORMER_MODULES,
+    INSERTED_FIELDS,
+    METHODS,
+    NAMES,
+    OVERRIDABLE,
+)
 
 
 def _has_aliases(name: str) -> bool:
     key = name.removeprefix("swarmproof.")
-    return any(key in table for table in (NAMES, ATTRIBUTES, METHODS, ADAPTED, OVERRIDABLE, ARGUMENTS, INSERTED_FIELDS))
+    tables = (NAMES, ATTRIBUTES, METHODS, ADAPTED, OVERRIDABLE, ARGUMENTS, INSERTED_FIELDS, FORMER_MODULES)
+    return any(key in table for table in tables)
 
 
 def keep_released_names(name: str) -> None:
     """Add the aliases of one module. What has moved elsewhere is imported on first use."""
     module, key = sys.modules[name], name.removeprefix("swarmproof.")
+    if key in FORMER_MODULES:
+        vars(module)["__getattr__"] = functools.partial(_from_former_module, key)
     if key in NAMES:
         vars(module)["__getattr__"] = functools.partial(_moved, key, vars(module).get("__getattr__"))
     for owner, renamed in ATTRIBUTES.get(key, {}).items():
@@ -40,6 +53,12 @@ def keep_released_names(name: str) -> None:
         setattr(holder, function, _with_old_keywords(getattr(holder, function), renamed))
     for owner, inserted in INSERTED_FIELDS.get(key, {}).items():
         import_module("swarmproof.aliases.field_order").accept_both_orders(getattr(module, owner), inserted)
+
+
+def _from_former_module(key: str, name: str) -> Any:
+    if name.startswith("_") or find_spec(f"swarmproof.{key}.{name}"):  # `from package import module` asks here first
+        raise AttributeError(f"module 'swarmproof.{key}' has no attribute {name!r}")
+    return getattr(import_module(f"swarmproof.{FORMER_MODULES[key]}"), name)
 
 
 def _moved(key: str, otherwise: Callable[[str], Any] | None, name: str) -> Any:

@@ -295,3 +295,9 @@ INSERTED_FIELDS: Final[dict[str, dict[str, tuple[str, ...]]]] = {
     "users.kv.reading": {"Reading": ("_leaders",)},
     "workloads.ledger.read_trace": {"Trace": ("has_turned_page", "_url")},
 }
+
+#: Packages that were one module in 0.1.0, and the module that has its names now.
+FORMER_MODULES: Final[Renamed] = {
+    "outages": "outages.costs",
+    "plan": "plan.schema",
+}

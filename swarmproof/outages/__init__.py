@@ -17,14 +17,3 @@ _figures     counts and response times around an outage
 _charts      the series and outage bands of the live page and the report
 costs        outages.csv
 """
-
-from typing import Any
-
-
-def __getattr__(name: str) -> Any:
-    """Resolve the names of release 0.1.0, in which this package was the module that is now `costs`."""
-    from importlib import import_module
-
-    if name.startswith("_"):  # `from swarmproof.outages import _figures` asks here first
-        raise AttributeError(name)
-    return getattr(import_module(f"{__name__}.costs"), name)

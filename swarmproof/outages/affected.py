@@ -7,12 +7,14 @@ from typing import Any, Final, NamedTuple
 from swarmproof.records._run_info import RunInfo, TargetInfo
 from swarmproof.records.faults import FaultRecord
 from swarmproof.records.roles import is_connection_attempt  # noqa: F401  (it was released here)
-from swarmproof.stores.systems import SYSTEMS
+from swarmproof.registry import Registry
 
 #: The protocol whose operations are written down one by one, in the history.
 WITH_HISTORY: Final = "kv"
 COMMAND: Final = "command"
 
+#: The judge does not import the targets, so it reads their descriptors without knowing the type.
+_SYSTEMS: Final = Registry("swarmproof.systems", object)
 _PORT: Final = re.compile(r":(\d{1,5})(?=[,/?]|$)")
 
 
@@ -143,8 +145,7 @@ def _targets_in(info: RunInfo) -> list[_Target]:
 def _protocol(target: TargetInfo) -> str:
     if target.protocol is not None:
         return target.protocol
-    system = SYSTEMS.get(target.kind)  # older runs do not record it
-    return system.protocol if system else ""
+    return getattr(_SYSTEMS.get(target.kind), "protocol", "")  # older runs do not record it
 
 
 def _ports(text: str) -> frozenset[int]:

@@ -55,7 +55,9 @@ TRAFFIC: Final = Program(
     "network",
     ("NET_ADMIN", "NET_RAW"),
     (
-        *(f"swarmproof.network.{name}" for name in ("packets", "impairing", "_interception")),
+        "swarmproof.network.packets",
+        "swarmproof.network.impairing",
+        "swarmproof.network._interception",
         *(f"{_INSIDE}.{name}" for name in ("lease", "netfilter", "traffic")),
     ),
 )
